@@ -39,10 +39,10 @@ const program = new Command('lattice')
     'after',
     `
 Examples:
-  $ npx lattice up                      a whole mesh on this machine
-  $ npx lattice sub                     its readings, as they come
-  $ npx lattice status                  every part, and the account of readings
-  $ npx lattice doctor                  where a reading gets stuck, if it does
+  $ lattice up                      a whole mesh on this machine
+  $ lattice sub                     its readings, as they come
+  $ lattice status                  every part, and the account of readings
+  $ lattice doctor                  where a reading gets stuck, if it does
 
 Exit codes: 0 well, 1 a check failed, 2 usage, 3 no answer, or a wrong password, 4 refused for safety, or
 another holds the lock, 5 a lock was lost, or a card is half written.`,
@@ -58,7 +58,7 @@ program
   .command('broker')
   .description('run one broker')
   .addOption(configOption())
-  .addHelpText('after', '\nExample:\n  $ npx lattice broker --config .lattice/config/broker-1.yaml')
+  .addHelpText('after', '\nExample:\n  $ lattice broker --config .lattice/config/broker-1.yaml')
   .action(run(async ({ config }) => (await import('./broker/index.ts')).runBroker(config)));
 
 addStoreCommands(program);
@@ -67,7 +67,7 @@ program
   .command('console')
   .description('run the web console')
   .addOption(configOption())
-  .addHelpText('after', '\nExample:\n  $ npx lattice console --config .lattice/config/console.yaml')
+  .addHelpText('after', '\nExample:\n  $ lattice console --config .lattice/config/console.yaml')
   .action(run(async ({ config }) => (await import('./dashboards/index.ts')).runConsole(config)));
 
 addSimCommand(program);

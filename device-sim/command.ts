@@ -69,11 +69,11 @@ A scenario says all that can be simulated; each of these shows a part, with comm
   device-sim/scenarios/csv.yaml            a CSV file at any speed, sizes of payloads, QoS, commands
 
 Examples:
-  $ npx lattice sim                                       20 devices against the mesh in .lattice
-  $ npx lattice sim device-sim/scenarios/thousand.yaml
-  $ npx lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
-  $ npx lattice sim --dry-run --seed 7 --readings 100
-  $ npx lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`,
+  $ lattice sim                                       20 devices against the mesh in .lattice
+  $ lattice sim device-sim/scenarios/thousand.yaml
+  $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
+  $ lattice sim --dry-run --seed 7 --readings 100
+  $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`,
     )
     .action(
       run(async (options, scenario) => {
@@ -93,7 +93,7 @@ Examples:
     .argument('<alerts>', "what `lattice sub 'mesh/v1/+/+/alert' --json` or `lattice detect` printed")
     .option('--tolerance-s <n>', 'seconds after its end in which a fault may still be found', whole(0, 86_400), 10)
     .addOption(jsonOption())
-    .addHelpText('after', '\nExample:\n  $ npx lattice sim score truth.ndjson alerts.ndjson')
+    .addHelpText('after', '\nExample:\n  $ lattice sim score truth.ndjson alerts.ndjson')
     .action(
       run(async (options, truth, alerts) => {
         const { scoreFiles } = await import('./index.ts');

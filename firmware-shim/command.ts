@@ -17,9 +17,9 @@ export function addShimCommand(program: Command): void {
       'after',
       `
 Examples:
-  $ npx lattice shim --once
-  $ npx lattice shim --config .lattice/config/shim.yaml
-  $ npx lattice shim --bundle shim.mjs`,
+  $ lattice shim --once
+  $ lattice shim --config .lattice/config/shim.yaml
+  $ lattice shim --bundle shim.mjs`,
     )
     .action(
       run(async ({ config, sysfsRoot, once, json, bundle }) => {

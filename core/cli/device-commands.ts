@@ -28,9 +28,9 @@ names: it is kept, across a restart of the device too. Operators may call; whoev
 Exit codes: 2 no such method or wrong arguments, 3 unknown, offline or too late, 1 it failed there.
 
 Examples:
-  $ npx lattice device call this-machine ping
-  $ npx lattice device call pi gpio '{"output":"fan","value":1}' --timeout-s 30
-  $ npx lattice device call pi logs '{"lines":20}' --json`,
+  $ lattice device call this-machine ping
+  $ lattice device call pi gpio '{"output":"fan","value":1}' --timeout-s 30
+  $ lattice device call pi logs '{"lines":20}' --json`,
     )
     .action(
       run(async (options, name, method, params) => {
@@ -58,8 +58,8 @@ Each broker does so as soon as it hears of it, also one that is away now. It is 
 The device comes back with a card that \`lattice flash\` writes from now on, or after --undo.
 
 Examples:
-  $ npx lattice device lock-out kitchen
-  $ npx lattice device lock-out kitchen --undo`,
+  $ lattice device lock-out kitchen
+  $ lattice device lock-out kitchen --undo`,
     )
     .action(
       run(async (options, name) => {

@@ -11,7 +11,7 @@ export function addMeshCommands(program: Command, entered: Entered): void {
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 when the account is open.\n\nExamples:\n  $ npx lattice status\n  $ npx lattice status --json',
+      '\nExit code 1 when the account is open.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
     )
     .action(run(async (options) => (await import('./index.ts')).status(options)));
 
@@ -23,7 +23,7 @@ export function addMeshCommands(program: Command, entered: Entered): void {
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nHops: broker, rights, link, gateway, store, dashboard query.\n\nExamples:\n  $ npx lattice doctor\n  $ npx lattice doctor --json --timeout-s 3',
+      '\nHops: broker, rights, link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
     )
     .action(run(async (options) => (await import('./index.ts')).doctor(options)));
 
@@ -42,8 +42,8 @@ way and go; after 5 s the connections of the others are closed, a few at a time.
 stay connected. It lasts until --undo or a restart of the broker.
 
 Examples:
-  $ npx lattice drain broker-1 --wait
-  $ npx lattice drain broker-1 --undo`,
+  $ lattice drain broker-1 --wait
+  $ lattice drain broker-1 --undo`,
     )
     .action(
       run(async (options, broker) => {
@@ -60,6 +60,6 @@ Examples:
     .option('--interval-s <n>', 'seconds between two pictures', whole(1, 3600), 2)
     .option('--iterations <n>', 'end after so many pictures (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
     .addOption(jsonOption())
-    .addHelpText('after', '\nExamples:\n  $ npx lattice top\n  $ npx lattice top --iterations 1 --json')
+    .addHelpText('after', '\nExamples:\n  $ lattice top\n  $ lattice top --iterations 1 --json')
     .action(run(async (options) => (await import('./index.ts')).top(options)));
 }

@@ -9,7 +9,7 @@ export function addMessageCommands(program: Command): void {
     .description('publish one message and wait for its acknowledgement')
     .addOption(qosOption())
     .option('--retain', 'keep it for later subscribers', false)
-    .addHelpText('after', `\nExample:\n  $ npx lattice pub mesh/v1/home/kitchen/state '{"temperature":21.5}'`)
+    .addHelpText('after', `\nExample:\n  $ lattice pub mesh/v1/home/kitchen/state '{"temperature":21.5}'`)
     .action(run(async (options, topic, message) => (await import('./index.ts')).pub({ ...options, topic, message })));
 
   connectionOptions(program.command('sub [filters...]'))
@@ -21,9 +21,9 @@ export function addMessageCommands(program: Command): void {
       'after',
       `
 Examples:
-  $ npx lattice sub
-  $ npx lattice sub 'mesh/v1/+/+/deadletter'              what was refused, and why
-  $ npx lattice sub 'mesh/v1/home/mote-1/#' --count 5 --json`,
+  $ lattice sub
+  $ lattice sub 'mesh/v1/+/+/deadletter'              what was refused, and why
+  $ lattice sub 'mesh/v1/home/mote-1/#' --count 5 --json`,
     )
     .action(
       run(async (options, filters) => {

@@ -41,10 +41,10 @@ longer there, or for a gateway that goes to another broker now, stays on disk an
 The number of stores belongs to it too.
 
 Examples:
-  $ npx lattice up
-  $ npx lattice up --port-base 21000 --data /tmp/mesh --devices 1000
-  $ npx lattice up --stores 3
-  $ npx lattice up --no-demo --json`,
+  $ lattice up
+  $ lattice up --port-base 21000 --data /tmp/mesh --devices 1000
+  $ lattice up --stores 3
+  $ lattice up --no-demo --json`,
     )
     .action(run(async (options) => (await import('./index.ts')).up({ ...options, entry })));
 }

@@ -97,9 +97,9 @@ function welcome({
   Read only    ${reader?.username} / ${reader?.password}   (for Grafana and other dashboards)
   Data         ${dataDir}
 
-  Subscribe:   npx lattice sub
+  Subscribe:   lattice sub
                mosquitto_sub -h ${first?.host} -p ${first?.port} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
-  Check:       npx lattice status     npx lattice doctor
+  Check:       lattice status     lattice doctor
   Stop:        Ctrl-C
 `;
 }

@@ -1,7 +1,7 @@
 # Readings of your own from a CSV file: each column of numbers is a metric, called as its heading says.
 seed: csv
 
-# Each device answers calls: npx lattice device call office-001 identify
+# Each device answers calls: lattice device call office-001 identify
 commands: true
 
 fleets:

@@ -1,12 +1,12 @@
 # What `npm start` shows: twenty simulated climate sensors in five rooms, and the recorded readings of four real motes.
-# Brokers, site and credentials come from the mesh that runs it; given here they are used by `npx lattice sim FILE`.
+# Brokers, site and credentials come from the mesh that runs it; given here they are used by `lattice sim FILE`.
 
 # The same seed gives the same values. Leave it out for other values each time.
 seed: lattice-demo
 
-# `npx lattice shadow set sim-001 intervalMs 200` makes a device say more.
+# `lattice shadow set sim-001 intervalMs 200` makes a device say more.
 shadows: true
-# And `npx lattice device call sim-001 read` asks one.
+# And `lattice device call sim-001 read` asks one.
 commands: true
 
 fleets:

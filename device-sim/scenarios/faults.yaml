@@ -1,8 +1,8 @@
 # What goes wrong in the field, on purpose. `--truth FILE` writes down each fault with its time, so that whoever looks for them
 # can be scored:
 #
-#   npx lattice sim device-sim/scenarios/faults.yaml --dry-run --truth truth.ndjson | npx lattice detect > alerts.ndjson
-#   npx lattice sim score truth.ndjson alerts.ndjson
+#   lattice sim device-sim/scenarios/faults.yaml --dry-run --truth truth.ndjson | lattice detect > alerts.ndjson
+#   lattice sim score truth.ndjson alerts.ndjson
 seed: faults
 
 stop:

@@ -1,5 +1,5 @@
 # 10,000 devices in one process, a reading each every 10 s. A broker takes 5,000 connections (`limits.connectionsMax`), its gateways
-# among them, so this needs three: `npx lattice up --brokers 3 --no-demo`.
+# among them, so this needs three: `lattice up --brokers 3 --no-demo`.
 # Measured with the mesh on the same two cores: 406 MB, all connected after 80 s, and none of 105,000 readings lost.
 seed: ten-thousand
 

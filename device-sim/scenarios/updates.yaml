@@ -1,9 +1,9 @@
 # Devices that take signed releases, and one release that does them no good:
 #
-#   npx lattice sim device-sim/scenarios/updates.yaml
-#   npx lattice artifact put shim package.json && npx lattice rollout start shim --device 'pump-*'
-#   npx lattice artifact put shim README.md && npx lattice rollout start shim --device 'pump-*'    halts at the first device
-#   npx lattice rollout status
+#   lattice sim device-sim/scenarios/updates.yaml
+#   lattice artifact put shim package.json && lattice rollout start shim --device 'pump-*'
+#   lattice artifact put shim README.md && lattice rollout start shim --device 'pump-*'    halts at the first device
+#   lattice rollout status
 seed: updates
 shadows: true
 updates:

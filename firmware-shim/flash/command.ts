@@ -58,13 +58,13 @@ off the partition that any computer can read. A card whose writing was interrupt
 Disks that are mounted, hold the running system, are virtual, empty, built in or too large are refused (exit code 4).
 
 Examples:
-  $ npx lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
-  $ sudo npx lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 \\
+  $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 \\
       --wifi-ssid Home --wifi-country DE --ssh-key ~/.ssh/id_ed25519.pub
-  $ sudo npx lattice flash raspios-lite.img.xz /dev/sdb --name field --count 20 --labels labels.html --broker mqtt://10.0.0.2:1883
-  $ sudo npx lattice flash --verify /dev/sdb
-  $ sudo npx lattice flash --reprovision /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883
-  $ sudo npx lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883 --reprovision`,
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name field --count 20 --labels labels.html --broker mqtt://10.0.0.2:1883
+  $ sudo lattice flash --verify /dev/sdb
+  $ sudo lattice flash --reprovision /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883 --reprovision`,
     )
     .action(
       run(async (options, image, target) => {

@@ -179,7 +179,7 @@ async function lockOutBefore(
   try {
     await lockOut({ data, site, device: node }, issuedSince, entered);
   } catch (cause) {
-    const again = `npx lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
+    const again = `lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
     const detail = `The card of ${node} is ready, but what had the name before still has access (${messageOf(cause)}). Lock it out with: ${again}`;
     throw new LatticeError(codeOf(cause), detail, { cause });
   }

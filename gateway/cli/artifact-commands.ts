@@ -15,9 +15,9 @@ export function addArtifactCommands(program: Command): void {
 A device takes a release from the nearest gateway when a roll-out tells it to (\`lattice rollout\`), and checks every chunk.
 
 Examples:
-  $ npx lattice artifact put shim shim.mjs
-  $ npx lattice artifact ls
-  $ npx lattice artifact verify shim`,
+  $ lattice artifact put shim shim.mjs
+  $ lattice artifact ls
+  $ lattice artifact verify shim`,
     );
   artifact
     .command('put')
@@ -35,8 +35,8 @@ Each chunk is on the disks of as many gateways as \`artifacts.copies\` says befo
 command goes on where it was. It is entered in the ledger.
 
 Examples:
-  $ npx lattice artifact put shim shim.mjs --label 0.3.1
-  $ npx lattice artifact put camera@12 firmware.bin --key ~/release.pem`,
+  $ lattice artifact put shim shim.mjs --label 0.3.1
+  $ lattice artifact put camera@12 firmware.bin --key ~/release.pem`,
     )
     .action(
       run(async (options, artifactName, file) =>
@@ -49,7 +49,7 @@ Examples:
     .argument('[name]', 'only the versions of this one')
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText('after', '\nExamples:\n  $ npx lattice artifact ls\n  $ npx lattice artifact ls shim --json')
+    .addHelpText('after', '\nExamples:\n  $ lattice artifact ls\n  $ lattice artifact ls shim --json')
     .action(run(async (options, name) => (await load()).listArtifacts({ ...options, name })));
   artifact
     .command('verify')
@@ -64,8 +64,8 @@ Examples:
 Exit code 1 when the signature does not fit, or a chunk is nowhere whole. A gateway copies damaged chunks anew by itself.
 
 Examples:
-  $ npx lattice artifact verify shim
-  $ npx lattice artifact verify camera@12 --public-key 5d3c…`,
+  $ lattice artifact verify shim
+  $ lattice artifact verify camera@12 --public-key 5d3c…`,
     )
     .action(
       run(async (options, artifactName) => (await load()).verifyArtifact({ ...options, artifact: artifactName })),
@@ -76,7 +76,7 @@ Examples:
     .argument('<artifact>', 'NAME@VERSION')
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText('after', '\nThe version never comes again.\n\nExample:\n  $ npx lattice artifact rm shim@3')
+    .addHelpText('after', '\nThe version never comes again.\n\nExample:\n  $ lattice artifact rm shim@3')
     .action(
       run(async (options, artifactName) => (await load()).removeArtifact({ ...options, artifact: artifactName })),
     );
@@ -93,8 +93,8 @@ Devices that have the site's secret know the key of the site. Others, and all th
 yours, have it in \`updates.keys\` of their configuration.
 
 Examples:
-  $ npx lattice artifact key
-  $ npx lattice artifact key ~/release.pem`,
+  $ lattice artifact key
+  $ lattice artifact key ~/release.pem`,
     )
     .action(run(async (options, file) => (await load()).showArtifactKey({ ...options, file })));
 }

@@ -44,8 +44,8 @@ function addKv(program: Command): void {
 Exit code 1 when there is no such key. Keys that begin with lattice/ are the mesh's own.
 
 Examples:
-  $ npx lattice kv get app/limit
-  $ npx lattice kv get locks/ --prefix --json`,
+  $ lattice kv get app/limit
+  $ lattice kv get locks/ --prefix --json`,
     )
     .action(run(async (options, key) => (await load()).kvGet({ ...options, key })));
   siteOptions(kv.command('put <key> [value]'))
@@ -58,9 +58,9 @@ Examples:
 Exit code 1 when the key has another version.
 
 Examples:
-  $ npx lattice kv put app/limit 10
-  $ npx lattice kv put app/limit 20 --if-version 1
-  $ npx lattice kv put app/plan --file plan.json`,
+  $ lattice kv put app/limit 10
+  $ lattice kv put app/limit 20 --if-version 1
+  $ lattice kv put app/plan --file plan.json`,
     )
     .action(run(async (options, key, value) => (await load()).kvPut({ ...options, key, value })));
   siteOptions(kv.command('delete <key>'))
@@ -72,8 +72,8 @@ Examples:
 Exit code 1 when there was nothing to delete.
 
 Examples:
-  $ npx lattice kv delete app/limit
-  $ npx lattice kv delete app/ --prefix`,
+  $ lattice kv delete app/limit
+  $ lattice kv delete app/ --prefix`,
     )
     .action(run(async (options, key) => (await load()).kvDelete({ ...options, key })));
   siteOptions(kv.command('watch <key>'))
@@ -90,8 +90,8 @@ Examples:
 Goes on, without a gap, when the leader or a gateway dies.
 
 Examples:
-  $ npx lattice kv watch app/ --prefix
-  $ npx lattice kv watch app/limit --from 17 --json`,
+  $ lattice kv watch app/ --prefix
+  $ lattice kv watch app/limit --from 17 --json`,
     )
     .action(run(async (options, key) => (await load()).kvWatch({ ...options, key })));
 }
@@ -112,8 +112,8 @@ Ends with the exit code of the command; with 4 when somebody else held the lock 
 command ran: then that was told to end by SIGTERM, and by SIGKILL after 5 s, and so was all that it had started unless this is a terminal. With --json, what becomes of the lock is told on the standard error output.
 
 Examples:
-  $ npx lattice lock backup -- ./backup.sh --full
-  $ npx lattice lock migration --timeout-s 60 -- sh -c 'echo "token $LATTICE_FENCING_TOKEN"'`,
+  $ lattice lock backup -- ./backup.sh --full
+  $ lattice lock migration --timeout-s 60 -- sh -c 'echo "token $LATTICE_FENCING_TOKEN"'`,
     )
     .action(run(async (options, name, command) => (await load()).lock({ ...options, name, command })));
 }
@@ -127,20 +127,20 @@ function addGateway(program: Command): void {
       'after',
       `
 Examples:
-  $ npx lattice gateway --config .lattice/config/gateway-1.yaml    run one
-  $ npx lattice gateway list                                       who leads, and the members`,
+  $ lattice gateway --config .lattice/config/gateway-1.yaml    run one
+  $ lattice gateway list                                       who leads, and the members`,
     );
   gateway
     .command('run', { isDefault: true })
     .description('run one gateway')
     .addOption(configOption())
-    .addHelpText('after', '\nExample:\n  $ npx lattice gateway run --config .lattice/config/gateway-1.yaml')
+    .addHelpText('after', '\nExample:\n  $ lattice gateway run --config .lattice/config/gateway-1.yaml')
     .action(run(async ({ config }) => (await import('../index.ts')).runGateway(config)));
   siteOptions(gateway.command('list'))
     .description('the members of the group, and who leads')
     .addHelpText(
       'after',
-      '\nExit code 1 when nobody leads.\n\nExamples:\n  $ npx lattice gateway list\n  $ npx lattice gateway list --json',
+      '\nExit code 1 when nobody leads.\n\nExamples:\n  $ lattice gateway list\n  $ lattice gateway list --json',
     )
     .action(run(async (options) => (await load()).listMembers(options)));
   siteOptions(gateway.command('add <name> <address>'))
@@ -159,24 +159,24 @@ ADDRESS is host:port of its agreement.listen. It is started with the members tha
 It votes as soon as it has all that the others have. With --learner it does not, until it is promoted.
 
 Examples:
-  $ npx lattice gateway add gateway-4 10.0.0.4:8284
-  $ npx lattice gateway add gateway-5 10.0.0.5:8285 --learner`,
+  $ lattice gateway add gateway-4 10.0.0.4:8284
+  $ lattice gateway add gateway-5 10.0.0.5:8285 --learner`,
     )
     .action(run(async (options, name, address) => (await load()).addMember({ ...options, name, address })));
   siteOptions(gateway.command('promote <name>'))
     .description('let a learner vote')
-    .addHelpText('after', '\nExample:\n  $ npx lattice gateway promote gateway-4')
+    .addHelpText('after', '\nExample:\n  $ lattice gateway promote gateway-4')
     .action(run(async (options, name) => (await load()).promoteMember({ ...options, name })));
   siteOptions(gateway.command('remove <name>'))
     .description('take a gateway out of the group')
     .addHelpText(
       'after',
-      '\nThe others take over its devices. What it has taken in still goes to the store.\n\nExample:\n  $ npx lattice gateway remove gateway-4',
+      '\nThe others take over its devices. What it has taken in still goes to the store.\n\nExample:\n  $ lattice gateway remove gateway-4',
     )
     .action(run(async (options, name) => (await load()).removeMember({ ...options, name })));
   siteOptions(gateway.command('transfer <name>'))
     .description('hand the lead to a gateway')
-    .addHelpText('after', '\nExample:\n  $ npx lattice gateway transfer gateway-2')
+    .addHelpText('after', '\nExample:\n  $ lattice gateway transfer gateway-2')
     .action(run(async (options, name) => (await load()).transferLead({ ...options, name })));
 }
 
@@ -188,7 +188,7 @@ function addAudit(program: Command): void {
     .addOption(fileOption())
     .addHelpText(
       'after',
-      '\nWith --json the entries are printed as they are kept: that is an export.\n\nExamples:\n  $ npx lattice audit list\n  $ npx lattice audit list --json > ledger.ndjson',
+      '\nWith --json the entries are printed as they are kept: that is an export.\n\nExamples:\n  $ lattice audit list\n  $ lattice audit list --json > ledger.ndjson',
     )
     .action(run(async (options) => (await load()).auditList(options)));
   siteOptions(audit.command('verify'))
@@ -208,8 +208,8 @@ function addAudit(program: Command): void {
 Exit code 1 when it does not hold together; the first bad entry is named. With --file no gateway is asked.
 
 Examples:
-  $ npx lattice audit verify
-  $ npx lattice audit verify --file ledger.ndjson`,
+  $ lattice audit verify
+  $ lattice audit verify --file ledger.ndjson`,
     )
     .action(run(async (options) => (await load()).auditVerify(options)));
   siteOptions(audit.command('revoke <name>'))
@@ -221,7 +221,7 @@ What they have signed stays good. With a new key they are introduced again, by w
 group before: as a leader it could not do what has to be entered.
 
 Example:
-  $ npx lattice gateway remove gateway-3 && npx lattice audit revoke gateway-3`,
+  $ lattice gateway remove gateway-3 && lattice audit revoke gateway-3`,
     )
     .action(run(async (options, name) => (await load()).auditRevoke({ ...options, name })));
 }

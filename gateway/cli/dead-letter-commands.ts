@@ -14,9 +14,9 @@ store's retention. When the cause is gone, \`replay\` writes it again. Each gate
 as long as the store has its measurement: it is the device that has to send what it sent before.
 
 Examples:
-  $ npx lattice dead-letter list
-  $ npx lattice dead-letter replay gateway-1/17 gateway-1/18
-  $ npx lattice dead-letter replay --all`,
+  $ lattice dead-letter list
+  $ lattice dead-letter replay gateway-1/17 gateway-1/18
+  $ lattice dead-letter replay --all`,
     );
   letters
     .command('list')
@@ -24,10 +24,7 @@ Examples:
     .option('--limit <n>', 'of each gateway', whole(1, 1_000), 50)
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      '\nExamples:\n  $ npx lattice dead-letter list\n  $ npx lattice dead-letter list --limit 1000 --json',
-    )
+    .addHelpText('after', '\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
     .action(run(async (options) => (await load()).listDeadLetters(options)));
   const acts = [
     ['replay', 'write letters again to the stores that refused them', 'Exit code 1 when some were refused again.'],
@@ -42,7 +39,7 @@ Examples:
       .addOption(jsonOption())
       .addHelpText(
         'after',
-        `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\n\nExamples:\n  $ npx lattice dead-letter ${act} gateway-1/17\n  $ npx lattice dead-letter ${act} --all`,
+        `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\n\nExamples:\n  $ lattice dead-letter ${act} gateway-1/17\n  $ lattice dead-letter ${act} --all`,
       )
       .action(run(async (options, ids) => (await load()).actOnDeadLetters(act, { ...options, ids })));
   }

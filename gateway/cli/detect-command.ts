@@ -10,12 +10,12 @@ export function addDetectCommand(program: Command): void {
     .addHelpText(
       'after',
       `
-A running mesh does this by itself: npx lattice sub 'mesh/v1/+/+/alert'
+A running mesh does this by itself: lattice sub 'mesh/v1/+/+/alert'
 
 Examples:
-  $ npx lattice sim device-sim/scenarios/motes.yaml --dry-run --duration-s 2207 --truth truth.ndjson |
-      npx lattice detect > alerts.ndjson
-  $ npx lattice sim score truth.ndjson alerts.ndjson`,
+  $ lattice sim device-sim/scenarios/motes.yaml --dry-run --duration-s 2207 --truth truth.ndjson |
+      lattice detect > alerts.ndjson
+  $ lattice sim score truth.ndjson alerts.ndjson`,
     )
     .action(run(async (_options, file) => (await import('./detect.ts')).detect(file)));
 }

@@ -26,9 +26,9 @@ A value is JSON where it can be read as such, else text. When a site cannot vote
 device at the same time, nothing is changed anywhere (TRANSACTION_ABORTED).
 
 Examples:
-  $ npx lattice fleet set pump/mode eco
-  $ npx lattice fleet set --site north --site south pump/intervalS 30 pump/mode eco
-  $ npx lattice fleet set pump/mode null`,
+  $ lattice fleet set pump/mode eco
+  $ lattice fleet set --site north --site south pump/intervalS 30 pump/mode eco
+  $ lattice fleet set pump/mode null`,
     )
     .action(run(async (options, pairs) => (await import('./fleet.ts')).fleetSet(options, pairs)));
 
@@ -38,7 +38,7 @@ Examples:
     .addOption(siteOption())
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText('after', '\nExample:\n  $ npx lattice fleet get pump --site north --site south')
+    .addHelpText('after', '\nExample:\n  $ lattice fleet get pump --site north --site south')
     .action(run(async (options, device) => (await import('./fleet.ts')).fleetGet(options, device)));
 
   fleet
@@ -48,7 +48,7 @@ Examples:
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 while a site is away or a change is in doubt.\n\nExample:\n  $ npx lattice fleet status --json',
+      '\nExit code 1 while a site is away or a change is in doubt.\n\nExample:\n  $ lattice fleet status --json',
     )
     .action(run(async (options) => (await import('./fleet.ts')).fleetStatus(options)));
 }

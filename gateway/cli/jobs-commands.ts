@@ -13,8 +13,8 @@ export function addJobsCommands(program: Command): void {
 Without a command it lists the jobs; see \`lattice jobs list --help\` for the options.
 
 Examples:
-  $ npx lattice jobs
-  $ npx lattice jobs run rollups`,
+  $ lattice jobs
+  $ lattice jobs run rollups`,
     );
   jobs
     .command('list', { isDefault: true })
@@ -28,8 +28,8 @@ Schedules are cron expressions in UTC, in \`jobs\` of the configuration of the g
 it; a time that passed while nobody led is made up for. Exit code 1 when the last run of a job has failed.
 
 Examples:
-  $ npx lattice jobs
-  $ npx lattice jobs --json`,
+  $ lattice jobs
+  $ lattice jobs --json`,
     )
     .action(run(async (options) => (await load()).listJobs(options)));
   jobs
@@ -40,7 +40,7 @@ Examples:
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 when the run has failed.\n\nExamples:\n  $ npx lattice jobs run rollups\n  $ npx lattice jobs run ledger-verify --json',
+      '\nExit code 1 when the run has failed.\n\nExamples:\n  $ lattice jobs run rollups\n  $ lattice jobs run ledger-verify --json',
     )
     .action(run(async (options, name) => (await load()).runJob({ ...options, name })));
 }

@@ -25,10 +25,10 @@ NAME is site, gateway, metric or device. TIME is 10m unless said, and at most 24
 store knows. Whichever gateway answers, it answers for all, also while others are away: it says which, and since when.
 
 Examples:
-  $ npx lattice query "p95(temperature) by site last 10m"
-  $ npx lattice query "top 5 changes(temperature) last 10m"
-  $ npx lattice query "distinct(device) where site = home last 1h"
-  $ npx lattice query "last(battery)" --json`,
+  $ lattice query "p95(temperature) by site last 10m"
+  $ lattice query "top 5 changes(temperature) last 10m"
+  $ lattice query "distinct(device) where site = home last 1h"
+  $ lattice query "last(battery)" --json`,
     )
     .action(run(async (options, question) => (await import('./query.ts')).query(options, question)));
 }

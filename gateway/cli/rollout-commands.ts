@@ -24,9 +24,9 @@ export function addRolloutCommands(program: Command): void {
       'after',
       `
 Examples:
-  $ npx lattice rollout start shim --device 'pump-*'
-  $ npx lattice rollout status
-  $ npx lattice rollout halt shim-7`,
+  $ lattice rollout start shim --device 'pump-*'
+  $ lattice rollout status
+  $ lattice rollout halt shim-7`,
     );
   rollout
     .command('start')
@@ -58,9 +58,9 @@ device of this one is updated or has failed. Devices that are offline get it whe
 The leader of the site sees to it, and the next one goes on when it dies. It is entered in the ledger.
 
 Examples:
-  $ npx lattice rollout start shim@7 --device 'pump-*' --waves 2,25%
-  $ npx lattice rollout start shim --first kitchen --failing-max 0
-  $ npx lattice rollout start shim --site north --site south`,
+  $ lattice rollout start shim@7 --device 'pump-*' --waves 2,25%
+  $ lattice rollout start shim --first kitchen --failing-max 0
+  $ lattice rollout start shim --site north --site south`,
     )
     .action(run(async (options, artifact) => (await load()).startRollout({ ...options, artifact })));
   rollout
@@ -71,7 +71,7 @@ Examples:
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 when one that is shown was halted.\n\nExamples:\n  $ npx lattice rollout status\n  $ npx lattice rollout status shim-7 --json',
+      '\nExit code 1 when one that is shown was halted.\n\nExamples:\n  $ lattice rollout status\n  $ lattice rollout status shim-7 --json',
     )
     .action(run(async (options, id) => (await load()).showRollouts({ ...options, id })));
   for (const [command, description, help] of [
@@ -84,7 +84,7 @@ Examples:
       .argument('<id>', 'as `lattice rollout status` names it')
       .addOption(dataOption())
       .addOption(jsonOption())
-      .addHelpText('after', `\n${help}\n\nExample:\n  $ npx lattice rollout ${command} shim-7`)
+      .addHelpText('after', `\n${help}\n\nExample:\n  $ lattice rollout ${command} shim-7`)
       .action(run(async (options, id) => (await load()).changeRollout({ ...options, id, change: command })));
   }
 }

@@ -14,14 +14,14 @@ majority is back it is agreed on, unless somebody has changed the same setting m
 \`get\` shows and \`settle\` ends.
 
 Examples:
-  $ npx lattice shadow set pi intervalMs 1000
-  $ npx lattice shadow get pi`,
+  $ lattice shadow set pi intervalMs 1000
+  $ lattice shadow get pi`,
     );
   options(shadow.command('get <device>'))
     .description('print the shadow of a device')
     .addHelpText(
       'after',
-      '\nExit code 1 when there is none, or there is a conflict.\n\nExamples:\n  $ npx lattice shadow get pi\n  $ npx lattice shadow get pi --json',
+      '\nExit code 1 when there is none, or there is a conflict.\n\nExamples:\n  $ lattice shadow get pi\n  $ lattice shadow get pi --json',
     )
     .action(run(async (given, device) => (await load()).shadowGet(given, device)));
   options(shadow.command('set <device> <pairs...>'))
@@ -33,19 +33,19 @@ Examples:
 A value is JSON where it can be read as such, else text. Objects are merged; null takes a setting away.
 
 Examples:
-  $ npx lattice shadow set pi intervalMs 1000
-  $ npx lattice shadow set pi calibration '{"temperature":{"offset":-0.4}}'`,
+  $ lattice shadow set pi intervalMs 1000
+  $ lattice shadow set pi calibration '{"temperature":{"offset":-0.4}}'`,
     )
     .action(run(async (given, device, pairs) => (await load()).shadowSet(given, device, pairs)));
   options(shadow.command('settle <device> <setting> <value>'))
     .description('end a conflict about a setting with a value, one of those shown or another')
-    .addHelpText('after', '\nExample:\n  $ npx lattice shadow settle pi intervalMs 1000')
+    .addHelpText('after', '\nExample:\n  $ lattice shadow settle pi intervalMs 1000')
     .action(
       run(async (given, device, setting, value) => (await load()).shadowSettle(given, device, { setting, value })),
     );
   options(shadow.command('watch <device>'))
     .description('print the shadow after each change, until Ctrl-C')
-    .addHelpText('after', '\nExample:\n  $ npx lattice shadow watch pi --json')
+    .addHelpText('after', '\nExample:\n  $ lattice shadow watch pi --json')
     .action(run(async (given, device) => (await load()).shadowWatch(given, device)));
 }
 

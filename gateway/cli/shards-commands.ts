@@ -14,8 +14,8 @@ export function addShardsCommands(program: Command): void {
 Without a command it shows the shards; see \`lattice shards show --help\` for the options.
 
 Examples:
-  $ npx lattice shards                          who has what
-  $ npx lattice shards weight gateway-2 0.5     half as much for one gateway`,
+  $ lattice shards                          who has what
+  $ lattice shards weight gateway-2 0.5     half as much for one gateway`,
     );
   shards
     .command('show', { isDefault: true })
@@ -33,9 +33,9 @@ how many readings the owner has that the store has not; KEPT is what a gateway h
 Exit code 1 when a shard has no stand-by.
 
 Examples:
-  $ npx lattice shards
-  $ npx lattice shards --each
-  $ npx lattice shards --json`,
+  $ lattice shards
+  $ lattice shards --each
+  $ lattice shards --json`,
     )
     .action(run(async (options) => (await import('../../core/cli/shards.ts')).shards(options)));
   shards
@@ -52,9 +52,9 @@ Its shards move one by one, each when the other gateway gets its readings; nothi
 gateway has more to do than it can, the leader of the site multiplies its weight by less than 1 by itself.
 
 Examples:
-  $ npx lattice shards weight gateway-1 2
-  $ npx lattice shards weight gateway-3 0       empties it, as before maintenance
-  $ npx lattice shards weight gateway-3 1`,
+  $ lattice shards weight gateway-1 2
+  $ lattice shards weight gateway-3 0       empties it, as before maintenance
+  $ lattice shards weight gateway-3 1`,
     )
     .action(
       run(async (options, name, weight) => (await import('./shards.ts')).setShardWeight({ ...options, name, weight })),

@@ -13,15 +13,15 @@ export function addStoreCommands(program: Command): void {
 The commands ask the stores of the mesh in the data folder. When none runs, they open the files themselves.
 
 Examples:
-  $ npx lattice store --config .lattice/config/store.yaml      run it
-  $ npx lattice store backup /var/backups/store-monday
-  $ npx lattice store check --json`,
+  $ lattice store --config .lattice/config/store.yaml      run it
+  $ lattice store backup /var/backups/store-monday
+  $ lattice store check --json`,
     );
   store
     .command('run', { isDefault: true })
     .description('run the store')
     .addOption(configOption())
-    .addHelpText('after', '\nExample:\n  $ npx lattice store --config .lattice/config/store.yaml')
+    .addHelpText('after', '\nExample:\n  $ lattice store --config .lattice/config/store.yaml')
     .action(run(async ({ config }) => (await import('../store/main.ts')).runStore(config)));
   store
     .command('compact')
@@ -34,7 +34,7 @@ Examples:
 The store does it by itself, in part and when there is enough to merge. Points beyond retention and deleted ones leave the disk.
 
 Example:
-  $ npx lattice store compact`,
+  $ lattice store compact`,
     )
     .action(run(async (options) => (await import('./store.ts')).storeCompact(options)));
   store
@@ -48,8 +48,8 @@ Example:
 Exit code 1 when something is damaged. The store goes on without it.
 
 Examples:
-  $ npx lattice store check
-  $ npx lattice store check --json`,
+  $ lattice store check
+  $ lattice store check --json`,
     )
     .action(run(async (options) => (await import('./store.ts')).storeCheck(options)));
   store
@@ -64,7 +64,7 @@ The folder is one of the machine that the store runs on. To restore, stop the st
 (dataDir in its configuration). Of several stores each has a folder of its own in it.
 
 Example:
-  $ npx lattice store backup /var/backups/store-monday`,
+  $ lattice store backup /var/backups/store-monday`,
     )
     .action(run(async (options, folder) => (await import('./store.ts')).storeBackup(options, folder)));
   store
@@ -83,8 +83,8 @@ removed, and it can be cut off and called again. Stores of one mesh, and those t
 Exit code 1 when points were refused.
 
 Examples:
-  $ npx lattice store repair http://admin:secret@old-server:8086 --db sensors
-  $ npx lattice store repair http://127.0.0.1:8087 --give --days 30`,
+  $ lattice store repair http://admin:secret@old-server:8086 --db sensors
+  $ lattice store repair http://127.0.0.1:8087 --give --days 30`,
     )
     .action(run(async (options, url) => (await import('./store-repair.ts')).storeRepair(options, url)));
   store
@@ -98,8 +98,8 @@ Examples:
 The form is that of InfluxDB: \`influx -import -path FILE\` reads it too.
 
 Examples:
-  $ npx lattice store export readings.txt
-  $ npx lattice store export | gzip > readings.txt.gz`,
+  $ lattice store export readings.txt
+  $ lattice store export | gzip > readings.txt.gz`,
     )
     .action(run(async (options, file) => (await import('./store.ts')).storeExport(options, file)));
   store
@@ -115,8 +115,8 @@ Points that are there already stay as they are, so an import that was interrupte
 were refused.
 
 Examples:
-  $ npx lattice store import readings.txt
-  $ influx_inspect export -datadir /var/lib/influxdb/data -waldir /var/lib/influxdb/wal -out /dev/stdout | npx lattice store import -`,
+  $ lattice store import readings.txt
+  $ influx_inspect export -datadir /var/lib/influxdb/data -waldir /var/lib/influxdb/wal -out /dev/stdout | lattice store import -`,
     )
     .action(run(async (options, file) => (await import('./store.ts')).storeImport(options, file)));
 }

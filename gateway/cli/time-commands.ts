@@ -13,9 +13,9 @@ export function addTimeCommands(program: Command): void {
 Without a command it shows the clocks; see \`lattice time show --help\` for the options.
 
 Examples:
-  $ npx lattice time                                    every clock, once
-  $ npx lattice time --watch                            again each second
-  $ npx lattice time set --to reference --yes           step to the reference outside`,
+  $ lattice time                                    every clock, once
+  $ lattice time --watch                            again each second
+  $ lattice time set --to reference --yes           step to the reference outside`,
     );
   time
     .command('show', { isDefault: true })
@@ -35,9 +35,9 @@ Exit code 1 when a gateway does not answer, its clock is not synchronised, may b
 with the others, or when two gateways contradict each other about the time; with --watch by the last picture.
 
 Examples:
-  $ npx lattice time
-  $ npx lattice time --watch --interval-s 5
-  $ npx lattice time --json`,
+  $ lattice time
+  $ lattice time --watch --interval-s 5
+  $ lattice time --json`,
     )
     .action(run(async (options) => (await import('../../core/cli/time.ts')).time(options)));
   time
@@ -54,8 +54,8 @@ All clocks of the mesh jump; otherwise they only ever go faster or slower. It is
 done (exit code 4).
 
 Examples:
-  $ npx lattice time set --to reference --yes
-  $ npx lattice time set --to 2030-01-31T12:00:00Z --yes`,
+  $ lattice time set --to reference --yes
+  $ lattice time set --to 2030-01-31T12:00:00Z --yes`,
     )
     .action(run(async (options) => (await import('./time.ts')).setTime(options)));
   time
@@ -74,9 +74,9 @@ It follows the gateways as a device does, until Ctrl-C. A gateway can do the sam
 Until it is synchronised it answers that it is not, and clients wait.
 
 Examples:
-  $ npx lattice time serve
+  $ lattice time serve
   $ chronyd -Q -t 5 'server 127.0.0.1 port 1123 iburst'        what a client makes of it; sets nothing
-  $ sudo npx lattice time serve --host 0.0.0.0 --port 123`,
+  $ sudo lattice time serve --host 0.0.0.0 --port 123`,
     )
     .action(run(async (options) => (await import('./time-serve.ts')).serveTime(options)));
 }

@@ -68,7 +68,7 @@ describe('lattice time set', () => {
   }, 30_000);
 
   it('knows a command without a mesh: help with examples, and faults of usage', async () => {
-    expect((await site.run('time set --help')).stdout).toContain('$ npx lattice time set --to reference --yes');
+    expect((await site.run('time set --help')).stdout).toContain('$ lattice time set --to reference --yes');
     const { code, stderr } = await site.run('time set --yes', '--to', 'noon');
     expect(stderr).toMatch(/^USAGE: "noon" is no time to set/);
     expect(code).toBe(2);
