@@ -1,8 +1,7 @@
 import type { Logger } from 'pino';
-import { backoffMs } from '../../core/device-link/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { backoffMs, type Clock, delay } from '../../core/time/index.ts';
 import type { BridgeState } from '../../core/wire/index.ts';
 import type { BridgeConfig } from './config.ts';
 import { BridgeConnection } from './connection.ts';

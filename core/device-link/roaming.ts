@@ -1,7 +1,6 @@
 import type { Random } from '../random/index.ts';
-import { type Clock, delay, type Timer } from '../time/index.ts';
+import { backoffMs, type Clock, delay, type Timer } from '../time/index.ts';
 import { parseBrokerList } from '../wire/index.ts';
-import { backoffMs } from './backoff.ts';
 import { BrokerChoice, type LeaveReason } from './broker-choice.ts';
 
 export interface RoamingOptions {

@@ -1,3 +1,4 @@
+export { BACKOFF, type BackoffBounds, backoffMs } from './backoff.ts';
 export { type Clock, delay, repeat, type Timer } from './clock.ts';
 export {
   compareHlc,

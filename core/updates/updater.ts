@@ -1,9 +1,8 @@
-import { backoffMs } from '../device-link/backoff.ts';
 import type { Refusal } from '../device-link/index.ts';
 import { codeOf, messageOf } from '../errors/index.ts';
 import { basicAuthHeader, releasePassword } from '../identity/index.ts';
 import type { Random } from '../random/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../time/index.ts';
+import { backoffMs, type Clock, delay, repeat, type Timer } from '../time/index.ts';
 import type { Json, ShadowState } from '../wire/index.ts';
 import { fetchRelease } from './fetch-release.ts';
 import { GATE_LIMITS, type GateLimits, HealthGate } from './health-gate.ts';

@@ -1,8 +1,7 @@
 import type { z } from 'zod';
-import { type BackoffBounds, backoffMs } from '../../core/device-link/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type BackoffBounds, backoffMs, type Clock, delay } from '../../core/time/index.ts';
 import { type RequestTimes, RequestWindow } from '../coordination/drivers/request-window.ts';
 import type {
   CallOptions,

@@ -1,7 +1,6 @@
-import { backoffMs } from '../../core/device-link/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { backoffMs, type Clock, delay } from '../../core/time/index.ts';
 import type { Compare } from '../coordination/index.ts';
 import {
   ASK_DESIRED,

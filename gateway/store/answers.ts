@@ -1,14 +1,7 @@
 import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { Answer } from '../../core/store-client/index.ts';
 import type { QuerySeries, StoreUsage } from './types.ts';
-
-/** What the InfluxDB API answers, and what each answer means for the port. */
-export interface Answer {
-  status: number;
-  body: string;
-  /** Whether an InfluxDB (or our store) sent it, rather than a proxy on the way. */
-  isFromInflux: boolean;
-}
 
 const errorSchema = z.object({ error: z.string(), code: z.string().optional() });
 const cellSchema = z.union([z.string(), z.number(), z.boolean(), z.null()]);

@@ -1,9 +1,9 @@
+import type { StoreConfig, StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/index.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxStore } from './influx/index.ts';
 import { LineProtocolStore } from './line-protocol-client/index.ts';
 import type { RepairSide } from './repair/index.ts';
-import type { StoreConfig, StoreDeps } from './target.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
 
 /** The store of a configuration. Nothing is sent before the first call. */

@@ -1,4 +1,5 @@
-import { type Answer, querySeries } from './answers.ts';
+import type { Answer } from '../../core/store-client/index.ts';
+import { querySeries } from './answers.ts';
 import type { ExactSeries } from './repair/side.ts';
 
 /** More digits than a double is sure to hold. */

@@ -1,8 +1,7 @@
 import { codeOf } from '../../core/errors/index.ts';
+import type { StoreConfig, StoreDeps, StoreGroupConfig } from '../../core/store-client/index.ts';
 import type { FencingToken, Point } from '../../core/wire/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/index.ts';
-import type { StoreGroupConfig } from './placement.ts';
-import type { StoreConfig, StoreDeps } from './target.ts';
 import type {
   FencedStore,
   FencedWriteOptions,

@@ -1,12 +1,18 @@
+export {
+  Placement,
+  partOf,
+  quoteIdentifier,
+  type StoreConfig,
+  type StoreDeps,
+  type StoreGroupConfig,
+  storeTargetSchema,
+} from '../../core/store-client/index.ts';
 export { asFencedStore, asGroup, copyTargets, createStore, repairSide } from './create.ts';
 export { type StoreProcessConfig, type StoreService, startStore, storeConfigSchema } from './embedded/index.ts';
-export { quoteIdentifier } from './line-protocol/index.ts';
 export { runStore } from './main.ts';
-export { Placement, partOf, type StoreGroupConfig } from './placement.ts';
 export { type Policy, policiesIn, readPolicies, settlePolicy } from './policies.ts';
 export { type RepairCounts, type RepairOptions, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';
-export { type StoreConfig, type StoreDeps, storeTargetSchema } from './target.ts';
 export type {
   FencedStore,
   FencedWriteOptions,

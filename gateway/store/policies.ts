@@ -1,4 +1,4 @@
-import { quoteIdentifier } from './line-protocol/index.ts';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
 
 /** How long a retention policy of the store keeps points; Infinity is for ever. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { Point } from '../../core/wire/index.ts';
-import { quoteIdentifier } from './line-protocol/index.ts';
 import type { Rewrites, TimeSeriesStore } from './types.ts';
 
 const MEASUREMENT = 'lattice_probe';

@@ -1,7 +1,6 @@
+import { Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { repairSide } from './create.ts';
-import { Placement, partOf } from './placement.ts';
 import type { RepairOptions, RepairSide } from './repair/index.ts';
-import type { StoreConfig, StoreDeps } from './target.ts';
 
 /** Stores of which the second is to have what the first has. */
 export interface StorePair extends Pick<RepairOptions, 'isDefaultOnly' | 'isWanted'> {

@@ -1,4 +1,4 @@
-import type { BackoffBounds } from '../../core/device-link/index.ts';
+import type { BackoffBounds } from '../../core/time/index.ts';
 
 export interface TransportLimits {
   /** Bytes that wait to be sent to one peer; a frame that does not fit is dropped and counted. */

@@ -1,9 +1,8 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { type BackoffBounds, backoffMs } from '../../../core/device-link/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../core/time/index.ts';
 import type { Association } from '../ntp/index.ts';
 
 /** Between two sockets, after a fault. A server that is told not to be there is not asked more often than that. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { accountSchema } from '../../../core/identity/index.ts';
-import { PLACED_BY, storeGroupSchema } from '../placement.ts';
+import { PLACED_BY, storeGroupSchema } from '../../../core/store-client/index.ts';
 
 const MIB = 1024 * 1024;
 

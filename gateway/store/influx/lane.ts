@@ -2,7 +2,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
 import https from 'node:https';
 import { InfluxDB, type ISingleHostConfig } from 'influx';
-import type { StoreConfig } from '../target.ts';
+import type { StoreConfig } from '../../../core/store-client/index.ts';
 
 /** Of the newest answer on each connection: the client keeps it to itself when it takes the answer for a success. */
 const statuses = new WeakMap<object, number>();

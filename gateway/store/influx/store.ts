@@ -1,10 +1,9 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
 import type { Point } from '../../../core/wire/index.ts';
-import { type Answer, querySeries, writeVerdict } from '../answers.ts';
-import { withDeadline } from '../deadline.ts';
+import { querySeries, writeVerdict } from '../answers.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
-import type { StoreConfig, StoreDeps } from '../target.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 import { Lane } from './lane.ts';
 

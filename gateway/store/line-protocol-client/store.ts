@@ -1,12 +1,11 @@
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Point } from '../../../core/wire/index.ts';
 import { writeVerdict } from '../answers.ts';
-import { HttpClient } from '../http-client.ts';
 import { Lines, writeInBatches } from '../line-protocol/index.ts';
 import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
-import type { StoreConfig, StoreDeps } from '../target.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** VictoriaMetrics shows what it was sent once it has written it out of memory, every second. */

@@ -1,5 +1,5 @@
+import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import type { Point } from '../../../core/wire/index.ts';
-import { escapeName, quoteString } from './escape.ts';
 
 /** Why a point cannot be written. */
 export interface PointFault {

@@ -1,4 +1,4 @@
-import { quoteIdentifier } from '../line-protocol/index.ts';
+import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import type { ExactSeries } from './side.ts';
 
 export interface RepairField {

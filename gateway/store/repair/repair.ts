@@ -1,6 +1,6 @@
+import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { FencingToken, Point } from '../../../core/wire/index.ts';
-import { quoteIdentifier } from '../line-protocol/index.ts';
 import type { QuerySeries } from '../types.ts';
 import {
   cellOf,

@@ -1,4 +1,4 @@
-import type { BackoffBounds } from '../../../core/device-link/index.ts';
+import type { BackoffBounds } from '../../../core/time/index.ts';
 
 export interface RpcLimits {
   /** Handlers that run at once for one peer; a request more is told to come again. */

@@ -1,10 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import type { Logger } from 'pino';
-import { backoffMs } from '../../../core/device-link/index.ts';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock, HlcClock, Timer } from '../../../core/time/index.ts';
+import { backoffMs, type Clock, type HlcClock, type Timer } from '../../../core/time/index.ts';
 import type { TransportLimits } from '../limits.ts';
 import type { ByteSource, GatewayIdentity, PeerDown, PeerId, PeerState, TransportCounters } from '../types.ts';
 import { DialerHandshake, type Frame, frameFault } from '../wire/index.ts';

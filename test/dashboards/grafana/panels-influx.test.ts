@@ -1,7 +1,7 @@
 import { afterAll, beforeAll } from 'vitest';
+import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { InfluxStore } from '../../../gateway/store/influx/index.ts';
-import { storeTargetSchema } from '../../../gateway/store/target.ts';
 import type { TimeSeriesStore } from '../../../gateway/store/types.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Influxd, startInfluxd } from '../support/influxd.ts';

@@ -1,4 +1,4 @@
-import { escapeName, quoteString } from '../../line-protocol/index.ts';
+import { escapeName, quoteString } from '../../../../core/store-client/index.ts';
 import type { Database, Field, FieldValue, RetentionPolicy } from './types.ts';
 
 const PAGE_ROWS = 4_096;

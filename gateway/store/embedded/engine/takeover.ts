@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { escapeName, quoteString } from '../../line-protocol/index.ts';
+import { escapeName, quoteString } from '../../../../core/store-client/index.ts';
 import type { Engine, FieldType } from './types.ts';
 
 /*

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeFileAtomic } from '../../../../core/files/index.ts';
+import type { Placement } from '../../../../core/store-client/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import type { Placement } from '../../placement.ts';
 import type { Schema } from './member.ts';
 import type { PartSources } from './shared-measurement.ts';
 

@@ -1,8 +1,7 @@
 import type { Logger } from 'pino';
 import { derivedPassword } from '../../../../core/identity/index.ts';
+import { Placement, storeTargetSchema } from '../../../../core/store-client/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import { Placement } from '../../placement.ts';
-import { storeTargetSchema } from '../../target.ts';
 import type { StoreProcessConfig } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
 import { COMPLETENESS, Completeness } from './completeness.ts';

@@ -1,8 +1,13 @@
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import {
+  HttpClient,
+  type HttpRequest,
+  type RawAnswer,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import { FENCE_HEADER, formatFence } from '../../../../core/wire/index.ts';
-import { HttpClient, type HttpRequest, type RawAnswer } from '../../http-client.ts';
-import type { StoreConfig, StoreDeps } from '../../target.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint } from '../influxql/index.ts';
 import { decodeEnds, decodeFolds, decodePoints } from './answers.ts';

@@ -1,4 +1,4 @@
-import { partOf } from '../../placement.ts';
+import { partOf } from '../../../../core/store-client/index.ts';
 import type { Series } from '../engine/index.ts';
 import { compareBytes, parseSeriesKey } from '../line-protocol/index.ts';
 import type { SeriesList } from './member.ts';

@@ -1,4 +1,4 @@
-import { partOf } from '../../placement.ts';
+import { partOf } from '../../../../core/store-client/index.ts';
 import { newLine, parseLineAt, parseSeriesKey } from '../line-protocol/index.ts';
 
 const NEWLINE = 0x0a;

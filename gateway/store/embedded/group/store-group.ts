@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import type { Placement } from '../../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
-import type { Placement } from '../../placement.ts';
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
 import { sourcesByPart } from './completeness.ts';

@@ -1,4 +1,4 @@
-import { escapeName } from '../../line-protocol/index.ts';
+import { escapeName } from '../../../../core/store-client/index.ts';
 import type { ResultSeries, ResultValue } from '../influxql/index.ts';
 import { chunksOf, isLong, type NumberedResult, PIECE_ROWS } from './chunks.ts';
 

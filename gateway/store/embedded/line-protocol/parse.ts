@@ -1,4 +1,4 @@
-import { unescapeFieldName, unquoteString } from '../../line-protocol/index.ts';
+import { unescapeFieldName, unquoteString } from '../../../../core/store-client/index.ts';
 import type { FieldType, FieldValue } from '../engine/types.ts';
 import { isDigit, parseFloat64, parseInt64, parseStamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';

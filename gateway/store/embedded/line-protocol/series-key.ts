@@ -1,4 +1,9 @@
-import { escapeMeasurement, escapeName, unescapeMeasurement, unescapeName } from '../../line-protocol/index.ts';
+import {
+  escapeMeasurement,
+  escapeName,
+  unescapeMeasurement,
+  unescapeName,
+} from '../../../../core/store-client/index.ts';
 
 export interface SeriesKey {
   measurement: string;

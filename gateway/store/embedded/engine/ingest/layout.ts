@@ -1,4 +1,4 @@
-import { escapeName } from '../../../line-protocol/index.ts';
+import { escapeName } from '../../../../../core/store-client/index.ts';
 import type { ParsedLine } from '../../line-protocol/index.ts';
 import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { basicAuthHeader } from '../../core/identity/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { basicAuthHeader } from '../identity/index.ts';
+import type { Clock } from '../time/index.ts';
 import { storeGroupSchema } from './placement.ts';
 
 /** One store that a gateway writes to and reads from. */

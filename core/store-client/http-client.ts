@@ -1,7 +1,6 @@
 import http from 'node:http';
 import https from 'node:https';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { Answer } from './answers.ts';
+import { LatticeError, messageOf } from '../errors/index.ts';
 import { withDeadline } from './deadline.ts';
 import { authorizationOf, type StoreConfig, type StoreDeps } from './target.ts';
 
@@ -12,6 +11,14 @@ export interface HttpRequest {
   contentType?: string;
   headers?: Record<string, string>;
   body?: string | Uint8Array;
+}
+
+/** What the InfluxDB API answers, and what each answer means for the port. */
+export interface Answer {
+  status: number;
+  body: string;
+  /** Whether an InfluxDB (or our store) sent it, rather than a proxy on the way. */
+  isFromInflux: boolean;
 }
 
 /** An answer whose body need not be text. */

@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import type { Clock } from '../time/index.ts';
 
 /**
  * Ends an operation at the latest after timeoutMs, or when one of the signals aborts: `cancel` is called, and the result

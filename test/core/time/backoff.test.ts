@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { BACKOFF, backoffMs, ConnectGate } from '../../../core/device-link/index.ts';
+import { ConnectGate } from '../../../core/device-link/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
+import { BACKOFF, backoffMs } from '../../../core/time/index.ts';
 
 describe('the wait before the next attempt', () => {
   it('doubles up to its bound, half of it at random', () => {

@@ -1,0 +1,14 @@
+export { withDeadline } from './deadline.ts';
+export {
+  escapeMeasurement,
+  escapeName,
+  quoteIdentifier,
+  quoteString,
+  unescapeFieldName,
+  unescapeMeasurement,
+  unescapeName,
+  unquoteString,
+} from './escape.ts';
+export { type Answer, HttpClient, type HttpRequest, type RawAnswer } from './http-client.ts';
+export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
+export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema } from './target.ts';
