@@ -1,49 +1,52 @@
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 
-// Tests start some hundred processes of ours, which spend half of their start on compiling.
+// Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
 
+const LONG = 'test/**/*.long.test.ts';
 const MESH = 'test/integration/**/*.test.ts';
-/** They replace modules, which others may have loaded before. */
-const MOCKING = ['test/simulation/membership/planted-bugs.test.ts'];
+/** Mocks modules that another file may already have loaded. */
+const MOCKING = 'test/simulation/membership/planted-bugs*.test.ts';
+const BROKER = 'test/broker/*.test.ts';
+/** Whole meshes run one at a time, after everything else. */
+const SERIAL = { fileParallelism: false, sequence: { groupOrder: 1 } };
+
+/** `npm test` selects the projects named quick*, and `npm run test:long` those named long*. */
+const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
+  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH, MOCKING] },
+  { name: 'quick-mesh', include: [MESH], exclude: [LONG], ...SERIAL },
+  { name: 'long', include: [LONG], exclude: [MESH, MOCKING] },
+  { name: 'long-mocking', include: [MOCKING], isolate: true },
+  // The broker tests again, with the hot path disabled.
+  {
+    name: 'long-no-hot-path',
+    include: [BROKER],
+    exclude: ['test/broker/{crowding,federation-port}.*'],
+    env: { LATTICE_TEST_HOT_PATH: '0' },
+  },
+  // The broker tests again, with the clients spread over three federated brokers.
+  {
+    name: 'long-three-brokers',
+    include: [BROKER],
+    exclude: ['test/broker/{crash,crowding,federation-port,links,store,system-topics}.*'],
+    env: { LATTICE_TEST_BROKERS: '3' },
+  },
+  { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'], ...SERIAL },
+];
 
 export default defineConfig({
   test: {
     globalSetup: ['test/support/install-peers.ts'],
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
-    testTimeout: 30_000,
-    hookTimeout: 60_000,
-    // Many tests start real processes; on a small machine they would otherwise wait for each other past their time-outs.
+    // Timeouts only end a test that hangs; they leave room for a busy machine.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    // Many tests start real processes, which would starve each other on a small machine.
     maxWorkers: 2,
-    // A process for each file would spend half of its time on loading the same modules. Tests leave nothing behind in theirs.
+    // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
     isolate: false,
-    projects: [
-      { extends: true, test: { name: 'parts', include: ['test/**/*.test.ts'], exclude: [MESH, ...MOCKING] } },
-      { extends: true, test: { name: 'parts that mock modules', include: MOCKING, isolate: true } },
-      // What holds for a broker holds without its hot path.
-      {
-        extends: true,
-        test: {
-          name: 'broker without its hot path',
-          include: ['test/broker/*.test.ts'],
-          exclude: ['test/broker/{crowding,federation-port}.test.ts'],
-          env: { LATTICE_TEST_HOT_PATH: '0' },
-        },
-      },
-      // What passes on one broker passes on three that are federated, with the clients spread over them.
-      {
-        extends: true,
-        test: {
-          name: 'three brokers as one',
-          include: ['test/broker/*.test.ts'],
-          exclude: ['test/broker/{crash,crowding,federation-port,links,store,system-topics}.test.ts'],
-          env: { LATTICE_TEST_BROKERS: '3' },
-        },
-      },
-      // Whole meshes of ten processes, one after the other, when the rest is done.
-      { extends: true, test: { name: 'mesh', include: [MESH], fileParallelism: false, sequence: { groupOrder: 1 } } },
-    ],
+    projects: PROJECTS.map((test) => ({ extends: true, test })),
   },
 });

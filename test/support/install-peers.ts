@@ -1,25 +1,30 @@
 import { spawnSync } from 'node:child_process';
-import { missingPackages } from './peers.ts';
+import type { TestProject } from 'vitest/node';
+import { ARE_PEERS_REQUIRED, missingPackages, type Peer } from './peers.ts';
+
+/** Small packages, which install in seconds. The quick suite uses the other peers only if they are already there. */
+const QUICK_PEERS: readonly Peer[] = ['mosquitto_pub', 'mosquitto_sub', 'curl'];
 
 /**
- * Installs the real programs that tests need, where that is allowed: as root, with Debian's package manager. Elsewhere the
- * tests that need them are skipped by name. LATTICE_TEST_INSTALL=0 leaves the machine as it is.
+ * Installs missing peers when running as root with apt-get, unless LATTICE_TEST_INSTALL=0. Vitest calls this for each project
+ * that has files to run.
  */
-export default function installPeers(): void {
-  const packages = missingPackages();
-  if (packages.length === 0 || process.env['LATTICE_TEST_INSTALL'] === '0') return;
-  const isAllowed = process.getuid?.() === 0 && spawnSync('sh', ['-c', 'command -v apt-get']).status === 0;
-  if (!isAllowed) return;
-  process.stdout.write(`Installing what the tests drive Lattice with: ${packages.join(' ')} …\n`);
-  const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  const install = (): number | null =>
-    spawnSync('apt-get', ['install', '--yes', '--quiet', '--no-install-recommends', ...packages], {
-      stdio: 'ignore',
-      env: environment,
-    }).status;
-  // A fresh machine has no list of packages yet.
-  if (install() !== 0) {
-    spawnSync('apt-get', ['update', '--quiet'], { stdio: 'ignore', env: environment });
-    install();
-  }
+export default function installPeers({ name }: TestProject): void {
+  if (process.env['LATTICE_TEST_INSTALL'] === '0' || process.getuid?.() !== 0) return;
+  const packages = ARE_PEERS_REQUIRED || name.startsWith('long') ? missingPackages() : missingPackages(QUICK_PEERS);
+  if (packages.length === 0 || !aptGet('--version')) return;
+  process.stdout.write(`Installing test peers (LATTICE_TEST_INSTALL=0 disables this): ${packages.join(' ')} …\n`);
+  const install = (): boolean => aptGet('install', '--yes', '--no-install-recommends', ...packages);
+  if (install()) return;
+  // A fresh machine has no package lists yet.
+  aptGet('update');
+  if (install()) return;
+  process.stdout.write('apt-get could not install them.\n');
+  // Keeps the remaining projects from retrying.
+  process.env['LATTICE_TEST_INSTALL'] = '0';
+}
+
+function aptGet(...args: string[]): boolean {
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
+  return spawnSync('apt-get', args, { stdio: 'ignore', env }).status === 0;
 }

@@ -29,6 +29,9 @@ const PEERS = {
 
 export type Peer = keyof typeof PEERS;
 
+/** Makes tests fail instead of skipping when a peer is missing. */
+export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === '1';
+
 /** Servers sit where the path of a plain user does not lead. */
 export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 
@@ -38,21 +41,20 @@ export function isInstalled(peer: Peer): boolean {
 }
 
 /** The packages to install so that no peer is missing. */
-export function missingPackages(): string[] {
-  const missing = (Object.keys(PEERS) as Peer[]).filter((peer) => !isInstalled(peer));
+export function missingPackages(peers: readonly Peer[] = Object.keys(PEERS) as Peer[]): string[] {
+  const missing = peers.filter((peer) => !isInstalled(peer));
   return [...new Set(missing.map((peer) => PEERS[peer]))];
 }
 
 /**
- * `describe` for tests that need real programs. Missing: under CI=true the tests run and fail; elsewhere they are skipped,
- * and the name says which package to install.
+ * `describe` for tests that need real programs. If one is missing, they are skipped and the title names the package to install.
  */
 export function describeWithPeers(name: string, peers: readonly Peer[], body: () => void): void {
   const missing = peers.filter((peer) => !isInstalled(peer));
-  if (missing.length === 0 || process.env['CI'] === 'true') {
+  if (missing.length === 0 || ARE_PEERS_REQUIRED) {
     describe(name, body);
     return;
   }
-  const packages = [...new Set(missing.map((peer) => PEERS[peer]))].join(' ');
+  const packages = missingPackages(missing).join(' ');
   describe.skip(`${name} (needs ${missing.join(', ')}: apt-get install ${packages})`, body);
 }

@@ -1,17 +1,43 @@
-import type { Reporter, TestModule } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 
-/** Closes a run with one plain line, which any tool that reads a log can understand. */
+/** Ends a run with what was skipped and why, and with one plain line of totals for tools that read the log. */
 export default class PlainSummary implements Reporter {
-  onTestRunEnd(modules: readonly TestModule[]): void {
-    const counts = { passed: 0, failed: 0, skipped: 0 };
-    for (const module of modules) {
-      // A module that could not be loaded has no tests, and has failed all the same.
-      if (module.state() === 'failed' && module.children.size === 0) counts.failed++;
-      for (const test of module.children.allTests()) {
-        const { state } = test.result();
-        if (state !== 'pending') counts[state]++;
-      }
-    }
-    process.stdout.write(`\n${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped\n`);
+  #vitest!: Vitest;
+
+  onInit(vitest: Vitest): void {
+    this.#vitest = vitest;
   }
+
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const { passed = [], failed = [], skipped = [] } = Object.groupBy(tests, (test) => test.result().state);
+    // A file that could not be loaded, or whose setup failed, has no failed test.
+    const broken = modules.filter(
+      (module) => module.state() === 'failed' && !failed.some((test) => test.module === module),
+    );
+    const lines = this.#vitest.config.testNamePattern ? [] : skippedLines(skipped);
+    if (!this.#vitest.projects.some(({ name }) => name.startsWith('long'))) {
+      lines.push(
+        'Not run: the slow tests (*.long.test.ts) and the repeated broker tests. Run them with npm run test:long.',
+      );
+    }
+    lines.push(`${passed.length} passed, ${failed.length + broken.length} failed, ${skipped.length} skipped`);
+    process.stdout.write(`\n${lines.join('\n')}\n`);
+  }
+}
+
+function skippedLines(skipped: readonly TestCase[]): string[] {
+  return [...Map.groupBy(skipped, reasonOf)].flatMap(([reason, tests]) => [
+    `Skipped: ${reason}`,
+    ...[...Map.groupBy(tests, ({ module }) => module.relativeModuleId)].map(
+      ([file, { length }]) => `  ${file} (${length})`,
+    ),
+  ]);
+}
+
+/** The note given to `skip()`, else the "(needs …)" that ends the title of the test or of a suite, else the whole title. */
+function reasonOf(test: TestCase): string {
+  const result = test.result();
+  const note = result.state === 'skipped' ? result.note : undefined;
+  return note ?? /\((needs .*?)\)(?: > |$)/s.exec(test.fullName)?.[1] ?? test.fullName;
 }
