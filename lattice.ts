@@ -2,10 +2,14 @@
 import { fileURLToPath } from 'node:url';
 import { Command, CommanderError } from 'commander';
 import { addDeviceCommands } from './core/cli/device-commands.ts';
+import { addDoctorCommand } from './core/cli/doctor-commands.ts';
+import { addDrainCommand } from './core/cli/drain-command.ts';
 import type { Entered } from './core/cli/lock-out.ts';
-import { addMeshCommands } from './core/cli/mesh-commands.ts';
-import { addMessageCommands } from './core/cli/message-commands.ts';
 import { configOption, overrideExits, run } from './core/cli/options.ts';
+import { addPubCommand } from './core/cli/pub-command.ts';
+import { addStatusCommand } from './core/cli/status-command.ts';
+import { addSubCommand } from './core/cli/sub-command.ts';
+import { addTopCommand } from './core/cli/top-command.ts';
 import { addUpCommand } from './core/cli/up-command.ts';
 import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
 import { VERSION } from './core/version.ts';
@@ -13,11 +17,14 @@ import { addSimCommand } from './device-sim/command.ts';
 import { addShimCommand } from './firmware-shim/command.ts';
 import { addFlashCommand } from './firmware-shim/flash/command.ts';
 import { addArtifactCommands } from './gateway/cli/artifact-commands.ts';
-import { addAgreementCommands } from './gateway/cli/commands.ts';
+import { addAuditCommands } from './gateway/cli/audit-commands.ts';
 import { addDeadLetterCommands } from './gateway/cli/dead-letter-commands.ts';
 import { addDetectCommand } from './gateway/cli/detect-command.ts';
 import { addFleetCommands } from './gateway/cli/fleet-commands.ts';
+import { addGatewayCommands } from './gateway/cli/gateway-commands.ts';
 import { addJobsCommands } from './gateway/cli/jobs-commands.ts';
+import { addKvCommands } from './gateway/cli/kv-commands.ts';
+import { addLockCommand } from './gateway/cli/lock-command.ts';
 import { addQueryCommand } from './gateway/cli/query-command.ts';
 import { addRolloutCommands } from './gateway/cli/rollout-commands.ts';
 import { addShadowCommands } from './gateway/cli/shadow-commands.ts';
@@ -50,7 +57,7 @@ another holds the lock, 5 a lock was lost, or a card is half written.`,
 
 /** What parts that know no gateways do for the operator stands in the ledger as well. */
 const entered: Entered = async (data, act, deed) =>
-  (await import('./gateway/cli/index.ts')).enteredIfHeard(data, act, deed);
+  (await import('./gateway/cli/operator-ledger.ts')).enteredIfHeard(data, act, deed);
 
 addUpCommand(program, fileURLToPath(import.meta.url));
 
@@ -72,11 +79,18 @@ program
 
 addSimCommand(program);
 addShimCommand(program);
-addMessageCommands(program);
-addMeshCommands(program, entered);
+addPubCommand(program);
+addSubCommand(program);
+addStatusCommand(program);
+addDoctorCommand(program);
+addDrainCommand(program, entered);
+addTopCommand(program);
 addDeviceCommands(program, entered);
 addFlashCommand(program, entered);
-addAgreementCommands(program);
+addKvCommands(program);
+addLockCommand(program);
+addGatewayCommands(program);
+addAuditCommands(program);
 addFleetCommands(program);
 addShadowCommands(program);
 addShardsCommands(program);

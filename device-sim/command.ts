@@ -77,7 +77,7 @@ Examples:
     )
     .action(
       run(async (options, scenario) => {
-        const { fleetTarget } = await import('../core/cli/index.ts');
+        const { fleetTarget } = await import('../core/cli/fleet-target.ts');
         const { runSim } = await import('./index.ts');
         const target = options.dryRun ? {} : fleetTarget(options);
         const scenarioFile = options.demo ? DEMO_SCENARIO : scenario;

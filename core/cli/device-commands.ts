@@ -34,7 +34,7 @@ Examples:
     )
     .action(
       run(async (options, name, method, params) => {
-        const { deviceCall } = await import('./index.ts');
+        const { deviceCall } = await import('./device-call.ts');
         return deviceCall({ ...options, device: name, method, params });
       }),
     );
@@ -63,7 +63,7 @@ Examples:
     )
     .action(
       run(async (options, name) => {
-        const { deviceLockOut } = await import('./index.ts');
+        const { deviceLockOut } = await import('./lock-out.ts');
         return deviceLockOut(name, options, entered);
       }),
     );

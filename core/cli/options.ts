@@ -49,3 +49,6 @@ export function overrideExits(command: Command): void {
   command.exitOverride();
   for (const each of command.commands) overrideExits(each);
 }
+
+export const qosOption = (): Option =>
+  new Option('--qos <n>', 'quality of service, 0 to 2').default(1).argParser(whole(0, 2));

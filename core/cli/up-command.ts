@@ -46,5 +46,5 @@ Examples:
   $ lattice up --stores 3
   $ lattice up --no-demo --json`,
     )
-    .action(run(async (options) => (await import('./index.ts')).up({ ...options, entry })));
+    .action(run(async (options) => (await import('./up.ts')).up({ ...options, entry })));
 }

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Entered } from '../../core/cli/lock-out.ts';
 import { dataOption, jsonOption, run, whole } from '../../core/cli/options.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { FlashOptions } from './flash.ts';
 import { FIRST_BOOTS } from './plan/first-boots.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
@@ -79,7 +80,11 @@ Examples:
           throw new LatticeError('USAGE', `An image and a target are needed. What could be written: ${found}.`);
         }
         if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
-        const all = { ...options, entered };
+        const { lockOut } = await import('../../core/cli/lock-out.ts');
+        const all: FlashOptions = {
+          ...options,
+          lockOut: (device, issuedSince) => lockOut(device, issuedSince, entered),
+        };
         return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
       }),
     );

@@ -1,6 +1,5 @@
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
-import { type Entered, lockOut } from '../../core/cli/lock-out.ts';
 import { bytes } from '../../core/cli/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
@@ -33,8 +32,8 @@ export interface FlashOptions extends IdentityOptions {
   dryRun: boolean;
   yes: boolean;
   json: boolean;
-  /** How the ledger hears of whom it locks out. */
-  entered: Entered;
+  /** Revokes the device's passwords that were issued before `issuedSince` (Unix time in seconds). */
+  lockOut(device: { data: string; site: string; device: string }, issuedSince: number): Promise<void>;
 }
 
 const GIB = 1024 ** 3;
@@ -173,11 +172,11 @@ function checkReprovision({ passwordFile, siteKeyFile }: FlashOptions): void {
 /** Of the device's passwords only those from this identity's on count. */
 async function lockOutBefore(
   { site, node, password }: NodeIdentity,
-  { data, entered }: Pick<FlashOptions, 'data' | 'entered'>,
+  { data, lockOut }: Pick<FlashOptions, 'data' | 'lockOut'>,
 ): Promise<void> {
   const issuedSince = Number(password.split('.')[0]);
   try {
-    await lockOut({ data, site, device: node }, issuedSince, entered);
+    await lockOut({ data, site, device: node }, issuedSince);
   } catch (cause) {
     const again = `lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
     const detail = `The card of ${node} is ready, but what had the name before still has access (${messageOf(cause)}). Lock it out with: ${again}`;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it, vi } from 'vitest';
-import { status } from '../../../core/cli/index.ts';
+import { status } from '../../../core/cli/status.ts';
 import { basicAuthHeader } from '../../../core/identity/index.ts';
 import { saveEndpoints } from '../../../core/mesh/index.ts';
 import { PASSWORD, startEmbedded, tempFolder, USERNAME } from '../../gateway/store/servers.ts';

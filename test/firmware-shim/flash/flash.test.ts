@@ -6,6 +6,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { lockOut } from '../../../core/cli/lock-out.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { issueOf } from '../../../core/identity/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/mesh/index.ts';
@@ -40,7 +41,7 @@ function options(more: Partial<FlashOptions> = {}): FlashOptions {
       dryRun: false,
       yes: false,
       json: false,
-      entered: (_data, _act, deed) => deed(),
+      lockOut: (device, issuedSince) => lockOut(device, issuedSince, (_data, _act, deed) => deed()),
     },
     ...more,
   };

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { auditList } from '../../../gateway/cli/index.ts';
+import { auditList } from '../../../gateway/cli/audit.ts';
 import { freePort } from '../../support/free-port.ts';
 
 /** A gateway's address; without an answer it takes requests and is silent, as one that was stopped. */
