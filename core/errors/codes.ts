@@ -6,596 +6,576 @@
  */
 export const ERROR_CODES = {
   // configuration and the command line
-  CONFIG_INVALID: {
-    what: 'The configuration has faults.',
-    remedy: 'Mend each path that is listed; all faults are listed at once.',
-  },
+  CONFIG_INVALID: { what: 'The configuration is invalid.', remedy: 'Fix each listed key.' },
   CONFIG_UNREADABLE: {
     what: 'The configuration file cannot be read.',
-    remedy: 'Check the path and the rights of the file.',
+    remedy: "Check the file's path and permissions.",
   },
-  USAGE: { what: 'The command line does not fit.', remedy: 'See --help of the command.' },
+  USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
   UNREACHABLE: {
-    what: 'Nothing answered at the address.',
-    remedy: 'Start the mesh (npm start), or name another --data folder or address.',
+    what: 'The connection failed or was closed.',
+    remedy: 'Start the mesh (npm start), or check the address and the --data folder.',
   },
   PORT_TAKEN: {
-    what: 'Another program listens on a port that the mesh needs.',
-    remedy: 'Stop that program, or choose other ports with --port-base N.',
+    what: 'A required port is already in use.',
+    remedy: 'Stop the program that uses it, or choose other ports with --port-base N.',
   },
   PORT_UNUSABLE: {
-    what: 'The system does not let the mesh listen on a port that it needs.',
-    remedy: 'Choose other ports with --port-base N; those below 1024 need special rights.',
+    what: 'The operating system refused to bind a required port.',
+    remedy: 'Choose other ports with --port-base N; ports below 1024 need privileges.',
   },
   DATA_UNUSABLE: {
-    what: 'The data folder cannot be used.',
-    remedy: 'Check its rights and its disk, or choose another with --data DIR.',
+    what: 'The data folder cannot be read or written.',
+    remedy: 'Check its permissions and disk, or choose another folder with --data DIR.',
   },
   DATA_LOCKED: {
-    what: 'Another Lattice process uses this data folder.',
+    what: 'Another Lattice process has locked this data folder.',
     remedy: 'Stop it, or choose another folder with --data DIR.',
   },
   REFUSED_FOR_SAFETY: {
-    what: 'The action could do harm and was not carried out.',
-    remedy: 'Read the message; it names the option that overrides it, if there is one.',
+    what: 'A safety check blocked the operation.',
+    remedy: 'Fix the cause, or use the override option if the message names one.',
   },
 
-  // writing cards
+  // flashing
   IMAGE_UNUSABLE: {
-    what: 'The file is no image that can be prepared for a Raspberry Pi.',
-    remedy: 'Take an image of Raspberry Pi OS (.img, .img.xz or .zip), downloaded whole.',
+    what: 'The file is not a supported Raspberry Pi image.',
+    remedy: 'Use a complete Raspberry Pi OS image (.img, .img.xz or .zip).',
   },
   FLASH_UNFINISHED: {
-    what: 'The writing of this card was interrupted.',
-    remedy: 'Run the same `lattice flash` again; the card does not boot until it has succeeded.',
+    what: 'Flashing this card was interrupted.',
+    remedy: 'Run the same `lattice flash` command again; the card will not boot until it succeeds.',
   },
   FLASH_DIFFERS: {
-    what: 'What was read back from the card is not what was written.',
-    remedy: 'Try another reader, then another card: worn and forged cards do this.',
+    what: "Verification failed: the card's contents differ from the data written.",
+    remedy: 'Try another card reader, then another card; this one may be worn or counterfeit.',
   },
   RUNTIME_UNAVAILABLE: {
-    what: 'Node.js for the device could not be had.',
-    remedy: 'Connect to a network once, since it is kept afterwards, or name a file with --node-binary.',
+    what: 'The Node.js runtime for the device could not be downloaded or verified.',
+    remedy: 'Retry with internet access (the download is cached), or pass --node-binary FILE.',
   },
 
-  INTERNAL: { what: 'A fault of Lattice itself.', remedy: 'Report it with the log lines around it.' },
+  INTERNAL: { what: 'An internal error occurred.', remedy: 'Report it as a bug, with the surrounding log lines.' },
 
-  // durable log and disk
+  // write-ahead log and disk
   DISK_FULL: {
-    what: 'The disk is full; nothing more is acknowledged until there is room.',
-    remedy: 'Free disk space; work goes on by itself.',
+    what: 'The disk is full; writes are not acknowledged.',
+    remedy: 'Free disk space; writes resume automatically.',
   },
   DISK_FAILED: {
-    what: 'The disk refused a write or a sync.',
-    remedy: 'Check the disk; the process does not acknowledge what it could not sync.',
+    what: 'A disk write or fsync failed.',
+    remedy: 'Check the disk; data that could not be synced was not acknowledged.',
   },
-  LOG_CLOSED: { what: 'The log was used after it was closed.', remedy: 'Report it with the log lines around it.' },
+  LOG_CLOSED: {
+    what: 'The write-ahead log was used after it was closed.',
+    remedy: 'Unless the process was shutting down, report it as a bug, with the surrounding log lines.',
+  },
   LOG_RECORD_TOO_LARGE: {
-    what: 'A record is larger than the log accepts.',
-    remedy: 'Send smaller messages, or raise the limit in the configuration.',
+    what: 'A record exceeds the size limit of the write-ahead log.',
+    remedy: 'Send smaller messages, or raise the configured limit.',
   },
   LOG_FULL: {
-    what: 'The log has reached its bound and its policy is to refuse.',
-    remedy: 'Let its readers catch up, or raise its bound.',
+    what: 'The write-ahead log is full and rejects new records.',
+    remedy: "Wait for the disk and the log's consumers to catch up, or raise its size limit.",
   },
 
   JOURNAL_DAMAGED: {
-    what: 'The journal or the checkpoint of a broker is damaged; the records that the line names are lost.',
-    remedy: 'Check the disk. The broker goes on with what is whole; sessions and retained messages may lack something.',
+    what: "The broker's journal or checkpoint is corrupt; the listed records are lost.",
+    remedy:
+      'Check the disk. The broker continues with the intact records; sessions and retained messages may be incomplete.',
   },
   PROGRESS_DAMAGED: {
-    what: "The file with a gateway's progress is damaged.",
-    remedy: 'The gateway goes on from what its buffer still holds; counts of the past are lost.',
+    what: "The gateway's checkpoint file is corrupt.",
+    remedy: 'Check the disk. The gateway recovers from its buffer; earlier delivery counts are lost.',
   },
 
   BUFFER_DAMAGED: {
-    what: 'Records of the buffer are damaged and were passed over.',
-    remedy: 'Check the disk; the account shows what was lost.',
+    what: "Corrupt records in the gateway's buffer were skipped.",
+    remedy: 'Check the disk; `lattice status` shows how many readings were lost.',
   },
   BUFFER_BOUND: {
-    what: 'The buffer reached a bound, and readings were given up as buffer.atBound or buffer.ageMsMax say; gap records tell which.',
-    remedy: 'Bring the store back, or raise buffer.bytesMax.',
+    what: 'The buffer reached its size or age limit (buffer.atBound, buffer.ageMsMax); readings were dropped and recorded as gaps.',
+    remedy: 'Bring the store back online, or raise buffer.bytesMax or buffer.ageMsMax.',
   },
   BUFFER_UNREADABLE: {
-    what: 'The buffer holds bytes that this version of Lattice cannot read.',
-    remedy: 'They are in the dead letters; another version of Lattice may have written them.',
+    what: 'The buffer contains a record that this version of Lattice cannot decode.',
+    remedy: 'Find it in the dead letters; another version may have written it.',
   },
 
   // broker
-  AUTH_REQUIRED: {
-    what: 'The client gave no user name or no password.',
-    remedy: 'Connect with a user name and a password.',
-  },
+  AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
   AUTH_FAILED: {
-    what: 'The user name or the password is wrong.',
-    remedy: 'Check the credentials; `npm start` prints those of the operator.',
+    what: 'The username or password is incorrect.',
+    remedy: "Check the credentials; `npm start` prints the operator's.",
   },
   AUTH_THROTTLED: {
-    what: 'Too many failed logins from this address.',
-    remedy: 'Wait a few seconds, then try the right password.',
+    what: 'Logins from this address are rate-limited after repeated failures.',
+    remedy: 'Wait a few seconds, then retry with the correct password.',
   },
   TOPIC_FORBIDDEN: {
-    what: 'The account has no right to this topic.',
-    remedy: "Publish below mesh/v1/{site}/{device}/ with the device's own account, or use the operator's.",
+    what: "The account's ACL does not allow this topic.",
+    remedy: "Publish under mesh/v1/{site}/{device}/ with that device's account, or use an operator account.",
   },
   PUBLISH_REFUSED: {
-    what: 'The broker did not take the message.',
-    remedy:
-      "The account may have no right to the topic, the message may be too large, or the broker's disk may be full: see its log.",
+    what: 'The broker rejected the message.',
+    remedy: "Check the broker's log for an ACL denial, an oversized message or a full disk.",
   },
   PACKET_MALFORMED: {
-    what: 'The client sent bytes that MQTT 3.1.1 forbids.',
-    remedy: 'Mend the client; the message names the clause.',
+    what: 'The client sent a packet that violates the MQTT specification.',
+    remedy: 'Fix the client; the message names the violation.',
   },
   PACKET_TOO_LARGE: {
-    what: 'The packet is larger than the broker accepts.',
-    remedy: 'Send less than limits.packetBytesMax, or raise it.',
+    what: "The packet exceeds the broker's size limit.",
+    remedy: 'Send smaller packets, or raise limits.packetBytesMax.',
   },
   PROTOCOL_UNSUPPORTED: {
-    what: 'The client speaks a version of MQTT that the broker does not.',
+    what: "The broker does not support the client's MQTT version.",
     remedy: 'Use MQTT 3.1.1 (protocol level 4).',
   },
   CONNECT_TIMEOUT: {
-    what: 'A client opened a connection and did not send CONNECT in time.',
-    remedy: 'Send CONNECT first and at once.',
+    what: 'A client opened a connection but did not send CONNECT in time.',
+    remedy: 'Send CONNECT as soon as the connection is open.',
   },
   CONNECTIONS_EXHAUSTED: {
-    what: 'The broker has as many connections as it allows.',
-    remedy: 'Raise limits.connectionsMax, or add a broker.',
+    what: 'The broker or console reached its connection limit.',
+    remedy: 'Close unused connections. For a broker, raise limits.connectionsMax or add a broker.',
   },
   CLIENT_ID_TAKEN: {
-    what: 'The client id belongs to another account.',
-    remedy: 'Choose another one: for a device or a gateway its user name, or its user name, a slash and anything.',
+    what: 'The client id belongs to another account, or is too long.',
+    remedy: 'Choose another client id, such as USERNAME or USERNAME/SUFFIX.',
   },
   SESSION_TAKEN_OVER: {
-    what: 'The client has connected again, at another broker; this connection was closed.',
-    remedy: 'Nothing, if the client has moved. Give each client an id of its own if two take turns.',
+    what: 'The same client id connected to another broker, so this connection was closed.',
+    remedy: 'No action is needed if the client moved. If two clients share the id, give each its own.',
   },
   SESSIONS_EXHAUSTED: {
-    what: 'The broker keeps as many sessions as it allows.',
+    what: 'The broker or the account reached its limit of persistent sessions.',
     remedy: 'Connect with a clean session, raise limits.sessionsMax, or let old sessions expire.',
   },
   BROKER_DRAINING: {
-    what: 'The broker is being drained and takes no clients.',
-    remedy: 'Connect to another broker of the site, or end it with `lattice drain BROKER --undo`.',
+    what: 'The broker is draining and refuses new connections.',
+    remedy: 'Connect to another broker of the site, or run `lattice drain BROKER --undo`.',
   },
   CLIENT_MOVED: {
-    what: 'A client went to another broker, since its own drains or the one that it prefers is back.',
-    remedy: 'Nothing needs to be done: what was not acknowledged is sent again.',
+    what: 'A client switched brokers because its broker is draining or its preferred broker is back online.',
+    remedy: 'No action is needed; unacknowledged messages are resent.',
   },
   COMMAND_INVALID: {
-    what: 'A broker was told something that is no command, or by an account that may not command it.',
-    remedy: "Use an operator's account at that broker itself; the form is in core/wire/broker-command.ts.",
+    what: 'A broker command was malformed or unauthorized.',
+    remedy: 'Publish it directly to that broker with an operator account, or use `lattice drain`.',
   },
   SESSION_QUEUE_FULL: {
-    what: 'The queue of a session is full; the oldest messages were dropped and counted.',
-    remedy: 'Let the client connect, or raise limits.sessionQueueMessagesMax.',
+    what: "A session's queue is full; its oldest messages were dropped and counted.",
+    remedy: 'Reconnect the client, or raise limits.sessionQueueMessagesMax.',
   },
   CLIENT_SLOW: {
-    what: 'A client did not read what it was sent in time and was disconnected.',
-    remedy: 'It finds its messages in its session when it comes back.',
+    what: 'A slow consumer stopped reading and was disconnected.',
+    remedy: 'Reconnect the client; a persistent session keeps its queued messages.',
   },
   JOURNAL_SATURATED: {
-    what: 'The broker could not write messages to disk as fast as they came; publishers wait.',
-    remedy: 'Use a faster disk, or fewer messages per second.',
+    what: "The broker's disk cannot keep up; publishers are under backpressure.",
+    remedy: 'Use a faster disk, or lower the message rate.',
   },
   JOURNAL_OLDER: {
-    what: 'Other brokers have had messages from this one that its journal lacks, as after a backup was restored; it began a new life, so that what it publishes now is not taken for those.',
-    remedy: 'Nothing, if a backup was restored. Otherwise look why the data folder went back in time.',
+    what: "The broker's journal lacks messages that it already sent to its peers. It started a new incarnation so that new messages are not discarded as duplicates.",
+    remedy: 'This is expected after restoring a backup. Otherwise, find out why the data folder was rolled back.',
   },
   LINK_BACKLOG_DROPPED: {
-    what: 'Messages that waited for another broker went beyond the bound of the journal or of their age, and were given up and counted.',
-    remedy: 'Bring that broker back, or raise journal.bytesMax or links.backlogAgeMsMax.',
+    what: 'The backlog for a peer broker exceeded its size or age limit; messages were dropped and counted.',
+    remedy: 'Bring that broker back online, or raise journal.bytesMax or links.backlogAgeMsMax.',
   },
   LINK_REFUSED: {
-    what: 'The other broker refused the link.',
-    remedy: "Check that both brokers have the same link secret and know each other's id.",
+    what: 'The peer broker refused the federation link.',
+    remedy: 'Check that both brokers have the same link secret, unique ids, and the correct id for each other.',
   },
   LINK_PROTOCOL: {
-    what: 'The other end of a link sent something that the link protocol forbids.',
+    what: 'The peer broker violated the federation protocol.',
     remedy: 'Check that both brokers run the same version.',
   },
   LINK_CERTIFICATE: {
-    what: 'A certificate of a link cannot be used, or the other end does not accept it.',
-    remedy: 'Check the certFile, keyFile and caFile of both brokers, their dates and the host in the address.',
+    what: "A link's TLS certificate is invalid or was rejected by the peer.",
+    remedy: 'Check certFile, keyFile and caFile on both brokers, the expiry dates, and the hostname in the address.',
   },
   LINK_DOWN: {
-    what: 'The link to another broker is down; messages for it wait on disk.',
-    remedy: 'Start the other broker, or mend the network.',
+    what: 'The link to a peer broker is down; its messages are queued on disk.',
+    remedy: 'Start the peer broker, or check the network.',
   },
   BRIDGE_DOWN: {
-    what: 'A bridge has no connection to the other broker; messages for it wait in its queue.',
-    remedy: 'Start the other broker, or mend the network or the address; the bridge goes on trying.',
+    what: 'A bridge is disconnected from the remote broker; outgoing messages are queued.',
+    remedy: 'Check the remote broker, its address and the network; the bridge reconnects automatically.',
   },
   BRIDGE_REFUSED: {
-    what: 'The other broker does not let a bridge in, or does not let it subscribe.',
-    remedy: 'The message says why: check user name, password, rights and protocolVersion of the bridge.',
+    what: "The remote broker refused the bridge's connection or subscription.",
+    remedy: "Check the bridge's username, password and protocolVersion, and the remote broker's ACL.",
   },
   BRIDGE_LOOP: {
-    what: 'A message went round between brokers and was stopped by a bridge.',
-    remedy: 'Let one broker of a mesh alone run a bridge, and bridge two brokers by one way only.',
+    what: 'A bridge detected a message loop and dropped the message.',
+    remedy: 'Run each bridge on only one broker of the mesh, and keep a single path between bridged brokers.',
   },
 
   // time
   HLC_STAMP_FUTURE: {
-    what: 'Another node stamps with a clock that runs too far ahead of the one here; its stamp was refused and counted.',
-    remedy:
-      'Set the clocks of both machines: the one is ahead or the other behind. What was refused comes by itself then; clock.aheadMsMax is the bound.',
+    what: "A peer's timestamp is more than clock.aheadMsMax ahead of the local clock; it was rejected and counted.",
+    remedy: 'Correct the clocks of both machines; rejected updates then synchronize automatically.',
   },
 
   // readings
   READING_NOT_JSON: {
-    what: 'The payload is not JSON.',
+    what: 'The payload is not valid JSON.',
     remedy: 'Send a JSON object, for example {"temperature":21.5}.',
   },
   READING_SCHEMA: {
-    what: 'The payload is JSON but not a reading.',
-    remedy: 'See docs/devices.md for the form of a reading; the message names the fault.',
+    what: 'The payload is JSON but not a valid reading.',
+    remedy: 'See docs/devices.md for the payload format.',
   },
   READING_NOT_FINITE: {
     what: 'A value is not a finite number.',
-    remedy: 'Leave the metric out when the sensor has no value.',
+    remedy: 'Omit the metric when the sensor has no value.',
   },
   READING_STAMP_FUTURE: {
-    what: 'The time stamp lies too far in the future.',
-    remedy: "Set the device's clock, or leave ts out.",
+    what: 'The timestamp is too far in the future.',
+    remedy: "Set the device's clock, or omit ts.",
   },
   READING_STAMP_PAST: {
-    what: 'The time stamp lies before 2000, so the device had no clock.',
-    remedy: "Set the device's clock, or leave ts out.",
+    what: 'The timestamp is before the year 2000.',
+    remedy: "Set the device's clock and send ts in Unix milliseconds, or omit ts.",
   },
   READING_TOO_LARGE: {
-    what: 'The payload is larger than a reading may be.',
+    what: 'The payload exceeds the size limit for a reading.',
     remedy: 'Send fewer metrics per message.',
   },
   TOPIC_INVALID: {
-    what: 'The topic does not follow mesh/v1/{site}/{device}/{kind}.',
-    remedy: 'Use letters, digits, dot, dash and underscore; no spaces.',
+    what: 'The topic is too long or does not match mesh/v1/{site}/{device}/{kind}.',
+    remedy: 'Use short names of letters, digits, dots, dashes and underscores.',
   },
 
   // store
   STORE_UNREACHABLE: {
-    what: 'The time-series store does not answer.',
-    remedy: "Readings wait in the gateway's buffer; start the store.",
+    what: 'The time-series store is unreachable.',
+    remedy: 'Start the store or check its address; gateways buffer readings in the meantime.',
   },
   STORE_REJECTED: {
-    what: 'The store refused some points.',
-    remedy: "They are in the dead letters with the store's reason.",
+    what: 'The store rejected some points.',
+    remedy: "See `lattice dead-letter` for rejected readings and the store's reasons.",
   },
   STORE_REFUSED: {
-    what: 'The store refused what it was asked to do.',
-    remedy: 'The message has its reason.',
+    what: 'The store rejected the request.',
+    remedy: "Fix the cause given in the store's response, then retry.",
   },
   STORE_MISSES_READINGS: {
-    what: 'A store was away for longer than the buffer has room for it; other stores have what it will lack.',
-    remedy: 'The job `repair` copies it from another store that can be asked; or raise buffer.bytesMax.',
+    what: 'The backlog for an offline store exceeded its share of the buffer; the dropped readings exist only in the other stores.',
+    remedy: 'The `repair` job backfills them from a queryable store. Raise buffer.bytesMax to cover longer outages.',
   },
   STORE_AUTH: {
-    what: 'The store refused the user name or the password.',
+    what: 'The store rejected the username or password.',
     remedy:
-      'Check them: in the address or the options of the command, or as store.username and store.password of the gateway.',
+      "Check the credentials in the URL, the command's options, or the gateway's store.username and store.password.",
   },
   STORE_MEMBER_AWAY: {
-    what: 'A store of a group does not answer, and the request needs it.',
-    remedy: 'Start it. What deletes has to reach every store, or one that comes back would bring it back.',
+    what: 'The request needs a member of the store group that is offline.',
+    remedy: 'Start it. DELETE and DROP need every store online; otherwise repair would restore the data.',
   },
   STORE_PARTS_AWAY: {
-    what: 'All stores that have some part of the data are away, so the answer would not be whole.',
-    remedy: 'Start one of the stores that are named, or ask with partial=true for what the others have.',
+    what: 'Every replica of a partition is offline, so the result would be incomplete.',
+    remedy: 'Start one of the listed stores, or query with partial=true to accept a partial result.',
   },
   STORE_BUSY: {
-    what: 'The embedded store has as much waiting to be written as it allows.',
-    remedy: 'Senders try again by themselves; raise limits.writeQueueBytesMax if it recurs.',
+    what: "The embedded store's write queue is full.",
+    remedy: 'Retry the write (gateways do so automatically); raise limits.writeQueueBytesMax if this recurs.',
   },
   STORE_NOT_FOUND: {
-    what: 'The store has no database or retention policy of that name.',
-    remedy: 'Create it, or mend the name.',
+    what: 'The database or retention policy does not exist.',
+    remedy: 'Create it, or correct the name.',
   },
   QUERY_LIMIT: {
-    what: 'A query would read or return more than the store allows.',
-    remedy: 'Ask for a shorter time, longer groups or fewer series, or raise the limit that the message names.',
+    what: 'The query exceeds a resource limit of the store.',
+    remedy: 'Use a shorter time range, a longer GROUP BY interval or fewer series, or raise the named limit.',
   },
   QUERY_UNSUPPORTED: {
-    what: 'The statement uses something that the embedded store does not know.',
-    remedy: 'The message names the word; use InfluxDB for it.',
+    what: 'The store does not support a feature that the request uses.',
+    remedy: 'Rewrite the query without that feature, or run it on InfluxDB.',
   },
-  QUERY_SYNTAX: { what: 'The store cannot carry out the statement.', remedy: 'The message says why.' },
-  LINE_PROTOCOL: { what: 'A line of line protocol cannot be parsed.', remedy: 'The message names the line.' },
+  QUERY_SYNTAX: { what: 'The InfluxQL statement is invalid.', remedy: 'Correct the statement and retry.' },
+  LINE_PROTOCOL: {
+    what: 'The input is not valid InfluxDB line protocol.',
+    remedy: 'Use the form: measurement,tag=value field=value [timestamp].',
+  },
 
-  // gateways that agree
+  // coordination
   COORDINATION_UNAVAILABLE: {
-    what: 'No majority of the gateways can be reached; nothing was changed.',
-    remedy: 'Start the missing gateways or mend the network between them; `lattice status` names them.',
+    what: 'The gateway cluster has no reachable quorum; nothing was changed.',
+    remedy: 'Start the offline gateways or check the network between them; `lattice status` lists them.',
   },
   COORDINATION_TIMEOUT: {
-    what: 'The gateways did not answer in time; the change may or may not have been made.',
-    remedy: 'Read what is there now, and ask again if it is not what you want.',
+    what: 'The request to the gateway cluster timed out; the change may or may not have been committed.',
+    remedy: 'Check the current state before retrying.',
   },
   COORDINATION_REJECTED: {
-    what: 'The request does not fit: malformed, too large, or too many at once.',
-    remedy: 'The message says which; asking again as it is will not help.',
+    what: 'The request is malformed or too large, or too many requests are in flight.',
+    remedy: 'Correct the request, or send fewer at a time.',
   },
 
-  // jobs of a site
+  // scheduled jobs
   JOB_UNKNOWN: {
-    what: 'The site has no job of that name, or it is off.',
-    remedy: 'See `lattice jobs`; the schedules are in `jobs` of the configuration of the gateways.',
+    what: 'The job does not exist or is disabled.',
+    remedy: 'List jobs with `lattice jobs`; schedules are under `jobs` in the gateway configuration.',
   },
   JOB_RUNNING: {
-    what: 'The job is running, and no run overlaps another.',
-    remedy: 'See in `lattice jobs` when it has ended, and ask again if need be.',
+    what: 'The job is already running; runs cannot overlap.',
+    remedy: 'Retry when `lattice jobs` shows that it has finished.',
   },
   JOBS_ELSEWHERE: {
-    what: 'This gateway does not lead its site, and the leader runs the jobs.',
-    remedy: 'Ask again: `lattice jobs run` finds the leader, which may have just changed.',
+    what: "Jobs run on the site's leader, and this gateway is not the leader.",
+    remedy: 'Retry; `lattice jobs run` finds the current leader.',
   },
 
   // device shadows
   SHADOW_INVALID: {
-    what: 'The request about a device shadow does not fit.',
-    remedy: 'The message names what is wrong; a request is `{ "state": { "desired" or "reported": { … } } }`.',
+    what: 'The device shadow request is invalid.',
+    remedy: 'Send `{ "state": { "desired": { … } } }` or `{ "state": { "reported": { … } } }`.',
   },
   SHADOW_UNKNOWN: {
-    what: 'There is no shadow: nothing was ever desired of the device, or reported by it.',
-    remedy: 'Check the names of the site and the device.',
+    what: 'The device has no shadow: no desired or reported state was ever set.',
+    remedy: 'Check the site and device names.',
   },
-  SHADOW_BUSY: {
-    what: 'Too many changes of shadows are being agreed on at this gateway.',
-    remedy: 'Ask again a little later.',
-  },
+  SHADOW_BUSY: { what: 'Too many shadow updates are in flight on this gateway.', remedy: 'Retry shortly.' },
   SHADOW_VERSION: {
-    what: 'The shadow has another version than the request names; nothing was changed.',
-    remedy: 'Read it, and ask again with the version that it has.',
+    what: "The request's version does not match the shadow's; nothing was changed.",
+    remedy: 'Read the shadow, then retry with its current version.',
   },
 
-  // artifacts and roll-outs
+  // artifacts and rollouts
   ARTIFACT_INVALID: {
-    what: 'What was handed in is not the artifact, or the part of one, that it says to be.',
-    remedy:
-      'Put it there anew with `lattice artifact put`; if it recurs, look after the disk or the network on the way.',
+    what: "The artifact's manifest is malformed, or a chunk failed its integrity check.",
+    remedy: 'Upload it again with `lattice artifact put`; if this recurs, check the disks and the network.',
   },
   ARTIFACT_UNTRUSTED: {
-    what: 'The artifact is not signed by a key that is trusted here.',
+    what: 'The artifact has no valid signature from a trusted key.',
     remedy:
-      'Sign it with the key that the devices have (`lattice artifact put --key`), or give them the key: `updates.keys`.',
+      'Sign it with a key that the devices trust (`lattice artifact put --key`), or add its public key to their `updates.keys`.',
   },
   ARTIFACT_OUTDATED: {
-    what: 'The version is not above those that there were.',
-    remedy: 'Give it a greater version; to go back, put the old contents there under a new one.',
+    what: "The artifact's version is not higher than all previous versions.",
+    remedy: 'Use a higher version; to roll back, upload the old contents under a new version.',
   },
   ARTIFACT_UNKNOWN: {
-    what: 'There is no artifact of that name and version.',
-    remedy: 'See `lattice artifact ls`.',
+    what: 'No artifact has that name and version.',
+    remedy: 'List artifacts with `lattice artifact ls`.',
   },
   ARTIFACT_STORE_FULL: {
-    what: 'The gateways have no room for more artifacts.',
-    remedy: 'Remove some with `lattice artifact rm`, or raise `artifacts.bytesMax` of the gateways.',
+    what: "The gateways' artifact storage is full.",
+    remedy: "Remove artifacts with `lattice artifact rm`, or raise the gateways' `artifacts.bytesMax`.",
   },
 
   ROLLOUT_BUSY: {
-    what: 'Another roll-out of the same program is under way.',
-    remedy: 'Wait for its end, or halt it with `lattice rollout halt`.',
+    what: 'A rollout of this artifact is in progress.',
+    remedy: 'Wait for it to finish, or stop it with `lattice rollout halt`.',
   },
   ROLLOUT_UNKNOWN: {
-    what: 'There is no roll-out of that name, or it is not in a state for that.',
+    what: 'The rollout does not exist, or its state does not allow this operation.',
     remedy: 'See `lattice rollout status`.',
   },
   UPDATE_WAITS: {
-    what: 'A device could not fetch its new release yet; it tries again.',
-    remedy: 'See that the gateways can be reached from the device: `artifacts.url` of each is where it asks.',
+    what: 'The device could not download its OTA update and will retry.',
+    remedy: "Check that the device can reach each gateway's `artifacts.url`.",
   },
   UPDATE_UNHEALTHY: {
-    what: 'A new release was not well on a device, which runs the one before again.',
-    remedy: 'The reason says what was missing; mend the release and put it there under a new version.',
+    what: 'The release failed its health check, and the device rolled back.',
+    remedy: 'Fix the reported failure and upload the release under a new version.',
   },
 
-  // state that merges
+  // shared state (CRDTs)
   STATE_DELTA_INVALID: {
-    what: 'What a gateway sent of the shared state is malformed, or says what its sender cannot know; nothing of it was taken.',
-    remedy: 'Run the same version on all gateways; if they do, report it with the gateway and the message.',
+    what: 'A gateway sent a malformed or causally inconsistent CRDT delta; it was discarded.',
+    remedy: 'Run the same version on all gateways; if they already do, report it as a bug, with the log line.',
   },
   STATE_VALUE_INVALID: {
-    what: 'The shared state does not take this value: too large, no JSON, or its name is too long.',
-    remedy: 'Values have at most 64 KiB and names 512 bytes.',
+    what: 'A value, name or version token for the shared state is invalid.',
+    remedy: 'Use JSON values of at most 64 KiB and names of at most 512 bytes; pass version tokens back unchanged.',
   },
   STATE_FULL: {
-    what: 'The shared state has as many documents as it may have; nothing new is taken, what is there can be changed.',
-    remedy: 'Remove devices that are gone, or raise `state.docsMax` on every gateway.',
+    what: 'The shared state reached its document limit; only existing documents can be updated.',
+    remedy: 'Remove retired devices, or raise `state.docsMax` on every gateway.',
   },
   STATE_BEHIND: {
-    what: 'This gateway has not seen yet what the version asked for says, and did not see it in time.',
-    remedy: 'Ask again, or ask the gateway that gave the version.',
+    what: "This gateway's replica did not catch up with the requested version in time.",
+    remedy: 'Retry, or send the request to the gateway that returned that version.',
   },
-  QUERY_INVALID: {
-    what: 'This is no question that the gateways can answer.',
-    remedy: 'The message says where it goes wrong; `lattice query --help` has examples.',
-  },
+  QUERY_INVALID: { what: 'The fleet query is invalid.', remedy: 'See `lattice query --help` for examples.' },
   STATE_DAMAGED: {
-    what: 'The state on disk cannot be read whole.',
-    remedy:
-      'The gateway goes on under a new name and takes the state from the others; nothing needs to be done unless it is alone.',
+    what: "The gateway's copy of the shared state is corrupt or was rolled back.",
+    remedy: 'The gateway resynchronizes from its peers as a new replica; no action is needed unless it has no peers.',
   },
 
-  OPERATOR_REQUIRED: {
-    what: 'This account may read what the gateways agree on, and not change it.',
-    remedy: "Use an operator's account.",
-  },
+  OPERATOR_REQUIRED: { what: 'This operation requires the operator role.', remedy: 'Use an operator account.' },
   KEY_RESERVED: {
-    what: "Keys that begin with lattice/ are the mesh's own and are not changed by hand.",
-    remedy: 'Choose another key, or use the command that is made for it.',
+    what: 'Keys under lattice/ are reserved for internal use.',
+    remedy: 'Choose another key, or use the command that manages this one.',
   },
   LEASE_NOT_FOUND: {
-    what: 'The lease has ended, and what hung on it is gone.',
-    remedy: 'Begin again with a new lease; whatever was done under the old one needs its fencing token checked.',
+    what: 'The lease expired or was revoked; its keys were deleted.',
+    remedy: 'Acquire a new lease, and check the fencing token of any work done under the old one.',
   },
   REVISION_COMPACTED: {
-    what: 'The history before that revision has been compacted away.',
-    remedy: 'Read the present state, and watch from its revision on.',
+    what: 'The requested revision has been compacted.',
+    remedy: 'Read the current state, then watch from its revision.',
   },
   REVISION_IN_FUTURE: {
-    what: 'The store has not reached that revision yet.',
-    remedy: 'Use a revision that the store has given you.',
+    what: 'The requested revision is newer than the current revision of the KV store.',
+    remedy: 'Use a revision that the KV store has returned.',
   },
   FENCED: {
-    what: 'The request carries the token of an earlier holder; somebody else holds the lock or leads by now.',
-    remedy: 'Stop what you do in the name of that token, and take part in the election or the lock again.',
+    what: 'The fencing token is stale; the lock or leadership has passed to another holder.',
+    remedy: 'Stop using the token, then reacquire the lock or rejoin the election.',
   },
   LOCK_TIMEOUT: {
-    what: 'Somebody else held the lock for as long as you were willing to wait.',
-    remedy: 'Wait longer with --timeout-s, or see who holds it with `lattice kv get locks/ --prefix`.',
+    what: 'The lock was not acquired before the timeout.',
+    remedy: 'Raise --timeout-s, or find the holder with `lattice kv get locks/ --prefix`.',
   },
   LOCK_LOST: {
-    what: 'The lock was lost while it was in use: its lease ended.',
-    remedy: 'Begin again; what was written with the old fencing token is refused where tokens are checked.',
+    what: 'The lock was lost because its lease expired or was revoked.',
+    remedy: 'Reacquire the lock; resources that check fencing tokens reject the old token.',
   },
   RAFT_STORAGE_DAMAGED: {
-    what: "This gateway's copy of the agreed log is damaged where others may rely on it.",
+    what: "This gateway's Raft storage is corrupt and may have lost acknowledged entries.",
     remedy: 'Remove the member with `lattice gateway remove`, empty its consensus folder, and add it again.',
   },
   RAFT_PROPOSAL_DROPPED: {
-    what: 'The leader did not take the change: there is none, it hands over, or too much is under way.',
-    remedy: 'Ask again in a moment.',
+    what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',
+    remedy: 'Retry shortly.',
   },
   MEMBER_CHANGE_REFUSED: {
-    what: 'That change of the members cannot be made now.',
-    remedy: 'The message says why; see the members with `lattice gateway list`.',
+    what: 'The cluster membership change was rejected.',
+    remedy: 'Check the current members with `lattice gateway list`.',
   },
   MEMBERSHIP_MESSAGE_INVALID: {
-    what: 'A message about who is alive does not fit its format.',
-    remedy: 'Nothing of it was taken. See that all gateways of the site are of one version.',
+    what: 'A malformed SWIM membership message was discarded.',
+    remedy: 'Check that all gateways of the site run the same version.',
   },
   MEMBERSHIP_PACKET_REFUSED: {
-    what: 'A packet about who is alive was refused.',
-    remedy: 'See its reason. A forged one means that somebody without the key of the site can reach the port.',
+    what: 'A SWIM membership packet was rejected.',
+    remedy: 'Check the logged reason; "forged" means that a sender without the site key can reach the port.',
   },
   PEER_REFUSED: {
-    what: 'The other end of a connection between gateways is not who it should be, or speaks another version.',
-    remedy: 'Check the address, that both gateways have the key of the same site, and that both run this version.',
+    what: 'The handshake with a peer gateway failed: wrong identity, key or protocol version.',
+    remedy: 'Check the address, and that both gateways have the same site key and version.',
   },
   PEER_FRAME_INVALID: {
-    what: 'A gateway sent what is no frame of the protocol; the connection was closed.',
-    remedy: 'It is opened again by itself; if this returns, something else listens on that port or changes the bytes.',
+    what: 'A peer gateway sent an invalid frame; the connection was closed.',
+    remedy: 'The gateway reconnects automatically; if this recurs, check for another service or a proxy on that port.',
   },
   RPC_TIMEOUT: {
-    what: 'The other gateway did not answer before the deadline.',
-    remedy: 'It may have done what was asked; ask again with the same request id, which is carried out once.',
+    what: 'The peer gateway did not respond before the deadline.',
+    remedy: 'The request may have been executed; retry with the same request id, which is deduplicated.',
   },
   RPC_UNREACHABLE: {
-    what: 'The other gateway cannot be reached.',
-    remedy: 'Check that it runs, its address, and the network between.',
+    what: 'The peer gateway is unreachable.',
+    remedy: 'Check that it is running, then its address and the network.',
   },
-  RPC_FAILED: {
-    what: 'The other gateway could not carry out the request.',
-    remedy: 'The message says why.',
-  },
+  RPC_FAILED: { what: 'The request to a peer gateway failed.', remedy: 'Check the logs of both gateways.' },
   TRANSACTION_ABORTED: {
-    what: 'A change over several sites was given up; it was made at none of them.',
-    remedy: 'The message names the site and the reason; try again when it is mended.',
+    what: 'The multi-site transaction was aborted; no site was changed.',
+    remedy: 'Fix the reported cause, then retry.',
   },
   TRANSACTION_IN_DOUBT: {
-    what: 'A change over several sites is prepared and its outcome is not known here yet.',
-    remedy: 'Nothing to do: it settles by itself once the group that decides has a majority.',
+    what: 'The multi-site transaction is prepared, but its outcome is not yet known here.',
+    remedy: 'No action is needed; it resolves once the deciding cluster has a quorum.',
   },
   AUTHOR_REVOKED: {
-    what: 'Whoever signs with this key was revoked.',
+    what: 'This audit log signing key was revoked.',
     remedy:
-      'If that was a mistake, or the machine is trusted again, remove its key (operator.key, or the ledger.key of a gateway): it gets a new one.',
+      "If the machine is trusted again, delete its key (operator.key, or a gateway's ledger.key) so that a new one is generated.",
   },
   LEDGER_INVALID: {
-    what: 'The ledger of administrative acts does not hold together.',
-    remedy: 'The first bad entry is named; compare with the copy of another gateway.',
+    what: 'The audit log failed verification.',
+    remedy: "Compare the first invalid entry with another gateway's copy.",
   },
 
   // devices
-  SCENARIO_INVALID: { what: 'The scenario has faults.', remedy: 'Mend each path that is listed.' },
+  SCENARIO_INVALID: { what: 'The simulation scenario is invalid.', remedy: 'Fix each listed problem.' },
   SIM_QUEUE_FULL: {
     what: "A simulated device's queue is full; its oldest readings were dropped and counted.",
-    remedy: 'Mend the connection to the broker, or raise queueReadingsMax of the scenario.',
+    remedy: "Restore the broker connection, or raise the scenario's queueReadingsMax.",
   },
   SHIM_RING_FULL: {
-    what: "The shim's buffer is full; the oldest readings were dropped and counted.",
-    remedy: 'Mend the connection to the broker, or raise buffer.bytesMax.',
+    what: "The shim's buffer is full; readings were dropped and counted.",
+    remedy: 'Restore the broker connection, or raise buffer.bytesMax.',
   },
   SOCKET_INPUT: {
-    what: 'A local program sent something that is no reading.',
+    what: "A local program sent an invalid reading to the shim's socket.",
     remedy: 'Send InfluxDB line protocol or one JSON object per line.',
   },
   DEVICE_UNKNOWN: {
-    what: 'No device of that name has ever said that it is there; nothing was asked of any.',
-    remedy: 'Check its name and its site; `lattice sub` shows who publishes.',
+    what: 'No device with that name has published its status; the call was not sent.',
+    remedy: 'Check the site and device names; `lattice sub` shows which devices are publishing.',
   },
-  DEVICE_OFFLINE: {
-    what: 'The device has no connection to the mesh; nothing was asked of it.',
-    remedy: 'Ask again when it is back.',
-  },
-  DEVICE_METHOD_UNKNOWN: {
-    what: 'The device does not know that method.',
-    remedy: 'The message names those that it knows.',
-  },
+  DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
+  DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
   DEVICE_ARGUMENTS_INVALID: {
-    what: 'The method does not take these arguments; nothing was done.',
-    remedy: 'The message says which, and why.',
+    what: "The method's arguments are invalid; the call was not executed.",
+    remedy: 'Correct the arguments and retry.',
   },
   DEVICE_CALL_LATE: {
-    what: 'The device did not answer before the deadline, or heard the call only after it.',
-    remedy: 'It may have done what was asked. Ask again with the same --id: it is done once, and the answer is kept.',
+    what: 'The call timed out, or reached the device after its deadline.',
+    remedy:
+      'It may have been executed. Retry with the same --id: the device executes each id once and caches the response.',
   },
   DEVICE_CALL_INTERRUPTED: {
-    what: 'The device stopped in the middle of what was asked; it may be done or not, and is not done again.',
-    remedy: 'See how things stand there, and ask anew, without --id, if need be.',
+    what: 'The device stopped during the call; the outcome is unknown, and the call is not retried.',
+    remedy: "Check the device's state, then call again without --id if needed.",
   },
-  DEVICE_CALL_FAILED: { what: 'The device could not do what was asked.', remedy: 'The message says why.' },
+  DEVICE_CALL_FAILED: { what: 'The call failed on the device.', remedy: 'Fix the reported cause, then retry.' },
   DEVICE_BUSY: {
-    what: 'The device has as many calls under way as it takes; this one was not begun.',
-    remedy: 'Ask again a little later.',
+    what: 'The device reached its limit of concurrent calls; this call was not started.',
+    remedy: 'Retry shortly.',
   },
 
   // time
   TIME_REFERENCE_UNREACHABLE: {
-    what: 'No time server gives an answer that can be used.',
-    remedy: 'The message says why for each; check their addresses, and that UDP to port 123 is let through.',
+    what: 'No NTP server returned a usable response.',
+    remedy: 'Check the server addresses, and that the firewall allows outbound UDP to port 123.',
   },
   TIME_REFERENCE_DISAGREEMENT: {
-    what: 'The time servers contradict each other, and none is followed, since no majority agrees.',
-    remedy: 'Find out which is wrong; name three independent servers or more, so that one can be outvoted.',
+    what: 'No majority of the NTP servers agrees, so none is used.',
+    remedy: 'Configure at least three independent servers, so that a wrong one is outvoted.',
   },
   TIME_SERVER_WRONG: {
-    what: 'A time server contradicts the majority of them and is not followed.',
-    remedy: 'Mend its clock, or name another server in its place.',
+    what: 'An NTP server disagrees with the majority (a falseticker) and is ignored.',
+    remedy: 'Correct its clock, or configure another server.',
   },
   TIME_SERVER_REFUSES: {
-    what: 'A time server does not want to be asked by this gateway; it is not asked again.',
-    remedy: 'Name another server, or have this gateway allowed there, and start the gateway again.',
+    what: "An NTP server denied access (kiss-o'-death); polling it has stopped.",
+    remedy: 'Configure another server or allow this gateway on that one, then restart the gateway.',
   },
   TIME_SYSTEM_UNSYNCHRONISED: {
-    what: "Nothing keeps the machine's own clock right, so it is no reference.",
-    remedy: 'Start chrony or systemd-timesyncd and let it reach its servers, or name NTP servers to Lattice.',
+    what: 'The system clock is not synchronized and cannot serve as a reference.',
+    remedy: 'Run chrony or systemd-timesyncd with reachable servers, or configure NTP servers in time.reference.',
   },
 
   CLOCK_MESSAGE_REFUSED: {
-    what: 'A message or a probe about time was refused.',
-    remedy: 'See its reason. A forged one means that somebody without the key of the site can reach the port.',
+    what: 'A clock synchronization message or probe was rejected.',
+    remedy: 'Check the logged reason; "forged" means that a sender without the site key can reach the port.',
   },
   CLOCK_DISAGREEMENT: {
     what: "No majority of the gateways' clocks agrees within time.gammaMs.",
-    remedy: 'See lattice time; set the clocks of the machines that are off, or name a reference (time.reference).',
+    remedy: 'Find the outliers with `lattice time` and correct their clocks, or configure time.reference.',
   },
   CLOCK_UNCERTAIN: {
-    what: "The uncertainty of the mesh's time is beyond time.uncertaintyMsMax.",
-    remedy: 'See lattice time: whether a gateway is cut off, or the reference outside is away.',
+    what: 'The uncertainty of mesh time exceeds time.uncertaintyMsMax.',
+    remedy: 'Check `lattice time` for a partitioned gateway or an unreachable reference.',
   },
   TIME_NOT_MASTER: {
-    what: 'This gateway is not the master of the time of the mesh, which alone can set it.',
-    remedy: 'Ask the gateway that the message names; `lattice time` shows which it is.',
+    what: 'Only the time master can set mesh time, and this gateway is not the master.',
+    remedy: 'Send the request to the master shown by `lattice time`.',
   },
   TIME_NO_REFERENCE: {
-    what: 'The master has no reference outside, or has not heard from it lately.',
-    remedy: 'Give the gateways a reference in their configuration, or see in `lattice time` why it is silent.',
+    what: 'The time master has no recent sample from an external reference.',
+    remedy: 'Configure time.reference on the gateways, or check its status with `lattice time`.',
   },
 
   SHARDS_WITHOUT_STAND_BY: {
-    what: 'The readings of some devices are at one gateway alone until they are stored; when it dies they wait for its return.',
-    remedy: 'Start the gateways that are away, or add one; `lattice shards` shows who has what.',
+    what: 'Some shards have no standby; if their owner fails, its buffered readings are delayed until it restarts.',
+    remedy: 'Start the offline gateways, or add one; `lattice shards` shows the assignments.',
   },
 } as const satisfies Record<string, { what: string; remedy: string }>;
 
