@@ -1,5 +1,4 @@
 #!/usr/bin/env node
-import { fileURLToPath } from 'node:url';
 import { Command, CommanderError } from 'commander';
 import { addDeviceCommands } from './core/cli/device-commands.ts';
 import { addDoctorCommand } from './core/cli/doctor-commands.ts';
@@ -59,7 +58,7 @@ another holds the lock, 5 a lock was lost, or a card is half written.`,
 const entered: Entered = async (data, act, deed) =>
   (await import('./gateway/cli/operator-ledger.ts')).enteredIfHeard(data, act, deed);
 
-addUpCommand(program, fileURLToPath(import.meta.url));
+addUpCommand(program, import.meta.filename);
 
 program
   .command('broker')

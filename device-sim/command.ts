@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { dataOption, factor, jsonOption, run, whole } from '../core/cli/options.ts';
@@ -80,7 +82,7 @@ Examples:
         const { fleetTarget } = await import('../core/cli/fleet-target.ts');
         const { runSim } = await import('./index.ts');
         const target = options.dryRun ? {} : fleetTarget(options);
-        const scenarioFile = options.demo ? DEMO_SCENARIO : scenario;
+        const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
         // Nobody reads the summary of the demo.
         return runSim({ ...options, ...target, scenarioFile, check: options.check && !options.demo });
       }),
@@ -100,4 +102,10 @@ Examples:
         return scoreFiles(truth, alerts, options);
       }),
     );
+}
+
+/** `device-sim/scenarios/NAME` means the scenario that ships with Lattice, unless the working directory has such a file. */
+function findScenario(path: string): string {
+  const name = /^(?:\.\/)?device-sim\/scenarios\/([^/]+)$/.exec(path)?.[1];
+  return name === undefined || existsSync(path) ? path : join(dirname(DEMO_SCENARIO), name);
 }

@@ -1,10 +1,13 @@
 import { fileURLToPath } from 'node:url';
 import { LatticeError } from '../../core/errors/index.ts';
+import { prebuilt } from '../../core/prebuilt.ts';
 
 const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
 
 /** The shim with all that it imports, as one JavaScript module. */
 export async function bundleShim(): Promise<string> {
+  const built = prebuilt('shim.mjs');
+  if (built !== undefined) return built;
   const { rolldown } = await import('rolldown');
   const bundle = await rolldown({ input: ENTRY, platform: 'node', logLevel: 'silent' });
   try {

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire, stripTypeScriptTypes } from 'node:module';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { prebuilt } from '../../../core/prebuilt.ts';
 
 /** A file of the page, ready to send. */
 export interface Asset {
@@ -27,6 +28,8 @@ const CONTENT_TYPES: Record<string, string> = {
  * without a build step; nothing but these paths can be asked for, so no path can lead out of the folder.
  */
 export function loadAssets(): Map<string, Asset> {
+  const built = prebuilt('console-assets.json');
+  if (built !== undefined) return new Map(JSON.parse(built));
   const assets = new Map<string, Asset>();
   for (const name of readdirSync(WEB_DIR)) {
     if (extname(name) in CONTENT_TYPES) assets.set(`/${name}`, readAsset(join(WEB_DIR, name)));

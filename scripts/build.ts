@@ -1,0 +1,81 @@
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { build, type Plugin } from 'rolldown';
+import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
+import { loadAssets } from '../dashboards/console/http/assets.ts';
+import { bundleShim } from '../firmware-shim/flash/shim-bundle.ts';
+import packageJson from '../package.json' with { type: 'json' };
+
+/*
+ * Builds dist/: Node.js does not run TypeScript under node_modules, and a mesh starts much faster from a few large files than from
+ * a thousand modules in each process. Data files stay beside their sources and are listed under "files" in package.json.
+ */
+const NOT_SOURCE = ['node_modules', 'dist', 'test', 'docs'];
+/** Dependencies that read their own files or load native code. The others are bundled. */
+const EXTERNAL = ['etcd3', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
+
+// stripTypeScriptTypes() warns that it is experimental.
+process.removeAllListeners('warning');
+process.chdir(join(import.meta.dirname, '..'));
+const folders = [...new Set(globSync('*/*.ts', { exclude: NOT_SOURCE }).map((file) => dirname(file)))];
+// Taken first, so that an edit during the build leaves it stale.
+const sources = globSync(['lattice.ts', 'package{,-lock}.json', ...folders.map((folder) => `${folder}/**`)]);
+const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint(path)]));
+const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts'], { exclude: NOT_SOURCE });
+
+rmSync('dist', { recursive: true, force: true });
+const { output } = await build({
+  input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
+  platform: 'node',
+  external: EXTERNAL,
+  plugins: [sourceUrls()],
+  onLog(_level, { code, message }) {
+    if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
+  },
+  output: { dir: 'dist', chunkFileNames: 'chunks/[name]-[hash].js', keepNames: true, comments: false },
+});
+writeFileSync('dist/shim.mjs', await bundleShim());
+writeFileSync('dist/console-assets.json', JSON.stringify([...loadAssets()]));
+writeFileSync(
+  'dist/THIRD-PARTY-LICENSES',
+  licenses(output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))),
+);
+writeFileSync(MANIFEST, JSON.stringify(fingerprints));
+
+/**
+ * Keeps `import.meta.url` pointing at the source file's place in the package, so that data files are found. A module named by
+ * `new URL('worker.ts', import.meta.url)` is built as an entry, and the URL points at the result.
+ */
+function sourceUrls(): Plugin {
+  const urlOf = (path: string): string =>
+    `new URL(${JSON.stringify(path)}, import.meta.resolve('${packageJson.name}/package.json'))`;
+  return {
+    name: 'source-urls',
+    transform: {
+      filter: { id: /\.ts$/, code: 'import.meta.url' },
+      handler(code, id) {
+        return code
+          .replace(/new URL\(\s*'([^']+\.ts)',\s*import\.meta\.url,?\s*\)/g, (_match, path: string) => {
+            const worker = join(dirname(id), path);
+            const fileName = relative('.', worker).replace(/\.ts$/, '.js');
+            this.emitFile({ type: 'chunk', id: worker, fileName });
+            return urlOf(`dist/${fileName}`);
+          })
+          .replaceAll('import.meta.url', `${urlOf(relative('.', id))}.href`);
+      },
+    },
+  };
+}
+
+/** The name, version and license text of every package that one of the modules belongs to. */
+function licenses(moduleIds: readonly string[]): string {
+  const packages = new Set(moduleIds.flatMap((id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
+  const notices = [...packages].sort().map((cwd) => {
+    const read = (file: string): string => readFileSync(join(cwd, file), 'utf8');
+    const { name, version, license } = JSON.parse(read('package.json'));
+    return [`${name} ${version} (${license})`, ...globSync('{LICEN,licen,Licen,NOTICE}*', { cwd }).map(read)].join(
+      '\n\n',
+    );
+  });
+  return notices.join('\n\n----------\n\n');
+}

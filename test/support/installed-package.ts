@@ -1,0 +1,54 @@
+import { execFile } from 'node:child_process';
+import { cp, mkdir, symlink } from 'node:fs/promises';
+import { delimiter, dirname, join, relative } from 'node:path';
+import { promisify } from 'node:util';
+
+const ROOT = join(import.meta.dirname, '../..');
+const NOT_COPIED = ['.git', '.lattice', '.artifacts', 'node_modules', 'dist'];
+
+/** For a hook or test that builds and installs the package. */
+export const INSTALL_TIMEOUT_MS = 600_000;
+
+/** The environment of the user's shell: `node` is the one that ran npm, which may be older than the tests' own. */
+export function userEnv(): NodeJS.ProcessEnv {
+  const node = process.env['npm_node_execpath'] ?? process.execPath;
+  return { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` };
+}
+
+/** Runs a program as the user would; resolves with its output, and rejects unless it exits with 0. */
+export function runAsUser(
+  cwd: string,
+  program: string,
+  ...args: string[]
+): Promise<{ stdout: string; stderr: string }> {
+  return promisify(execFile)(program, args, { cwd, env: userEnv() });
+}
+
+/** Copies the working tree, so that a build never replaces the checkout's own. */
+export async function copyCheckout(target: string): Promise<void> {
+  await cp(ROOT, target, { recursive: true, filter: (path) => !NOT_COPIED.includes(relative(ROOT, path)) });
+}
+
+/** Runs `npm pack` on a copy of the working tree in `folder`/source; resolves with the tarball's path. */
+export async function packTarball(folder: string): Promise<string> {
+  const source = join(folder, 'source');
+  await copyCheckout(source);
+  await symlink(join(ROOT, 'node_modules'), join(source, 'node_modules'));
+  const { stdout } = await runAsUser(source, 'npm', 'pack', '--silent', '--pack-destination', folder);
+  return join(folder, stdout.trim());
+}
+
+/**
+ * Installs the package below `folder`, which the caller removes; resolves with the path of its `lattice` executable.
+ * `spec` is what npm installs, by default a tarball of the working tree. Needs npm's registry or cache.
+ */
+export async function installLattice(
+  folder: string,
+  options: { spec?: string; global?: boolean } = {},
+): Promise<string> {
+  const { spec = await packTarball(folder), global = false } = options;
+  await mkdir(folder, { recursive: true });
+  const flags = ['--prefix', folder, '--prefer-offline', '--no-audit', '--no-fund', ...(global ? ['--global'] : [])];
+  await runAsUser(folder, 'npm', 'install', ...flags, spec);
+  return join(folder, global ? 'bin' : 'node_modules/.bin', 'lattice');
+}
