@@ -3,7 +3,7 @@ import { accountSchema } from '../core/identity/index.ts';
 import { timeServerSchema } from '../core/mesh-clock/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../core/time/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../core/wire/index.ts';
-import { bridgesSchema } from './bridge/index.ts';
+import { bridgesSchema } from './bridge/config.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from './federation/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore');

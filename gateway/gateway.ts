@@ -1,13 +1,11 @@
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
-import type { Logger } from 'pino';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import { Authenticator, derivedPassword } from '../core/identity/index.ts';
 import { type DurableLog, openLog } from '../core/log/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
-import type { Random } from '../core/random/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../core/time/index.ts';
+import { delay, repeat, type Timer } from '../core/time/index.ts';
 import {
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
@@ -28,15 +26,17 @@ import { withMembership } from './membership/index.ts';
 import { type Recovered, recover } from './progress/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './store/index.ts';
 import { GatewayTopics } from './time-topics.ts';
-import { bufferDirectoryOf, FleetParts, progressFileOf, Readings, ShardParts, SiteParts } from './wiring/index.ts';
+import {
+  bufferDirectoryOf,
+  FleetParts,
+  type GatewayDeps,
+  progressFileOf,
+  Readings,
+  ShardParts,
+  SiteParts,
+} from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-
-export interface GatewayDeps {
-  clock: Clock;
-  random: Random;
-  log: Logger;
-}
 
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
 export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<Service> {

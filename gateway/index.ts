@@ -1,3 +1,3 @@
 export { type GatewayConfig, gatewayConfigSchema } from './config.ts';
 export { runGateway } from './main.ts';
-export { runStore } from './store/index.ts';
+export { runStore } from './store/main.ts';

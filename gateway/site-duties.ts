@@ -4,7 +4,6 @@ import { type Clock, delay } from '../core/time/index.ts';
 import type { GatewayStatus } from '../core/wire/index.ts';
 import type { Agreement } from './agreement/index.ts';
 import type { GatewayConfig } from './config.ts';
-import type { GatewayDeps } from './gateway.ts';
 import {
   fillJobMetrics,
   type Job,
@@ -20,6 +19,7 @@ import { enrolAuthor, type LedgerAuthor, siteRootKey } from './ledger/index.ts';
 import { keepMsOf, retentionJob, rollupJob, type TouchedMinutes, TouchReporter } from './rollups/index.ts';
 import { MapKeeper, type Suspicions } from './shards/index.ts';
 import { asFencedStore, type RepairSide, repairPairs, type TimeSeriesStore } from './store/index.ts';
+import type { GatewayDeps } from './wiring/deps.ts';
 
 const ENROL_AGAIN_MS = 1_000;
 

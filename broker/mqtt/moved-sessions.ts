@@ -1,6 +1,13 @@
-import type { GivenSession, MovedDelivery, MoveStore, SessionImage } from '../sessions/index.ts';
-import { encodeMoved } from '../sessions/index.ts';
-import { type BrokerRecord, type Delivery, identityOf, type Session, type StoredSubscription } from '../state/index.ts';
+import type { GivenSession, MoveStore } from '../sessions/index.ts';
+import type { MovedDelivery, SessionImage } from '../state/index.ts';
+import {
+  type BrokerRecord,
+  type Delivery,
+  encodeMoved,
+  identityOf,
+  type Session,
+  type StoredSubscription,
+} from '../state/index.ts';
 import type { BrokerStore } from '../store/index.ts';
 
 export interface MovedSessionsOptions {

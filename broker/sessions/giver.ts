@@ -1,6 +1,6 @@
+import { encodeMoved, type MovedDelivery, pagesOf, type SessionImage } from '../state/index.ts';
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
 import { PAGE_BYTES } from './move-protocol.ts';
-import { encodeMoved, type MovedDelivery, pagesOf, type SessionImage } from './moved.ts';
 
 /** A kept session, as the broker that gives it away sees it. */
 export interface GivenSession {

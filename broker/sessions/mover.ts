@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
+import type { MovedDelivery, SessionImage } from '../state/index.ts';
 import { Giver, type GiverOptions } from './giver.ts';
 import {
   decodeMoveAnswer,
@@ -11,7 +12,6 @@ import {
   MOVE,
   MOVE_ANSWER,
 } from './move-protocol.ts';
-import type { MovedDelivery, SessionImage } from './moved.ts';
 import { Taker } from './taker.ts';
 
 /** Kept sessions where they are stored. Every promise resolves once the change is durable. */

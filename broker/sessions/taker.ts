@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, delay, type Timer } from '../../core/time/index.ts';
+import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema } from '../state/index.ts';
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
-import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema } from './moved.ts';
 
 export interface TakerOptions {
   clientId: string;

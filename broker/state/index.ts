@@ -24,6 +24,14 @@ export {
   shareIdOf,
 } from './message.ts';
 export { type LocalMessage, messagesOf } from './messages-of.ts';
+export {
+  encodeMoved,
+  type MovedDelivery,
+  MovedReader,
+  pagesOf,
+  type SessionImage,
+  sessionImageSchema,
+} from './moved.ts';
 export { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
 export {
   type BrokerRecord,

@@ -132,7 +132,7 @@ export type BrokerRecord =
     }
   /** Deliveries that another broker has taken over. */
   | { kind: 'given'; clientId: string; ids: DeliveryId[] }
-  /** Deliveries of a session that moves here, as sessions/moved.ts encodes them. */
+  /** Deliveries of a session that moves here, as moved.ts encodes them. */
   | { kind: 'moved'; clientId: string; from: string; payload: Buffer }
   /** Nothing more of it comes from there. */
   | { kind: 'moveEnd'; clientId: string; from: string };

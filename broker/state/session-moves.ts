@@ -1,5 +1,5 @@
-import { MovedReader } from '../sessions/index.ts';
 import { createDelivery, type Delivery, type DeliveryId, identityOf, type Message, ownBytes } from './message.ts';
+import { MovedReader } from './moved.ts';
 import type { BrokerRecord } from './records.ts';
 import type { Session, SessionMove } from './session.ts';
 

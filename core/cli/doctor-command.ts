@@ -6,8 +6,8 @@ import { clockFaults, type GatewayStatus, type ShardsView } from '../wire/index.
 import { absences, bestAgreement } from './agreement-table.ts';
 import { type ProbeResult, probePaths } from './doctor.ts';
 import { gatewayStatus } from './gateway-api.ts';
+import { meshShards } from './mesh-shards.ts';
 import { table } from './output.ts';
-import { meshShards } from './shards.ts';
 import { ranges } from './shards-table.ts';
 
 export interface DoctorOptions {

@@ -6,7 +6,7 @@ import { type Clock, delay } from '../time/index.ts';
 import { MEASUREMENTS, meshTopic, PROBE_DEVICE_PREFIX, SHARD_COUNT, shardOf, shardPreference } from '../wire/index.ts';
 import { connectToBroker } from './connection.ts';
 import { gatewayDevice, gatewayStatus } from './gateway-api.ts';
-import type { MeshShards } from './shards-table.ts';
+import type { MeshShards } from './mesh-shards.ts';
 import { queryStore, type Series } from './store-query.ts';
 
 /** The hops of a reading, in order; a probe that fails names the first that it did not pass. */

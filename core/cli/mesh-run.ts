@@ -20,7 +20,7 @@ import { systemClock } from '../time/index.ts';
 import { probePaths, warningOf } from './doctor.ts';
 import { gatewayStatus } from './gateway-api.ts';
 import { memberWarnings } from './member-warnings.ts';
-import { meshShards } from './shards.ts';
+import { meshShards } from './mesh-shards.ts';
 import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 
 /** How long the start waits for the paths from every broker through every gateway to the store. */

@@ -1,11 +1,6 @@
-import type { GatewayStatus, ShardsView } from '../wire/index.ts';
+import type { ShardsView } from '../wire/index.ts';
+import type { MeshShards } from './mesh-shards.ts';
 import { bytes, count, table } from './output.ts';
-
-/** What the gateways say of the shards: the newest map, and the status of each that answers. */
-export interface MeshShards {
-  map: ShardsView;
-  gateways: readonly GatewayStatus[];
-}
 
 /** One shard, with what its owner says of it. */
 export interface ShardRow {

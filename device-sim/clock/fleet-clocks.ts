@@ -2,8 +2,7 @@ import { MqttTime } from '../../core/mesh-clock/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { TimeQuality, TopicKind } from '../../core/wire/index.ts';
-import type { DevicePlan } from '../plan.ts';
-import { FaultyClock } from './clock-fault.ts';
+import { type ClockFault, FaultyClock } from './clock-fault.ts';
 
 export interface Stamp {
   tsMs: number;
@@ -13,7 +12,7 @@ export interface Stamp {
 export interface FleetClocksOptions {
   /** `system`: devices stamp by their own clocks; `mesh`: they follow the gateways' time. */
   time: 'system' | 'mesh';
-  plans: readonly DevicePlan[];
+  plans: readonly { id: string; clockFault?: ClockFault | undefined }[];
   clock: Clock;
   random: Random;
   /** Publishes to the topic `time` of a device, if it is connected. */

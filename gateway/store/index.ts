@@ -8,8 +8,6 @@ export {
   storeTargetSchema,
 } from '../../core/store-client/index.ts';
 export { asFencedStore, asGroup, copyTargets, createStore, repairSide } from './create.ts';
-export { type StoreProcessConfig, type StoreService, startStore, storeConfigSchema } from './embedded/index.ts';
-export { runStore } from './main.ts';
 export { type Policy, policiesIn, readPolicies, settlePolicy } from './policies.ts';
 export { type RepairCounts, type RepairOptions, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';

@@ -12,13 +12,13 @@ import {
 import { fillStatisticsMetrics } from '../api/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FleetState, SiteLink } from '../fleet-state/index.ts';
-import type { GatewayDeps } from '../gateway.ts';
 import { type Answer, answerQuery, parseQuery } from '../queries/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
 import { outcomeIn, Rollouts } from '../rollouts/index.ts';
 import { ShadowService, type Shadows } from '../shadows/index.ts';
 import type { SharedState } from '../state/index.ts';
 import { countLeftOver, Gatherer, Statistics } from '../statistics/index.ts';
+import type { GatewayDeps } from './deps.ts';
 import type { DeviceNotes } from './readings.ts';
 import type { SiteParts } from './site.ts';
 

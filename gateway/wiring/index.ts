@@ -1,4 +1,5 @@
 export { bufferDirectoryOf } from './buffer-care.ts';
+export type { GatewayDeps } from './deps.ts';
 export { FleetParts } from './fleet.ts';
 export { progressFileOf, Readings, type ReadingsOptions } from './readings.ts';
 export { ShardParts } from './shards.ts';

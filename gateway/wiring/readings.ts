@@ -17,7 +17,6 @@ import {
   replay,
 } from '../dead-letters/index.ts';
 import type { FleetState } from '../fleet-state/index.ts';
-import type { GatewayDeps } from '../gateway.ts';
 import { Intake, type IntakeOptions, keyOf } from '../ingest/index.ts';
 import { type GatewayProgress, ProgressSaver, type Recovered } from '../progress/index.ts';
 import { DeviceRegistry, Discovery } from '../registry/index.ts';
@@ -33,6 +32,7 @@ import {
 import type { Gatherer } from '../statistics/index.ts';
 import { Placement, type TimeSeriesStore } from '../store/index.ts';
 import { BufferCare } from './buffer-care.ts';
+import type { GatewayDeps } from './deps.ts';
 
 const PROGRESS_INTERVAL_MS = 2_000;
 /** The file tells of every device, and is written anew each time. */

@@ -4,9 +4,9 @@ import type { Clock } from '../../core/time/index.ts';
 import type { ShardsStatus } from '../../core/wire/index.ts';
 import { gatheringOf } from '../buffer/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { GatewayDeps } from '../gateway.ts';
 import type { MeshClient } from '../ingest/index.ts';
 import { LoadMeter, loadMap, ShardService, StandByLog, TakenOver, TransportWatermarks } from '../shards/index.ts';
+import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
 

@@ -6,12 +6,12 @@ import { fillHlcMetrics, type TimeService } from '../api/index.ts';
 import { Artifacts, announceAddress, reachableUrl } from '../artifacts/index.ts';
 import { ClockService, type TimeTopics } from '../clock/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { GatewayDeps } from '../gateway.ts';
 import { type LedgerAuthor, loadOrCreateSigningKey } from '../ledger/index.ts';
 import { type Membership, openMembership } from '../membership/index.ts';
 import { SiteDuties, type SiteDutiesOptions } from '../site-duties.ts';
 import { openSites, type Sites } from '../sites/index.ts';
 import type { TimeSeriesStore } from '../store/index.ts';
+import type { GatewayDeps } from './deps.ts';
 
 /** What the duties have to know of this gateway's own readings. */
 type OwnReadings = Pick<SiteDutiesOptions, 'touched' | 'missed'>;

@@ -7,7 +7,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { basicAuthHeader } from '../../../core/identity/index.ts';
 import { loadEndpoints } from '../../../core/mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { type StoreService, startStore, storeConfigSchema } from '../../store/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../store/embedded/index.ts';
 
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;

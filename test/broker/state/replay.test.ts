@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeMoved } from '../../../broker/sessions/index.ts';
 import {
   type BatchMessage,
   type BrokerRecord,
   BrokerState,
   decodeRecord,
   deliveryIdOf,
+  encodeMoved,
   encodeRecord,
   SnapshotLoader,
   snapshotFrames,

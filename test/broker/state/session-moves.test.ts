@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { encodeMoved, type MovedDelivery } from '../../../broker/sessions/index.ts';
-import { type BatchMessage, type BrokerRecord, BrokerState, type Session } from '../../../broker/state/index.ts';
+import {
+  type BatchMessage,
+  type BrokerRecord,
+  BrokerState,
+  encodeMoved,
+  type MovedDelivery,
+  type Session,
+} from '../../../broker/state/index.ts';
 import { BOUNDS } from '../support/store.ts';
 
 const CLIENT = { clientId: 'c' };

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type MeshShards, ranges, shardRows, shardsText } from '../../../core/cli/shards-table.ts';
+import type { MeshShards } from '../../../core/cli/mesh-shards.ts';
+import { ranges, shardRows, shardsText } from '../../../core/cli/shards-table.ts';
 import { meshAccount, type ReadingAccount, type ShardsStatus, sumAccounts } from '../../../core/wire/index.ts';
 
 const account = (fields: Partial<ReadingAccount>): ReadingAccount => ({ ...sumAccounts([]), ...fields });

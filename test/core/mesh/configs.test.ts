@@ -19,7 +19,7 @@ import { timeServerSchema } from '../../../core/mesh-clock/index.ts';
 import { consoleConfigSchema } from '../../../dashboards/index.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/index.ts';
-import { storeConfigSchema } from '../../../gateway/store/index.ts';
+import { storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
 
 const SCHEMAS: Record<ProcessKind, z.ZodType> = {
   store: storeConfigSchema,

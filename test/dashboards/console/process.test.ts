@@ -10,13 +10,8 @@ import { basicAuthHeader, derivedPassword } from '../../../core/identity/index.t
 import type { ChildMessage } from '../../../core/process/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { History } from '../../../dashboards/console/model/types.ts';
-import {
-  createStore,
-  type StoreService,
-  startStore,
-  storeConfigSchema,
-  storeTargetSchema,
-} from '../../../gateway/store/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
+import { createStore, storeTargetSchema } from '../../../gateway/store/index.ts';
 import { ACCESS_TOKEN, fleetOf, historyOf } from '../support/fleet.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 

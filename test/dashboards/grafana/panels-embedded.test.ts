@@ -5,14 +5,8 @@ import { pino } from 'pino';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { derivedPassword } from '../../../core/identity/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import {
-  createStore,
-  type StoreService,
-  startStore,
-  storeConfigSchema,
-  storeTargetSchema,
-  type TimeSeriesStore,
-} from '../../../gateway/store/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
+import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/store/index.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 import { everyPanelHasData } from '../support/panel-suite.ts';
 

@@ -8,7 +8,8 @@ import { systemClock } from '../../../core/time/index.ts';
 import { MEASUREMENTS } from '../../../core/wire/index.ts';
 import { fleet } from '../../../dashboards/grafana/boards/fleet.ts';
 import { queriesOf } from '../../../dashboards/grafana/check.ts';
-import { createStore, startStore, storeConfigSchema, storeTargetSchema } from '../../../gateway/store/index.ts';
+import { startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
+import { createStore, storeTargetSchema } from '../../../gateway/store/index.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 
 /** Twenty seconds into a minute. */

@@ -7,7 +7,7 @@ import { saveEndpoints } from '../../../core/mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { storeBackup, storeCheck, storeCompact, storeExport, storeImport } from '../../../gateway/cli/store.ts';
 import { storeRepair } from '../../../gateway/cli/store-repair.ts';
-import { type StoreService, startStore } from '../../../gateway/store/index.ts';
+import { type StoreService, startStore } from '../../../gateway/store/embedded/index.ts';
 import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../store/servers.ts';
 
 let folder: ReturnType<typeof tempFolder>;

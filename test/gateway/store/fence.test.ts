@@ -8,7 +8,8 @@ import { stringify } from 'yaml';
 import { systemClock } from '../../../core/time/index.ts';
 import { type FencingToken, formatFence, type Point, parseFence } from '../../../core/wire/index.ts';
 import { openEngine } from '../../../gateway/store/embedded/engine/index.ts';
-import { asFencedStore, createStore, startStore, storeTargetSchema } from '../../../gateway/store/index.ts';
+import { startStore } from '../../../gateway/store/embedded/index.ts';
+import { asFencedStore, createStore, storeTargetSchema } from '../../../gateway/store/index.ts';
 import { freePort } from '../../support/free-port.ts';
 import { ask, endProcess, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from './servers.ts';
 

@@ -7,7 +7,7 @@ import { pino } from 'pino';
 import { stringify } from 'yaml';
 import { hashPassword } from '../../../core/identity/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 

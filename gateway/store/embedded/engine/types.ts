@@ -1,12 +1,10 @@
 import type { Span } from '../../../../core/time/index.ts';
 import type { FencingToken, RollupLevel } from '../../../../core/wire/index.ts';
+import type { FieldType, FieldValue } from '../line-protocol/index.ts';
 import type { Run } from './columns.ts';
 
 /** What the query language and the HTTP side need of storage. */
-export type FieldType = 'float' | 'integer' | 'string' | 'boolean';
-
-/** Whole numbers beyond 2^53 are bigint, the others number. */
-export type FieldValue = number | bigint | string | boolean;
+export type { FieldType, FieldValue };
 
 export interface Field {
   /** Its place among the measurement's fields. */

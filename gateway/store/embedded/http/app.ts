@@ -1,19 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import Fastify, {
-  type FastifyBaseLogger,
-  type FastifyInstance,
-  type FastifyReply,
-  type FastifyRequest,
-  LogController,
-} from 'fastify';
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
 import { codeOf } from '../../../../core/errors/index.ts';
-import type { Account, Authenticator } from '../../../../core/identity/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import type { StoreLimits } from '../config.ts';
-import type { Engine } from '../engine/index.ts';
-import { groupRoutes, type SharedStore } from '../group/index.ts';
+import { groupRoutes } from '../group/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
+import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { WriteLane } from './lane/index.ts';
 import { parametersOf } from './parameters.ts';
@@ -21,18 +12,6 @@ import { queryRoutes } from './query.ts';
 import { upkeepRoutes } from './upkeep.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { writeRoutes } from './write.ts';
-
-export interface StoreAppDeps {
-  engine: Engine;
-  authenticator: Authenticator;
-  accounts: readonly Account[];
-  limits: StoreLimits;
-  clock: Clock;
-  site: string;
-  log: FastifyBaseLogger;
-  /** The stores that this one shares the data with, and its own part in that; undefined when it has all. */
-  shared?: SharedStore | undefined;
-}
 
 /** The InfluxDB 1.x HTTP API over an engine. https://docs.influxdata.com/influxdb/v1/tools/api/ */
 export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {

@@ -1,1 +1,2 @@
-export { buildStoreApp, type StoreAppDeps } from './app.ts';
+export { buildStoreApp } from './app.ts';
+export type { StoreAppDeps } from './deps.ts';

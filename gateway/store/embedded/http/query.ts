@@ -10,11 +10,11 @@ import {
   RunningQueries,
   type Statement,
 } from '../influxql/index.ts';
-import type { StoreAppDeps } from './app.ts';
 import { authenticate, mayDo } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
 import { chunksOf, type NumberedResult } from './chunks.ts';
 import { CsvEncoder } from './csv.ts';
+import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { JsonEncoder } from './json.ts';
 import { parametersOf, unitNs } from './parameters.ts';

@@ -2,8 +2,8 @@ import { isAbsolute } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { exportDatabase, type Upkeep } from '../engine/index.ts';
-import type { StoreAppDeps } from './app.ts';
 import { authenticate } from './auth.ts';
+import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 

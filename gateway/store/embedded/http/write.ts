@@ -3,10 +3,10 @@ import type { ErrorCode } from '../../../../core/errors/index.ts';
 import type { Identity } from '../../../../core/identity/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../../../core/wire/index.ts';
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
-import type { StoreAppDeps } from './app.ts';
 import { authenticate, mayDo } from './auth.ts';
 import { BodyError, unpack } from './body.ts';
 import type { BodyRoom } from './body-room.ts';
+import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
 import { parametersOf, unitNs } from './parameters.ts';
 

@@ -1,7 +1,7 @@
 import { unescapeFieldName, unquoteString } from '../../../../core/store-client/index.ts';
-import type { FieldType, FieldValue } from '../engine/types.ts';
 import { isDigit, parseFloat64, parseInt64, parseStamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';
+import type { FieldType, FieldValue } from './types.ts';
 
 /** What the parser makes of a line. One object serves all lines of a body, so a sink must take out what it keeps. */
 export interface ParsedLine {

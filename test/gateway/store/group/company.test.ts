@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
-import { type StoreService, startStore } from '../../../../gateway/store/index.ts';
+import { type StoreService, startStore } from '../../../../gateway/store/embedded/index.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { askAll } from '../oracle/answers.ts';
 import { ask, sendLines, storeConfig, tempFolder } from '../servers.ts';

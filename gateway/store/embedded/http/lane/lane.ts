@@ -1,8 +1,8 @@
 import type { Server, Socket } from 'node:net';
 import { parseBasicAuth } from '../../../../../core/identity/index.ts';
-import type { StoreAppDeps } from '../app.ts';
 import { passOnLogin } from '../auth.ts';
 import type { BodyRoom } from '../body-room.ts';
+import type { StoreAppDeps } from '../deps.ts';
 import { messageFor, statusOf } from '../errors.ts';
 import { answerTo, refusalOf, storeFor, targetOf, type WriteAnswer } from '../write.ts';
 import { type Destination, LaneConnection } from './connection.ts';
