@@ -33,9 +33,6 @@ export class BrokerBridgePort implements BridgePort {
   async openSession(clientId: string, subscriptions: readonly StoredSubscription[]): Promise<Session> {
     const { store } = this.#options;
     const { sessions } = store.state;
-    const known = sessions.get(clientId);
-    // Of an account that used this client id before there was a bridge.
-    if (known !== undefined && known.username !== clientId) await store.commit({ kind: 'end', clientId });
     await store.commit({ kind: 'session', clientId, username: clientId });
     const session = sessions.get(clientId) as Session;
     session.awaySinceMs = undefined;

@@ -6,6 +6,7 @@ import { type Clock, HlcClock } from '../core/time/index.ts';
 import { DrainMark } from './balance/index.ts';
 import { BRIDGE_SESSION_PREFIX } from './bridge/index.ts';
 import type { BrokerConfig } from './config.ts';
+import { clientIdOf, sessionKey } from './sessions/index.ts';
 import { BrokerStore, openIncarnation } from './store/index.ts';
 
 export interface BrokerDataDeps {
@@ -73,6 +74,12 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     hlc,
     logger: log,
   });
+  // Migrates sessions that were stored under a bare client id. A bridge's session is its own account.
+  await store.rekeySessions(({ clientId, username }) =>
+    username === undefined || username.startsWith(BRIDGE_SESSION_PREFIX)
+      ? clientId
+      : sessionKey(username, clientIdOf(clientId)),
+  );
   const incarnation = await openIncarnation(config.dataDir, random, store.isJournalNew || durableLog.isTailCut);
   const drainMark = new DrainMark(config.dataDir);
   return { store, incarnation, drainMark, wasDraining: await drainMark.isSet() };

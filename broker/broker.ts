@@ -26,6 +26,7 @@ import {
   ShareDispatch,
   Switchboard,
 } from './mqtt/index.ts';
+import { clientIdOf } from './sessions/index.ts';
 import { ShareRouter } from './shares/index.ts';
 import type { BatchMessage, Session, ShareTarget } from './state/index.ts';
 import { type BrokerStore, renewIncarnation } from './store/index.ts';
@@ -52,6 +53,8 @@ export interface Broker {
   reachable(): readonly string[];
   /** What its bridges do, in the order of the configuration. */
   bridges(): BridgeState[];
+  /** Closes an account's connections to this broker and discards its persistent sessions here. */
+  discardSessionsOf(username: string): Promise<void>;
   /** Throws PORT_TAKEN, DATA_LOCKED or DISK_FAILED. */
   start(): Promise<void>;
   /** Closes every connection, syncs and writes a checkpoint. Safe twice. */
@@ -63,7 +66,10 @@ const SWEEP_INTERVAL_MS = 60_000;
 const WILLS_AT_ONCE = 100;
 /** Opens the broker's data and makes it ready to start. */
 export async function createBroker(config: BrokerConfig, deps: BrokerDeps): Promise<Broker> {
-  return new RunningBroker(config, deps, await openBrokerData(config, deps));
+  // Logs show the id that the client sent, not its session key.
+  const serializers = { clientId: (key: unknown) => (typeof key === 'string' ? clientIdOf(key) : key) };
+  const log = deps.log.child({}, { serializers });
+  return new RunningBroker(config, { ...deps, log }, await openBrokerData(config, deps));
 }
 
 class RunningBroker implements Broker {
@@ -263,6 +269,10 @@ class RunningBroker implements Broker {
 
   bridges(): BridgeState[] {
     return this.#bridges.states();
+  }
+
+  discardSessionsOf(username: string): Promise<void> {
+    return this.#server.discardSessionsOf(username);
   }
 
   async start(): Promise<void> {

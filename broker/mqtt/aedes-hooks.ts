@@ -1,6 +1,7 @@
 import type { PublishPacket } from 'aedes';
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { clientIdOf } from '../sessions/index.ts';
 import type { StoredSubscription } from '../state/index.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
 import type { Connections } from './connection.ts';
@@ -34,7 +35,7 @@ export function replaceRouting(hooks: AedesHooks): void {
     // A client's message was routed when it was taken; what remains is what Aedes itself tells of clients.
     const done = rest.at(-1);
     if (packet.topic.startsWith('$SYS/') && typeof rest[0] !== 'object') {
-      switchboard.routeVolatile(packet.topic, Buffer.from(packet.payload as string));
+      switchboard.routeVolatile(packet.topic, Buffer.from(withClientId(packet)));
     }
     if (typeof done === 'function') done(null);
   };
@@ -66,6 +67,14 @@ export function replaceRouting(hooks: AedesHooks): void {
     const connection = connections.get(client);
     subscriptions.authorize(connection, subscription as StoredSubscription, done as Granted);
   };
+}
+
+/** The payload of a `$SYS` event of Aedes, with the client's own id in place of its session key. */
+function withClientId({ topic, payload }: PublishPacket): string {
+  const text = payload.toString();
+  if (!topic.endsWith('subscribes')) return clientIdOf(text);
+  const event = JSON.parse(text) as { clientId: string };
+  return JSON.stringify({ ...event, clientId: clientIdOf(event.clientId) });
 }
 
 /** Follows clients as Aedes lets them in, serves them and loses them. */

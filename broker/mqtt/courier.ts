@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { writeToStream } from 'mqtt-packet';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
+import { clientIdOf } from '../sessions/index.ts';
 import {
   createDelivery,
   type Delivery,
@@ -189,7 +190,7 @@ export class Courier {
         return;
       }
       const { clientId } = this.session;
-      onSlow(new LatticeError('CLIENT_SLOW', `"${clientId}" read nothing for ${drainTimeoutMs} ms.`));
+      onSlow(new LatticeError('CLIENT_SLOW', `"${clientIdOf(clientId)}" read nothing for ${drainTimeoutMs} ms.`));
       stream.destroy();
     });
   }

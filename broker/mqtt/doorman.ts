@@ -1,11 +1,11 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Identity } from '../../core/identity/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { isMeshName, MESH_ROOT } from '../../core/wire/index.ts';
 import { connackCodeOf, Gatekeeper, issuedSinceOf, mayPublish, maySubscribe, topicFault } from '../access/index.ts';
 import { staysWhileDraining } from '../balance/index.ts';
 import type { BrokerConfig } from '../config.ts';
 import type { Counters } from '../counters.ts';
+import { sessionKey } from '../sessions/index.ts';
 import type { Session } from '../state/index.ts';
 import type { BrokerStore } from '../store/index.ts';
 import type { Connection } from './connection.ts';
@@ -13,6 +13,8 @@ import type { ThrottledLog } from './throttled-log.ts';
 
 /** It stands in many records of the journal. */
 const CLIENT_ID_BYTES_MAX = 1_024;
+/** The fraction of `limits.sessionsMax` that one account may hold, however high its own limit is. */
+const ACCOUNT_SHARE_MAX = 0.9;
 
 export interface DoormanOptions {
   config: BrokerConfig;
@@ -21,8 +23,6 @@ export interface DoormanOptions {
   clock: Clock;
   log: ThrottledLog;
   isDraining: () => boolean;
-  /** The account of the client that is connected under an id. */
-  connectedAs: (clientId: string) => string | undefined;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
@@ -32,12 +32,14 @@ export interface Credentials {
   password: Buffer | undefined;
 }
 
-/** Decides who may connect, under which client id, and with which session. */
+/** Decides who may connect, and with which session. */
 export class Doorman {
   readonly #options: DoormanOptions;
   readonly #gatekeeper: Gatekeeper;
   /** Client ids whose session was there before the CONNECT that is being answered. */
   readonly #present = new Set<string>();
+  /** Owners of the sessions that are being written to the journal, by session key. They count towards the limits. */
+  readonly #creating = new Map<string, string>();
 
   constructor(options: DoormanOptions) {
     const { config, clock, store } = options;
@@ -56,14 +58,18 @@ export class Doorman {
   async admit(connection: Connection, credentials: Credentials): Promise<void> {
     const { store, config, claim } = this.#options;
     const { client, address } = connection;
+    const clientId = client.id;
+    // Closing a connection touches the session under its id, so an unauthenticated one gets a key of no account.
+    client.id = sessionKey('', clientId);
     const identity = await this.#gatekeeper.identify({ address, ...credentials });
     connection.identity = identity;
     if (this.#options.isDraining() && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
     }
-    checkId(connection, identity);
-    this.#checkNotMachines(connection, identity);
-    this.#checkOwner(client.id, identity.username);
+    if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) {
+      throw new LatticeError('CLIENT_ID_TAKEN', `A client id has ${CLIENT_ID_BYTES_MAX} bytes at most.`);
+    }
+    client.id = sessionKey(identity.username, clientId);
     const will = client._will;
     if (will !== null && will !== undefined) {
       const fault = topicFault(will.topic);
@@ -72,10 +78,9 @@ export class Doorman {
         throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not have its will at "${will.topic}".`);
       }
     }
-    if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(identity);
+    if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(client.id, identity);
     await claim(connection, identity.username);
     const session = client.clean ? undefined : await this.#lastingSession(client.id);
-    this.#checkOwner(client.id, identity.username);
     if (client.clean) return;
     const record = { kind: 'session', clientId: client.id, username: identity.username } as const;
     if (session !== undefined) {
@@ -85,9 +90,9 @@ export class Doorman {
       this.#dropForbidden(client.id, session, identity);
       return;
     }
-    this.#checkSessions(identity);
-    await store.commit(record);
-    this.#checkOwner(client.id, identity.username);
+    this.#checkSessions(client.id, identity);
+    this.#creating.set(client.id, identity.username);
+    await store.commit(record).finally(() => this.#creating.delete(client.id));
     if (connection.holders.length > 0) this.#present.add(client.id);
   }
 
@@ -110,35 +115,19 @@ export class Doorman {
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
   }
 
-  #checkSessions({ username, role }: Identity): void {
-    const { store, config } = this.#options;
-    if (store.state.sessions.size >= config.limits.sessionsMax) {
-      throw new LatticeError('SESSIONS_EXHAUSTED', `There are ${config.limits.sessionsMax} kept sessions.`);
+  #checkSessions(key: string, { username, role }: Identity): void {
+    if (this.#creating.has(key)) return;
+    const { sessions } = this.#options.store.state;
+    const { sessionsMax, sessionsPerAccountMax, sessionsPerMachineMax } = this.#options.config.limits;
+    if (sessions.size + this.#creating.size >= sessionsMax) {
+      throw new LatticeError('SESSIONS_EXHAUSTED', `There are ${sessionsMax} persistent sessions.`);
     }
-    const { sessionsPerAccountMax, sessionsPerMachineMax } = config.limits;
-    const max = role === 'operator' || role === 'reader' ? sessionsPerAccountMax : sessionsPerMachineMax;
+    const roleMax = role === 'operator' || role === 'reader' ? sessionsPerAccountMax : sessionsPerMachineMax;
+    const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
     let count = 0;
-    for (const session of store.state.sessions.values()) if (session.username === username) count += 1;
-    if (count >= max) throw new LatticeError('SESSIONS_EXHAUSTED', `"${username}" has ${max} kept sessions.`);
-  }
-
-  /** A client id belongs to the account that uses it, or whose session it is. */
-  #checkOwner(clientId: string, username: string): void {
-    const { store, connectedAs } = this.#options;
-    const owner = store.state.sessions.get(clientId)?.username ?? connectedAs(clientId);
-    if (owner === undefined || owner === username) return;
-    throw new LatticeError('CLIENT_ID_TAKEN', `"${username}" wants the client id "${clientId}" of another account.`);
-  }
-
-  /** Who may only read could else keep a device or a gateway out, by having its client id before it. */
-  #checkNotMachines({ client, isIdMadeUp }: Connection, { username, role }: Identity): void {
-    if ((role !== 'reader' && role !== 'console') || isIdMadeUp) return;
-    const [name = ''] = client.id.split('/');
-    if (name === username || !isMeshName(name)) return;
-    const { store, config } = this.#options;
-    const [known] = store.state.retained.matching(`${MESH_ROOT}/${config.site}/${name}/#`);
-    if (known === undefined) return;
-    throw new LatticeError('CLIENT_ID_TAKEN', `The client id "${client.id}" is for "${name}" alone.`);
+    for (const session of sessions.values()) if (session.username === username) count += 1;
+    for (const owner of this.#creating.values()) if (owner === username) count += 1;
+    if (count >= max) throw new LatticeError('SESSIONS_EXHAUSTED', `"${username}" has ${max} persistent sessions.`);
   }
 
   /** The account may have lost rights since it subscribed. */
@@ -147,18 +136,4 @@ export class Doorman {
     const filters = [...session.subscriptions.keys()].filter((each) => !maySubscribe(identity, config.site, each));
     if (filters.length > 0) store.commit({ kind: 'unsubscribe', clientId, filters }).catch(() => {});
   }
-}
-
-/**
- * Devices and gateways have ids of their own, so that none can take the place of another: the user name, or what begins
- * with it and a slash, which no user name of a machine contains. An id that the broker made up is nobody's.
- */
-function checkId({ client, isIdMadeUp }: Connection, { username, role }: Identity): void {
-  if (Buffer.byteLength(client.id) > CLIENT_ID_BYTES_MAX) {
-    throw new LatticeError('CLIENT_ID_TAKEN', `A client id has ${CLIENT_ID_BYTES_MAX} bytes at most.`);
-  }
-  if (role !== 'device' && role !== 'gateway') return;
-  if (isIdMadeUp || client.id === username || client.id.startsWith(`${username}/`)) return;
-  const rule = `must be "${username}" or begin with "${username}/"`;
-  throw new LatticeError('CLIENT_ID_TAKEN', `The client id "${client.id}" ${rule}.`);
 }

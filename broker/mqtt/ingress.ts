@@ -6,6 +6,7 @@ import { deadLetter, isMeshName, meshTopic } from '../../core/wire/index.ts';
 import { mayPublish, topicFault } from '../access/index.ts';
 import type { Counters } from '../counters.ts';
 import type { Crowding } from '../crowding.ts';
+import { clientIdOf } from '../sessions/index.ts';
 import type { ShareRouter } from '../shares/index.ts';
 import type { Message, MessageMarks, PublishRecord, Qos, Session, ShareTarget, Will } from '../state/index.ts';
 import type { BrokerStore } from '../store/index.ts';
@@ -242,7 +243,7 @@ export class Ingress {
     const messageId = packet.messageId as number;
     const session = connection.courier?.session;
     if (session === undefined) {
-      done(new LatticeError('UNREACHABLE', `The connection of "${connection.client.id}" has ended.`));
+      done(new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(connection.client.id)}" has ended.`));
       return;
     }
     const taken = session.incoming.get(messageId);
@@ -258,7 +259,10 @@ export class Ingress {
     if (session.incoming.size + session.pendingIncoming.size >= this.#options.inflightInboundMax) {
       const { client } = connection;
       done(
-        new LatticeError('PACKET_MALFORMED', `"${client.id}" has too many QoS 2 messages that wait for its PUBREL.`),
+        new LatticeError(
+          'PACKET_MALFORMED',
+          `"${clientIdOf(client.id)}" has too many QoS 2 messages that wait for its PUBREL.`,
+        ),
       );
       return;
     }

@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { clientIdOf } from '../sessions/index.ts';
 import type { StoredSubscription, WillPacket } from '../state/index.ts';
 import type { BrokerStore } from '../store/index.ts';
 import type { Connections } from './connection.ts';
@@ -89,7 +90,7 @@ export class LivePersistence extends DurablePersistence {
 
   /** The message and its mark are in the journal before Aedes asks for this, unless the connection ended meanwhile. */
   override async incomingStorePacket(client: ClientRef): Promise<void> {
-    throw new LatticeError('UNREACHABLE', `The connection of "${client.id}" has ended.`);
+    throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" has ended.`);
   }
 
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {

@@ -68,7 +68,6 @@ export class MqttServer {
       ...shared,
       clock,
       isDraining: options.isDraining,
-      connectedAs: (clientId) => this.#connectedAs(clientId),
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
@@ -154,6 +153,16 @@ export class MqttServer {
     stream.once('close', () => this.#presence.detach(client));
   }
 
+  /** Closes an account's connections to this broker and durably discards its persistent sessions here, queues included. */
+  async discardSessionsOf(username: string): Promise<void> {
+    const { store } = this.#options;
+    this.#presence.closeAllOf(username);
+    // A session may still be on its way into the journal.
+    await new Promise<void>((resolve) => store.after(resolve));
+    const owned = [...store.state.sessions.values()].filter((session) => session.username === username);
+    await Promise.all(owned.map(({ clientId }) => store.commit({ kind: 'end', clientId })));
+  }
+
   /** Ends sessions whose client has been away for too long. */
   async expireSessions(): Promise<void> {
     const { store, switchboard, clock, config, log } = this.#options;
@@ -173,11 +182,6 @@ export class MqttServer {
     if (!isLockedOut(identity.issue, issuedSince)) return;
     this.#options.log.info({ clientId: client?.id, address }, 'a device is locked out');
     client?.close();
-  }
-
-  #connectedAs(clientId: string): string | undefined {
-    const client = this.#aedes.clients[clientId];
-    return client === undefined ? undefined : this.#connections.of(client)?.identity?.username;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { codeOf, type LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config.ts';
 import type { Counters } from '../counters.ts';
@@ -26,7 +26,7 @@ export interface PresenceOptions {
 /** Clients that come and go: their claims at the other brokers, their sessions, their couriers and their wills. */
 export class Presence {
   readonly #options: PresenceOptions;
-  /** By number, those that have claimed their client id from the other brokers. */
+  /** By number, the authenticated connections, including those that still wait for CONNACK. */
   readonly #claimed = new Map<number, AedesClient>();
 
   constructor(options: PresenceOptions) {
@@ -37,9 +37,10 @@ export class Presence {
   async claim(connection: Connection, username: string): Promise<void> {
     const { roaming } = this.#options;
     const { client, number, isIdMadeUp } = connection;
+    if (client.closed) throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
+    this.#claimed.set(number, client);
     // An id that the broker made up is nobody's.
     if (isIdMadeUp) return;
-    this.#claimed.set(number, client);
     const request = { clientId: client.id, connection: number, username, isClean: client.clean };
     connection.holders = await roaming.claim(request);
   }
@@ -58,6 +59,12 @@ export class Presence {
       connection.hasStoredWill = false;
     }
     client.close();
+  }
+
+  closeAllOf(username: string): void {
+    for (const client of this.#claimed.values()) {
+      if (this.#options.connections.get(client).identity?.username === username) client.close();
+    }
   }
 
   /** A client is let in. */

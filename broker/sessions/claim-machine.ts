@@ -18,6 +18,7 @@ import { SeenClaims } from './seen-claims.ts';
  * Which claim was the latest is also remembered when its client has gone, perhaps before anybody judged it. So a broker reads the
  * claims of those that are behind on its own clock, or none of theirs would be later than what it had claimed alone.
  *
+ * Two accounts meet under one id only when a peer does not scope client ids (session-key.ts).
  * Between two accounts a client that is in comes before one that is not yet, or anybody could take an operator's place.
  * What a claim says of itself only grows (it goes live), so a judgement that rests on its past never lets both go: the
  * answer says what was judged, and `taken` for a past state is asked again.

@@ -4,6 +4,7 @@ import type { Cluster } from '../federation/index.ts';
 import { decodeAnswers, decodeClaims, encodeLists } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
 import { ClaimMachine } from './claim-machine.ts';
+import { clientIdOf } from './session-key.ts';
 
 export interface ClaimsOptions {
   cluster: Cluster;
@@ -124,7 +125,7 @@ export class Claims {
       case 'close': {
         const { clientId, connection, code, by } = effect;
         const what = code === 'CLIENT_ID_TAKEN' ? 'belongs to another account' : 'has connected';
-        const error = new LatticeError(code, `"${clientId}" ${what} at the broker "${by}".`);
+        const error = new LatticeError(code, `"${clientIdOf(clientId)}" ${what} at the broker "${by}".`);
         const waiting = this.#waiting.get(connection);
         this.#waiting.delete(connection);
         if (waiting === undefined) close(clientId, connection, error);

@@ -2,6 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, delay, type Timer } from '../../core/time/index.ts';
 import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema } from '../state/index.ts';
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
+import { clientIdOf } from './session-key.ts';
 
 export interface TakerOptions {
   clientId: string;
@@ -104,7 +105,7 @@ export class Taker {
     for await (const page of this.#pages('session', () => pages.splice(0))) pages.push(page);
     const parsed = sessionImageSchema.safeParse(jsonOf(Buffer.concat(pages)));
     if (parsed.success) return parsed.data;
-    throw new LatticeError('LINK_PROTOCOL', `The session "${this.#options.clientId}" came with faults.`);
+    throw new LatticeError('LINK_PROTOCOL', `The session "${clientIdOf(this.#options.clientId)}" came with faults.`);
   }
 
   async #takeDeliveries(step: 'deliveries' | 'rest'): Promise<void> {

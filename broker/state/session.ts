@@ -14,14 +14,15 @@ export interface SessionMove {
 
 /** What a broker keeps for a client: across connections when it came with clean=0, else for one connection. */
 export class Session {
-  readonly clientId: string;
+  /** The client id scoped to its account (sessions/session-key.ts). */
+  clientId: string;
   readonly queue: OutboundQueue;
   readonly subscriptions = new Map<string, StoredSubscription>();
   /** QoS 2 messages from this client that wait for PUBREL, by packet id. */
   readonly incoming = new Map<number, Message>();
   /** Those of them that are on their way into the journal, and who waits for each. A reconnect does not change that. */
   readonly pendingIncoming = new Map<number, ((error?: Error) => void)[]>();
-  /** Who owns the client id; only that account may take the session over. Undefined when nobody has connected with it yet. */
+  /** The account that owns it. Undefined when nobody has connected with it yet. */
   username: string | undefined;
   /**
    * Monotonic ms since which its client is away; undefined while it is connected, or about to be. It is not durable: a restart

@@ -178,6 +178,14 @@ export class BrokerState {
     for (const { topic, qos } of session.subscriptions.values()) this.index.add(topic, session, qos);
   }
 
+  /** Moves a session to another key, replacing any session there. */
+  rekeySession(session: Session, key: string): void {
+    for (const filter of session.subscriptions.keys()) this.index.remove(filter, session);
+    this.sessions.delete(session.clientId);
+    session.clientId = key;
+    this.restoreSession(session);
+  }
+
   #subscribe(position: number, session: Session, subscription: StoredSubscription, applied: Applied): void {
     session.subscriptions.set(subscription.topic, subscription);
     this.index.add(subscription.topic, session, subscription.qos);

@@ -11,6 +11,7 @@ import {
   decodeRecord,
   encodeRecord,
   type PublishRecord,
+  type Session,
   type StateBounds,
 } from '../state/index.ts';
 import { readCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
@@ -101,11 +102,8 @@ export class BrokerStore {
     }
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
     await store.#replay(firstWanted);
-    if (isBehind) {
-      // By the checkpoint on disk the next start would pass over what comes now. Until there is another one, nothing is taken.
-      store.#bytesSinceCheckpoint = options.journalBytesMax;
-      await store.#writeCheckpoint();
-    }
+    // By the checkpoint on disk the next start would pass over what comes now.
+    if (isBehind) await store.#requireCheckpoint();
     await store.#takeUpStamps();
     const nowMs = options.clock.monotonicMs();
     for (const session of state.sessions.values()) {
@@ -113,6 +111,14 @@ export class BrokerStore {
       session.continueMessageIds();
     }
     return store;
+  }
+
+  /** Moves sessions to other keys, atomically by one checkpoint. Call it before the first commit. */
+  async rekeySessions(keyOf: (session: Session) => string): Promise<void> {
+    await this.#checkpoint;
+    const moving = [...this.state.sessions.values()].filter((session) => keyOf(session) !== session.clientId);
+    for (const session of moving) this.state.rekeySession(session, keyOf(session));
+    if (moving.length > 0) await this.#requireCheckpoint();
   }
 
   /** Makes a change durable, then applies it. Rejects with the journal's error; then nothing has changed. */
@@ -219,6 +225,12 @@ export class BrokerStore {
     this.#checkpoint ??= this.#writeCheckpoint().finally(() => {
       this.#checkpoint = undefined;
     });
+  }
+
+  /** Writes a checkpoint. If that fails, commits are refused until a retry succeeds. */
+  #requireCheckpoint(): Promise<void> {
+    this.#bytesSinceCheckpoint = this.#options.journalBytesMax;
+    return this.#writeCheckpoint();
   }
 
   async #writeCheckpoint(): Promise<void> {

@@ -141,16 +141,17 @@ export const ERROR_CODES = {
     remedy: 'Close unused connections. For a broker, raise limits.connectionsMax or add a broker.',
   },
   CLIENT_ID_TAKEN: {
-    what: 'The client id belongs to another account, or is too long.',
-    remedy: 'Choose another client id, such as USERNAME or USERNAME/SUFFIX.',
+    what: 'The client id is too long, or another account uses it on a linked broker of an older version.',
+    remedy: 'Use a client id of at most 1,024 bytes, and upgrade every broker.',
   },
   SESSION_TAKEN_OVER: {
     what: 'The same client id connected to another broker, so this connection was closed.',
     remedy: 'No action is needed if the client moved. If two clients share the id, give each its own.',
   },
   SESSIONS_EXHAUSTED: {
-    what: 'The broker or the account reached its limit of persistent sessions.',
-    remedy: 'Connect with a clean session, raise limits.sessionsMax, or let old sessions expire.',
+    what: 'The broker or the account has reached its limit of persistent sessions.',
+    remedy:
+      'Use a fixed client id or a clean session, or raise limits.sessionsMax, sessionsPerAccountMax or sessionsPerMachineMax.',
   },
   BROKER_DRAINING: {
     what: 'The broker is draining and refuses new connections.',

@@ -82,35 +82,6 @@ describe('who may connect', () => {
     expect(JSON.stringify(log)).not.toMatch(/hunter2|correct horse/);
   });
 
-  it('lets no account take the client id or the session of another', async () => {
-    const { port, codes } = await startBroker();
-    const first = await connect(port, { ...credentials('device', 'd1'), clientId: 'd1', clean: false });
-    await expect(connect(port, { ...credentials('device', 'd2'), clientId: 'd1' })).rejects.toMatchObject({
-      code: 2,
-    });
-    expect(first.mqtt.connected).toBe(true);
-    await first.mqtt.endAsync();
-    const thief = connect(port, { ...credentials('device', 'd2'), clientId: 'd1', clean: false });
-    await expect(thief).rejects.toMatchObject({ code: 2 });
-    expect(codes()).toContain('CLIENT_ID_TAKEN');
-    expect((await connect(port, { ...credentials('device', 'd1'), clientId: 'd1', clean: false })).sessionPresent).toBe(
-      true,
-    );
-  });
-
-  it('lets no device and no gateway have a client id that is not its own, and everybody one that the broker makes up', async () => {
-    const { port, codes } = await startBroker();
-    for (const clientId of ['gateway-1', 'evil2', 'gateway-1/x']) {
-      for (const role of ['device', 'gateway'] as const) {
-        await expect(connect(port, { ...credentials(role, 'evil'), clientId })).rejects.toMatchObject({ code: 2 });
-      }
-    }
-    expect(codes()).toContain('CLIENT_ID_TAKEN');
-    for (const clientId of ['evil', 'evil/x', '']) await connect(port, { ...credentials('device', 'evil'), clientId });
-    await connect(port, { ...credentials('gateway', 'gateway-1'), clientId: 'gateway-1', clean: false });
-    await connect(port, { ...credentials('console', 'console'), clientId: 'mqttjs_1234' });
-  });
-
   it('refuses a will outside of the rights', async () => {
     const { port, codes } = await startBroker();
     const will = {

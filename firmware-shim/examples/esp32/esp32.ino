@@ -23,7 +23,7 @@ String topic(const char *kind) { return String("mesh/v1/") + SITE + "/" + DEVICE
 
 bool connect() {
   const String availability = topic("availability");
-  // The client id is the device's name: the broker takes no other.
+  // Any client id works; a fixed one lets a reconnect replace the stale connection.
   if (!mqtt.connect(DEVICE, DEVICE, PASSWORD, availability.c_str(), 1, true, "offline")) return false;
   mqtt.publish(topic("meta").c_str(), "{\"name\":\"Kitchen\",\"manufacturer\":\"Espressif\",\"model\":\"ESP32\",\"source\":\"sensor\"}", true);
   return mqtt.publish(availability.c_str(), "online", true);

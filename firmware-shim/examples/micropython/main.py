@@ -27,7 +27,7 @@ def connect():
         wifi.connect(*WIFI)
         while not wifi.isconnected():
             time.sleep(1)
-    # The client id is the device's name: the broker takes no other.
+    # Any client id works; a fixed one lets a reconnect replace the stale connection.
     client = MQTTClient(DEVICE, BROKER, user=DEVICE, password=PASSWORD, keepalive=60)
     client.set_last_will(topic("availability"), "offline", retain=True, qos=1)
     client.connect()

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { connect, credentials, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
+import { connect, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { type FakeCluster, FakeNetwork } from './fake-network.ts';
 
 const KEPT: IClientOptions = { clientId: 'roamer', clean: false };
@@ -144,14 +144,6 @@ describe('a client that connects to another broker', () => {
     network.faults = { delayMsMax: 2, loss: 0, duplication: 0 };
     const last = await connect(at(nodes, 0).port, KEPT);
     await eventually(() => expect(new Set([...got, ...last.payloads()]).size).toBe(sent.length), 10_000);
-  });
-
-  it('is refused when the client id is another account’s at another broker', async () => {
-    const { nodes } = await startMesh(['a', 'b']);
-    const { username, password } = credentials('console', 'web');
-    await connect(at(nodes, 0).port, { clientId: 'shared' });
-    await expect(connect(at(nodes, 1).port, { clientId: 'shared', username, password })).rejects.toThrow();
-    expect(at(nodes, 1).codes()).toContain('CLIENT_ID_TAKEN');
   });
 
   it('waits no longer than the deadline for a broker that does not answer, and gets what is here', async () => {
