@@ -1,6 +1,6 @@
+import { rendezvousPick } from '../../core/wire/index.ts';
 import type { ShareGroups, ShareTarget } from '../state/index.ts';
 import { awayFilterOf, filterOfAway, isAwayFilter } from './advertised.ts';
-import { rendezvous } from './rendezvous.ts';
 
 export interface ShareRouterOptions<S> {
   brokerId: string;
@@ -106,7 +106,7 @@ export class ShareRouter<S> {
 
   #elsewhere(filter: string, brokers: readonly string[] | undefined): ShareTarget | undefined {
     if (brokers === undefined || brokers.length === 0) return undefined;
-    const broker = rendezvous(`${filter}\0${this.#choices++}`, brokers);
+    const broker = rendezvousPick(`${filter}\0${this.#choices++}`, brokers);
     return broker === undefined ? undefined : { filter, broker };
   }
 }

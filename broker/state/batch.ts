@@ -1,4 +1,4 @@
-import { FieldReader, FieldWriter } from './fields.ts';
+import { ByteReader, ByteWriter } from '../../core/bytes/index.ts';
 import type { Qos } from './message.ts';
 import type { LinkOrigin } from './records.ts';
 
@@ -77,41 +77,41 @@ export function writePacketsHeader(into: Buffer, stampMs: number): void {
 
 /** Encodes a batch as version 3. */
 export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
-  const writer = new FieldWriter(messages.reduce((sum, message) => sum + messageBytesMax(message), linkBytesMax(link)));
-  writer.u8(BATCH_VERSION);
-  writer.f64(stampMs);
-  writer.u8(link === undefined ? 0 : FLAG_LINK);
+  const writer = new ByteWriter(messages.reduce((sum, message) => sum + messageBytesMax(message), linkBytesMax(link)));
+  writer.byte(BATCH_VERSION);
+  writer.finite(stampMs);
+  writer.byte(link === undefined ? 0 : FLAG_LINK);
   if (link !== undefined) {
-    writer.text8(link.peer);
-    writer.text8(link.incarnation);
-    writer.f64(link.position);
-    writer.f64(link.previous);
+    writer.prefixedText(1, link.peer);
+    writer.prefixedText(1, link.incarnation);
+    writer.finite(link.position);
+    writer.finite(link.previous);
   }
   for (const message of messages) writeMessage(writer, message);
-  return writer.done();
+  return writer.written();
 }
 
 /** Reads a batch of either version; payloads are views on the bytes given. */
 export function decodeBatch(bytes: Buffer): BatchRecord {
-  const reader = new FieldReader(bytes);
-  const version = reader.u8();
-  const stampMs = reader.f64();
+  const reader = new ByteReader(bytes, RangeError);
+  const version = reader.byte();
+  const stampMs = reader.double();
   const messages: BatchMessage[] = [];
   if (version === PACKETS_VERSION) {
     while (reader.hasMore) messages.push(readPacket(reader));
     return { kind: 'batch', stampMs, messages };
   }
-  const link = (reader.u8() & FLAG_LINK) === 0 ? undefined : readLink(reader);
+  const link = (reader.byte() & FLAG_LINK) === 0 ? undefined : readLink(reader);
   while (reader.hasMore) messages.push(readMessage(reader));
   return { kind: 'batch', stampMs, messages, ...(link === undefined ? {} : { link }) };
 }
 
 function writeMessage(
-  writer: FieldWriter,
+  writer: ByteWriter,
   { topic, payload, qos, retain, stampMs, stampBroker, shares, isForShareOnly, sequence }: BatchMessage,
 ): void {
   const hasStamp = stampMs !== undefined && stampBroker !== undefined;
-  writer.u8(
+  writer.byte(
     qos |
       (retain ? FLAG_RETAIN : 0) |
       (hasStamp ? FLAG_STAMP : 0) |
@@ -119,60 +119,61 @@ function writeMessage(
       (isForShareOnly === true ? FLAG_SHARE_ONLY : 0) |
       (sequence === undefined ? 0 : FLAG_SEQUENCE),
   );
-  writer.text16(topic);
-  writer.bytes32(payload);
+  writer.prefixedText(2, topic);
+  writer.uint(4, payload.length);
+  writer.bytes(payload);
   if (hasStamp) {
-    writer.f64(stampMs);
-    writer.text8(stampBroker);
+    writer.finite(stampMs);
+    writer.prefixedText(1, stampBroker);
   }
-  if (sequence !== undefined) writer.f64(sequence);
+  if (sequence !== undefined) writer.finite(sequence);
   if (shares === undefined) return;
-  writer.u16(shares.length);
+  writer.uint(2, shares.length);
   for (const { filter, broker, clientId } of shares) {
-    writer.text16(filter);
-    writer.text8(broker);
-    writer.u8(clientId === undefined ? 0 : 1);
-    if (clientId !== undefined) writer.text16(clientId);
+    writer.prefixedText(2, filter);
+    writer.prefixedText(1, broker);
+    writer.byte(clientId === undefined ? 0 : 1);
+    if (clientId !== undefined) writer.prefixedText(2, clientId);
   }
 }
 
-function readMessage(reader: FieldReader): BatchMessage {
-  const flags = reader.u8();
+function readMessage(reader: ByteReader): BatchMessage {
+  const flags = reader.byte();
   const message: BatchMessage = {
-    topic: reader.text(reader.u16()),
-    payload: reader.bytes(reader.u32()),
+    topic: reader.prefixedText(2),
+    payload: reader.bytes(reader.uint(4)),
     qos: (flags & QOS_MASK) as Qos,
     retain: (flags & FLAG_RETAIN) !== 0,
   };
   if ((flags & FLAG_STAMP) !== 0) {
-    message.stampMs = reader.f64();
-    message.stampBroker = reader.text(reader.u8());
+    message.stampMs = reader.double();
+    message.stampBroker = reader.prefixedText(1);
   }
   if ((flags & FLAG_SHARE_ONLY) !== 0) message.isForShareOnly = true;
-  if ((flags & FLAG_SEQUENCE) !== 0) message.sequence = reader.f64();
+  if ((flags & FLAG_SEQUENCE) !== 0) message.sequence = reader.double();
   if ((flags & FLAG_SHARES) === 0) return message;
-  message.shares = Array.from({ length: reader.u16() }, () => {
-    const target = { filter: reader.text(reader.u16()), broker: reader.text(reader.u8()) };
-    return reader.u8() === 0 ? target : { ...target, clientId: reader.text(reader.u16()) };
+  message.shares = Array.from({ length: reader.uint(2) }, () => {
+    const target = { filter: reader.prefixedText(2), broker: reader.prefixedText(1) };
+    return reader.byte() === 0 ? target : { ...target, clientId: reader.prefixedText(2) };
   });
   return message;
 }
 
 /** A PUBLISH packet, MQTT 3.1.1, 3.3. */
-function readPacket(reader: FieldReader): BatchMessage {
-  const first = reader.u8();
+function readPacket(reader: ByteReader): BatchMessage {
+  const first = reader.byte();
   const qos = ((first >> 1) & 3) as Qos;
   const bodyBytes = reader.varint();
   const end = reader.at + bodyBytes;
-  const topic = reader.text(reader.u16());
-  if (qos > 0) reader.u16();
+  const topic = reader.prefixedText(2);
+  if (qos > 0) reader.uint(2);
   return { topic, payload: reader.bytes(end - reader.at), qos, retain: (first & PUBLISH_RETAIN) !== 0 };
 }
 
-function readLink(reader: FieldReader): LinkOrigin {
-  const peer = reader.text(reader.u8());
-  const incarnation = reader.text(reader.u8());
-  return { peer, incarnation, position: reader.f64(), previous: reader.f64() };
+function readLink(reader: ByteReader): LinkOrigin {
+  const peer = reader.prefixedText(1);
+  const incarnation = reader.prefixedText(1);
+  return { peer, incarnation, position: reader.double(), previous: reader.double() };
 }
 
 const UTF8_BYTES_PER_UNIT_MAX = 3;

@@ -51,8 +51,23 @@ export class ByteReader {
     return value;
   }
 
+  /** An unsigned big-endian integer of `width` bytes. */
+  uint(width: 1 | 2 | 4): number {
+    return this.#bytes.readUIntBE(this.#take(width), width);
+  }
+
+  /** UTF-8 after a length of `width` bytes. Unlike `text`, it is not validated. */
+  prefixedText(width: 1 | 2): string {
+    const start = this.#take(this.uint(width));
+    return this.#bytes.toString('utf8', start, this.#at);
+  }
+
+  double(): number {
+    return this.#bytes.readDoubleBE(this.#take(8));
+  }
+
   finite(): number {
-    const value = this.#bytes.readDoubleBE(this.#take(8));
+    const value = this.double();
     if (!Number.isFinite(value)) throw this.#fault('A number that is not finite.');
     return value;
   }

@@ -9,8 +9,12 @@ for (const char of 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz01234567
 
 /** Writes fields one after the other into a buffer that grows and is used again. The counterpart of ByteReader. */
 export class ByteWriter {
-  #buffer = Buffer.allocUnsafe(BYTES_MIN);
+  #buffer: Buffer;
   #at = 0;
+
+  constructor(initialBytes = BYTES_MIN) {
+    this.#buffer = Buffer.allocUnsafe(initialBytes);
+  }
 
   get at(): number {
     return this.#at;
@@ -40,6 +44,19 @@ export class ByteWriter {
     }
     buffer[at++] = rest;
     this.#at = at;
+  }
+
+  /** An unsigned big-endian integer of `width` bytes. Throws RangeError when the value is too large. */
+  uint(width: 1 | 2 | 4, value: number): void {
+    this.#reserve(width);
+    this.#at = this.#buffer.writeUIntBE(value, this.#at, width);
+  }
+
+  /** UTF-8 after a length of `width` bytes. Throws RangeError when the text is too long. */
+  prefixedText(width: 1 | 2, value: string): void {
+    this.#reserve(width + 3 * value.length);
+    const length = this.#buffer.write(value, this.#at + width);
+    this.#at = this.#buffer.writeUIntBE(length, this.#at, width) + length;
   }
 
   finite(value: number): void {

@@ -88,6 +88,7 @@ export {
   type Values,
   valuesOf,
 } from './reading.ts';
+export { rendezvousOrder, rendezvousPick, type Weights } from './rendezvous.ts';
 export {
   ROLLUP_BUCKET_MS,
   ROLLUP_LEVELS,
@@ -131,14 +132,12 @@ export {
 } from './shard-map.ts';
 export {
   parseShardTopic,
-  rendezvousOrder,
   SHARD_COUNT,
   shardOf,
   shardOfTopic,
   shardPreference,
   shardsOwnedBy,
   shardTopic,
-  type Weights,
 } from './shards.ts';
 export { parseShareFilter } from './share-filter.ts';
 export { type StateStatus, stateStatusSchema } from './state-status.ts';

@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto';
 import { deviceName } from './device-names.ts';
 import { fnv1a } from './fnv1a.ts';
+import { rendezvousOrder, type Weights } from './rendezvous.ts';
 
 /**
  * Devices are hashed onto 64 virtual shards, and shards onto gateways by rendezvous hashing (Thaler & Ravishankar 1998):
@@ -62,9 +62,6 @@ function takeApart(text: string): ShardTopic | undefined {
   return shard < SHARD_COUNT ? { shard, topic: text.slice(end + 1) } : undefined;
 }
 
-/** How much of the whole a member takes beside the others; 1 for who is not named. */
-export type Weights = ReadonlyMap<string, number>;
-
 /**
  * The members in order of preference for a shard: the first owns it, the second stands by. With weights each member is first
  * for a share of the shards in proportion to its weight, and a weight that changes moves shards from or to its member alone
@@ -74,17 +71,6 @@ export function shardPreference(shard: number, members: readonly string[], weigh
   return rendezvousOrder(String(shard), members, weights);
 }
 
-/** The same for any key: which members are to have what it names, the first above all. */
-export function rendezvousOrder(key: string, members: readonly string[], weights?: Weights): string[] {
-  return members
-    .map((member) => {
-      const hash = rendezvousHash(member, key);
-      return { member, hash, score: (weights?.get(member) ?? 1) / -Math.log(hash) };
-    })
-    .sort((a, b) => b.score - a.score || b.hash - a.hash || (a.member < b.member ? -1 : 1))
-    .map(({ member }) => member);
-}
-
 /** The shards that a member owns. */
 export function shardsOwnedBy(member: string, members: readonly string[]): number[] {
   const owned: number[] = [];
@@ -92,9 +78,4 @@ export function shardsOwnedBy(member: string, members: readonly string[]): numbe
     if (shardPreference(shard, members)[0] === member) owned.push(shard);
   }
   return owned;
-}
-
-/** Between 0 and 1, both excluded, by 48 bits of SHA-256: few calls, and an even spread matters more than speed. */
-function rendezvousHash(member: string, key: string): number {
-  return (createHash('sha256').update(`${member}#${key}`).digest().readUIntBE(0, 6) + 0.5) / 2 ** 48;
 }
