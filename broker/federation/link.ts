@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import { backoffMs, type Clock, type Timer } from '../../core/time/index.ts';
 import type { LinkState } from '../../core/wire/index.ts';
 import { type LinkLimits, linkCounters } from './limits.ts';
 import { LinkFilters } from './link-filters.ts';
@@ -191,8 +191,7 @@ export class Link {
   /** Exponential, with equal jitter: half of it fixed, half random, so that brokers do not dial in step. */
   #backOffMs(): number {
     const { limits, random } = this.#options;
-    const fullMs = Math.min(limits.reconnectMsMax, limits.reconnectMsMin * 2 ** Math.min(this.#attempts, 20));
-    return fullMs * (0.5 + 0.5 * random.next());
+    return backoffMs(this.#attempts, random, { firstMs: limits.reconnectMsMin, lastMs: limits.reconnectMsMax });
   }
 
   #end(): void {

@@ -2,12 +2,13 @@ import { randomBytes } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import { codeOf, LatticeError, messageOf } from '../errors/index.ts';
 import type { Endpoints } from '../mesh/index.ts';
+import type { Series } from '../store-client/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import { MEASUREMENTS, meshTopic, PROBE_DEVICE_PREFIX, SHARD_COUNT, shardOf, shardPreference } from '../wire/index.ts';
 import { connectToBroker } from './connection.ts';
 import { gatewayDevice, gatewayStatus } from './gateway-api.ts';
 import type { MeshShards } from './mesh-shards.ts';
-import { queryStore, type Series } from './store-query.ts';
+import { queryStore } from './store-query.ts';
 
 /** The hops of a reading, in order; a probe that fails names the first that it did not pass. */
 export const HOPS = ['broker', 'rights', 'link', 'gateway', 'store', 'dashboard query'] as const;

@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { fetchFaultOf, LatticeError } from '../errors/index.ts';
+import { gatewayRequest } from '../gateway-client/index.ts';
 import type { Endpoints } from '../mesh/index.ts';
 import {
   type ClockStatus,
@@ -9,7 +10,7 @@ import {
   type ShardsView,
   shardsViewSchema,
 } from '../wire/index.ts';
-import { fetchJson } from './fetch-json.ts';
+import { duration } from './output.ts';
 
 const REQUEST_TIMEOUT_MS = 3_000;
 
@@ -56,10 +57,23 @@ async function getJson(
   url: string,
   { noneCode, timeoutMs = REQUEST_TIMEOUT_MS }: { noneCode?: number; timeoutMs?: number } = {},
 ): Promise<unknown> {
-  const { username, password } = endpoints;
-  const { status, body } = await fetchJson(url, { username, password, timeoutMs, code: 'UNREACHABLE' });
+  let status: number | undefined;
+  let body: unknown;
+  try {
+    const response = await gatewayRequest(url, { account: endpoints, timeoutMs });
+    status = response.status;
+    body = await response.json();
+  } catch (cause) {
+    throw new LatticeError('UNREACHABLE', `${new URL(url).origin}: ${reasonOf(cause, status, timeoutMs)}.`, { cause });
+  }
   if (status === noneCode) return undefined;
   if (status === 401) throw new LatticeError('AUTH_FAILED', `${url} refused the operator's account.`);
   if (status !== 200) throw new LatticeError('UNREACHABLE', `${url} answered ${status}.`);
   return body;
+}
+
+function reasonOf(error: unknown, status: number | undefined, timeoutMs: number): string {
+  if (error instanceof SyntaxError) return `it answered ${status} without JSON`;
+  if (error instanceof Error && error.name === 'TimeoutError') return `no answer within ${duration(timeoutMs)}`;
+  return fetchFaultOf(error);
 }

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../mesh/index.ts';
+import type { Series } from '../store-client/index.ts';
 import { type Clock, delay, systemClock } from '../time/index.ts';
 import {
   type BrokerHealth,
@@ -20,7 +21,7 @@ import { gatewayStatus } from './gateway-api.ts';
 import { linksTable } from './links-table.ts';
 import { count, table } from './output.ts';
 import { stateLines } from './state-lines.ts';
-import { queryStore, type Series } from './store-query.ts';
+import { queryStore } from './store-query.ts';
 import { repairLines, storesTable } from './stores-table.ts';
 import { clockLines } from './time-table.ts';
 

@@ -1,3 +1,4 @@
+export { BACKOFF, type BackoffBounds, backoffMs } from '../time/index.ts';
 export { connectError, isTurnedAway } from './connect-error.ts';
 export { ConnectGate } from './connect-gate.ts';
 export { DeviceLink, type DeviceLinkEvents, type DeviceLinkOptions, type Link } from './device-link.ts';

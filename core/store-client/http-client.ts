@@ -4,6 +4,9 @@ import { LatticeError, messageOf } from '../errors/index.ts';
 import { withDeadline } from './deadline.ts';
 import { authorizationOf, type StoreConfig, type StoreDeps } from './target.ts';
 
+type Endpoint = Pick<StoreConfig, 'url' | 'username' | 'password' | 'token'>;
+export type HttpTarget = Endpoint & Pick<StoreConfig, 'timeoutMs'>;
+
 export interface HttpRequest {
   method: 'GET' | 'POST';
   path: string;
@@ -32,17 +35,15 @@ const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 
 /** HTTP requests over connections that are kept open. Rejects with STORE_UNREACHABLE only; every answer is an Answer. */
 export class HttpClient {
-  readonly #config: StoreConfig;
+  readonly #config: HttpTarget;
   readonly #deps: StoreDeps;
   readonly #agent: http.Agent;
-  readonly #transport: typeof http | typeof https;
   readonly #closed = new AbortController();
 
-  constructor(config: StoreConfig, deps: StoreDeps) {
+  constructor(config: HttpTarget, deps: StoreDeps) {
     this.#config = config;
     this.#deps = deps;
-    this.#transport = config.url.startsWith('https:') ? https : http;
-    this.#agent = new this.#transport.Agent({ keepAlive: true, maxSockets: SOCKETS_MAX });
+    this.#agent = new (transportOf(config).Agent)({ keepAlive: true, maxSockets: SOCKETS_MAX });
   }
 
   async send(request: HttpRequest, signal?: AbortSignal): Promise<Answer> {
@@ -73,31 +74,40 @@ export class HttpClient {
     if (signals.some((one) => one.aborted)) {
       return Promise.reject(new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.'));
     }
-    const outgoing = this.#transport.request(this.#urlOf(request), {
-      method: request.method,
-      agent: this.#agent,
-      headers: this.#headersOf(request),
-    });
+    const outgoing = startRequest(this.#config, request, this.#agent);
     const answer = answerTo(outgoing);
-    outgoing.end(request.body);
     return withDeadline(answer, { clock, timeoutMs, signals, cancel: () => outgoing.destroy() });
   }
+}
 
-  #urlOf(request: HttpRequest): URL {
-    const base = this.#config.url.replace(/\/+$/, '');
-    const url = new URL(base + request.path);
-    for (const [name, value] of Object.entries(request.parameters ?? {})) url.searchParams.set(name, value);
-    return url;
-  }
+/** A request without a deadline or a size limit, as an export needs; the response is a stream. Rejects with STORE_UNREACHABLE. */
+export function streamRequest(store: Endpoint, request: HttpRequest): Promise<http.IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    startRequest(store, request)
+      .once('response', resolve)
+      .once('error', (cause) => reject(unreachableAt(store.url, cause)));
+  });
+}
 
-  #headersOf(request: HttpRequest): http.OutgoingHttpHeaders {
-    return {
-      ...request.headers,
-      ...authorizationOf(this.#config),
-      ...(request.body === undefined ? {} : { 'content-length': Buffer.byteLength(request.body) }),
-      ...(request.contentType === undefined ? {} : { 'content-type': request.contentType }),
-    };
-  }
+/** STORE_UNREACHABLE with the address of the store that failed. */
+export function unreachableAt(url: string, cause: unknown): LatticeError {
+  const reason = cause instanceof LatticeError ? cause.message : `${messageOf(cause)}.`;
+  return new LatticeError('STORE_UNREACHABLE', `${url}: ${reason}`, { cause });
+}
+
+const transportOf = ({ url }: Endpoint): typeof http | typeof https => (url.startsWith('https:') ? https : http);
+
+function startRequest(store: Endpoint, request: HttpRequest, agent?: http.Agent): http.ClientRequest {
+  const { method, path, parameters = {}, contentType, body } = request;
+  const url = new URL(store.url.replace(/\/+$/, '') + path);
+  for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
+  const headers = {
+    ...request.headers,
+    ...authorizationOf(store),
+    ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
+    ...(contentType === undefined ? {} : { 'content-type': contentType }),
+  };
+  return transportOf(store).request(url, { method, agent, headers }).end(body);
 }
 
 class StaleConnectionError extends LatticeError {}

@@ -9,6 +9,7 @@ export {
   unescapeName,
   unquoteString,
 } from './escape.ts';
-export { type Answer, HttpClient, type HttpRequest, type RawAnswer } from './http-client.ts';
+export { type Answer, HttpClient, type HttpRequest, type RawAnswer, streamRequest } from './http-client.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
+export { queryOnce, resultSchema, type Series } from './query.ts';
 export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema } from './target.ts';

@@ -1,5 +1,6 @@
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
 import { LatticeError, messageOf } from '../errors/index.ts';
+import { gatewayRequest } from '../gateway-client/index.ts';
 import type { SlotWriter } from './store.ts';
 import type { WantedRelease } from './wanted-release.ts';
 
@@ -59,10 +60,8 @@ async function fetchChunk(options: FetchReleaseOptions, gateway: string, chunk: 
 }
 
 async function get({ authorization, signal }: FetchReleaseOptions, url: string): Promise<Response> {
-  const response = await fetch(url, {
-    ...(authorization === undefined ? {} : { headers: { authorization } }),
-    signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]),
-  });
+  const headers = authorization === undefined ? {} : { authorization };
+  const response = await gatewayRequest(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
   if (response.ok) return response;
   await response.body?.cancel();
   if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} is not there.`);
@@ -92,9 +91,7 @@ async function nearestFirst(gateways: readonly string[], signal: AbortSignal): P
   const answered: string[] = [];
   const first = Promise.withResolvers<void>();
   const asked = gateways.map(async (gateway) => {
-    const response = await fetch(`${gateway}/health`, {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(NEAREST_TIMEOUT_MS)]),
-    });
+    const response = await gatewayRequest(`${gateway}/health`, { timeoutMs: NEAREST_TIMEOUT_MS, signal });
     await response.body?.cancel();
     answered.push(gateway);
     first.resolve();

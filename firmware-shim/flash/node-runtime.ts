@@ -6,8 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
-import { fetchFaultOf } from '../../core/cli/fetch-json.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { progressLine } from './progress.ts';
 
 const run = promisify(execFile);

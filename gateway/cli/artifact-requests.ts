@@ -1,7 +1,6 @@
 import { errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { basicAuthHeader } from '../../core/identity/index.ts';
+import { answerOf, gatewayRequest } from '../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../core/mesh/index.ts';
-import { answerOf } from './answers.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -10,22 +9,15 @@ const TIMEOUT_MS = 60_000;
  * Undefined for what is not there. Throws UNREACHABLE and what the gateway says.
  */
 export async function askAnyGateway(
-  { gateways, username, password }: Endpoints,
+  endpoints: Endpoints,
   path: string,
   body?: object | Uint8Array<ArrayBuffer>,
 ): Promise<unknown> {
-  const isBytes = body instanceof Uint8Array;
-  const headers = {
-    authorization: basicAuthHeader(username, password),
-    ...(body === undefined ? {} : { 'content-type': isBytes ? 'application/octet-stream' : 'application/json' }),
-  };
-  const sent =
-    body === undefined ? {} : { method: isBytes ? 'PUT' : 'POST', body: isBytes ? body : JSON.stringify(body) };
   let fault: unknown;
-  for (const { http } of gateways) {
+  for (const { http } of endpoints.gateways) {
     let response: Response;
     try {
-      response = await fetch(`${http}/artifacts${path}`, { ...sent, headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+      response = await gatewayRequest(`${http}/artifacts${path}`, { account: endpoints, body, timeoutMs: TIMEOUT_MS });
     } catch (error) {
       fault = error;
       continue;

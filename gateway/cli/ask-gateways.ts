@@ -1,7 +1,6 @@
 import { errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { basicAuthHeader } from '../../core/identity/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../core/mesh/index.ts';
-import { answerOf, lost } from './answers.ts';
 
 /** More than a roll-out takes at most, with all that it waits for. */
 const TIMEOUT_MS = 30_000;
@@ -10,21 +9,13 @@ const TIMEOUT_MS = 30_000;
  * Asks the first gateway that answers, and for a change, by POST with a body, the first that takes the connection. Undefined for what is not
  * there. Throws UNREACHABLE and what the gateway says.
  */
-export async function askGateways(
-  { gateways, username, password }: Endpoints,
-  path: string,
-  body?: object,
-): Promise<unknown> {
+export async function askGateways(endpoints: Endpoints, path: string, body?: object): Promise<unknown> {
   const isChange = body !== undefined;
   let fault: unknown;
-  for (const { http } of gateways) {
+  for (const { http } of endpoints.gateways) {
     const url = `${http}${path}`;
     try {
-      const response = await fetch(url, {
-        ...(isChange ? { method: 'POST', body: JSON.stringify(body) } : {}),
-        headers: { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' },
-        signal: AbortSignal.timeout(TIMEOUT_MS),
-      });
+      const response = await gatewayRequest(url, { account: endpoints, body, timeoutMs: TIMEOUT_MS });
       return await answerOf(response, isChange);
     } catch (error) {
       if (error instanceof LatticeError) {

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import { askClocks } from '../../core/cli/mesh-clocks.ts';
 import { EXIT, errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { basicAuthHeader } from '../../core/identity/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/mesh/index.ts';
 import {
   type ClockStatus,
@@ -11,7 +11,6 @@ import {
   type TimeTarget,
   timeTargetSchema,
 } from '../../core/wire/index.ts';
-import { answerOf, lost } from './answers.ts';
 import { entered } from './operator-ledger.ts';
 import { DEPS, openSite, printJson } from './site.ts';
 
@@ -58,16 +57,11 @@ export function timeTarget(text: string): TimeTarget {
   throw new LatticeError('USAGE', `"${text}" is no time to set: --to takes ${forms}.`);
 }
 
-async function setAt({ gateways, username, password }: Endpoints, id: string, to: TimeTarget): Promise<ClockStatus> {
-  const url = `${gateways.find((gateway) => gateway.id === id)?.http}/time/set`;
+async function setAt(endpoints: Endpoints, id: string, to: TimeTarget): Promise<ClockStatus> {
+  const url = `${endpoints.gateways.find((gateway) => gateway.id === id)?.http}/time/set`;
   let response: Response;
   try {
-    response = await fetch(url, {
-      method: 'POST',
-      body: JSON.stringify({ to }),
-      headers: { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' },
-      signal: AbortSignal.timeout(SET_TIMEOUT_MS),
-    });
+    response = await gatewayRequest(url, { account: endpoints, body: { to }, timeoutMs: SET_TIMEOUT_MS });
   } catch (error) {
     throw lost(url, errnoOf((error as Error).cause) !== 'ECONNREFUSED', error);
   }

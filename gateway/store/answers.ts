@@ -1,27 +1,11 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Answer } from '../../core/store-client/index.ts';
+import { type Answer, resultSchema } from '../../core/store-client/index.ts';
 import type { QuerySeries, StoreUsage } from './types.ts';
 
 const errorSchema = z.object({ error: z.string(), code: z.string().optional() });
-const cellSchema = z.union([z.string(), z.number(), z.boolean(), z.null()]);
-const resultsSchema = z.object({
-  results: z.array(
-    z.object({
-      error: z.string().optional(),
-      series: z
-        .array(
-          z.object({
-            name: z.string().optional(),
-            tags: z.record(z.string(), z.string()).optional(),
-            columns: z.array(z.string()),
-            values: z.array(z.array(cellSchema)).default([]),
-          }),
-        )
-        .default([]),
-    }),
-  ),
-});
+const resultsSchema = z.object({ results: z.array(resultSchema) });
 
 const usageSchema = z.object({
   series: z.number(),
@@ -53,7 +37,7 @@ export function querySeries(answer: Answer): QuerySeries[] {
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reasonOf(answer.body)}.`);
   if (answer.status === 400) throw queryError(reasonOf(answer.body));
   if (answer.status !== 200) throw unexpected(answer);
-  const parsed = resultsSchema.safeParse(parseJson(answer.body));
+  const parsed = resultsSchema.safeParse(tryParseJson(answer.body));
   if (!parsed.success)
     throw new LatticeError('STORE_UNREACHABLE', 'The store answered with something else than results.');
   return parsed.data.results.flatMap((result) => {
@@ -70,7 +54,7 @@ export function querySeries(answer: Answer): QuerySeries[] {
 /** Reads what our store tells at /health. Throws STORE_UNREACHABLE, and QUERY_UNSUPPORTED when it is another store. */
 export function usageIn(answer: Answer): StoreUsage {
   if (answer.status !== 200) throw unexpected(answer);
-  const usage = usageSchema.safeParse(parseJson(answer.body));
+  const usage = usageSchema.safeParse(tryParseJson(answer.body));
   if (usage.success) return usage.data;
   throw new LatticeError('QUERY_UNSUPPORTED', 'This store does not tell at /health what it holds.');
 }
@@ -78,7 +62,7 @@ export function usageIn(answer: Answer): StoreUsage {
 /** When our store was started, by what it tells at /health; undefined for another store. */
 export function startedMsIn(answer: Answer): number | undefined {
   return answer.status === 200
-    ? z.object({ startedMs: z.number() }).safeParse(parseJson(answer.body)).data?.startedMs
+    ? z.object({ startedMs: z.number() }).safeParse(tryParseJson(answer.body)).data?.startedMs
     : undefined;
 }
 
@@ -97,19 +81,11 @@ function unexpected(answer: Answer): LatticeError {
 const REASON_LENGTH_MAX = 500;
 
 function reasonOf(body: string): string {
-  const parsed = errorSchema.safeParse(parseJson(body));
+  const parsed = errorSchema.safeParse(tryParseJson(body));
   const reason = parsed.success ? parsed.data.error : body.trim() || 'no reason given';
   return reason.slice(0, REASON_LENGTH_MAX);
 }
 
 function codeIn(body: string): string | undefined {
-  return errorSchema.safeParse(parseJson(body)).data?.code;
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return errorSchema.safeParse(tryParseJson(body)).data?.code;
 }

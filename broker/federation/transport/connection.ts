@@ -55,15 +55,6 @@ export class Connection {
     this.#reader.frameBytesMax = FRAME_BYTES_MAX;
   }
 
-  /** Keeps frames back until the function that is returned is called. */
-  holdFrames(): () => void {
-    const held: Frame[] = [];
-    this.onFrame = (frame) => held.push(frame);
-    return () => {
-      for (const frame of held) this.onFrame(frame);
-    };
-  }
-
   send(frame: Buffer): void {
     if (this.#isOver) return;
     if (!this.#isCorked) {

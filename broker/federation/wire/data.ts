@@ -80,8 +80,3 @@ export const MESSAGE_FLAGS_KNOWN = 0x7f;
 export function allOf(destinations: number): number {
   return destinations >= 32 ? 0xffff_ffff : 2 ** destinations - 1;
 }
-
-/** About the bytes of a message before compression, without knowing its topic's length in UTF-8; for deciding when a frame is full. */
-export function roughDataBytes({ topic, payload }: Pick<DataMessage, 'topic' | 'payload'>): number {
-  return topic.length + payload.length + 16;
-}

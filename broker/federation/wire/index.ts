@@ -10,7 +10,6 @@ export {
   type DataMessage,
   DESTINATIONS_MAX,
   type Destination,
-  roughDataBytes,
   SHARES_MAX,
 } from './data.ts';
 export { DataDecoder } from './data-decoder.ts';

@@ -1,4 +1,4 @@
-import { basicAuthHeader } from '../../../core/identity/index.ts';
+import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import { type GatewayStatus, gatewayStatusSchema } from '../../../core/wire/index.ts';
 import type { StoreReader } from './store.ts';
@@ -12,25 +12,21 @@ export interface PollerEvents {
   store(up: boolean, roundTripMs: number | null): void;
 }
 
+interface PollerOptions {
+  clock: Clock;
+  gateways: readonly { id: string; http: string }[];
+  store: StoreReader;
+  password: string;
+  events: PollerEvents;
+}
+
 /** Asks every gateway for its status and the store for a sign of life, over and over. */
 export class Poller {
-  readonly #options: {
-    clock: Clock;
-    gateways: readonly { id: string; http: string }[];
-    store: StoreReader;
-    password: string;
-    events: PollerEvents;
-  };
+  readonly #options: PollerOptions;
   readonly #aborter = new AbortController();
   #timer: Timer | undefined;
 
-  constructor(options: {
-    clock: Clock;
-    gateways: readonly { id: string; http: string }[];
-    store: StoreReader;
-    password: string;
-    events: PollerEvents;
-  }) {
+  constructor(options: PollerOptions) {
     this.#options = options;
   }
 
@@ -61,9 +57,10 @@ export class Poller {
   }
 
   async #status(http: string): Promise<GatewayStatus> {
-    const response = await fetch(new URL('/status', http), {
-      headers: { authorization: basicAuthHeader('console', this.#options.password) },
-      signal: AbortSignal.any([this.#aborter.signal, AbortSignal.timeout(STATUS_TIMEOUT_MS)]),
+    const response = await gatewayRequest(new URL('/status', http), {
+      account: { username: 'console', password: this.#options.password },
+      timeoutMs: STATUS_TIMEOUT_MS,
+      signal: this.#aborter.signal,
     });
     return gatewayStatusSchema.parse(await response.json());
   }

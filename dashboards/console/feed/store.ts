@@ -1,24 +1,10 @@
-import { z } from 'zod';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { basicAuthHeader } from '../../../core/identity/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { HttpClient, queryOnce } from '../../../core/store-client/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { MEASUREMENTS } from '../../../core/wire/index.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
-
-const answerSchema = z.object({
-  error: z.string().optional(),
-  results: z
-    .array(
-      z.object({
-        error: z.string().optional(),
-        series: z
-          .array(z.object({ values: z.array(z.array(z.union([z.number(), z.string(), z.boolean(), z.null()]))) }))
-          .optional(),
-      }),
-    )
-    .optional(),
-});
 
 /** Steps that a person reads easily on an axis, s. */
 const BUCKETS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400];
@@ -40,15 +26,20 @@ export interface StoreReaderOptions {
 /** Reads history over the InfluxDB 1.x HTTP API. */
 export class StoreReader {
   readonly #options: StoreReaderOptions;
+  readonly #stores: { url: string; ping: HttpClient }[];
   /** The one that is asked; the next one after a failure. */
   #current = 0;
 
   constructor(options: StoreReaderOptions) {
     this.#options = options;
-  }
-
-  get #url(): string {
-    return this.#options.urls[this.#current] as string;
+    const { urls, username, password } = options;
+    this.#stores = urls.map((address) => {
+      const url = new URL(address).origin;
+      return {
+        url,
+        ping: new HttpClient({ url, username, password, timeoutMs: PING_TIMEOUT_MS }, { clock: systemClock }),
+      };
+    });
   }
 
   /**
@@ -78,11 +69,7 @@ export class StoreReader {
   /** Whether the store answers, and how long it takes, ms. */
   async ping(signal: AbortSignal): Promise<boolean> {
     try {
-      const response = await fetch(new URL('/ping', this.#url), {
-        headers: this.#headers(),
-        signal: AbortSignal.any([signal, AbortSignal.timeout(PING_TIMEOUT_MS)]),
-      });
-      await response.arrayBuffer();
+      const response = await this.#stores[this.#current]!.ping.send({ method: 'GET', path: '/ping' }, signal);
       return response.status < 500;
     } catch {
       if (!signal.aborted) this.#current = (this.#current + 1) % this.#options.urls.length;
@@ -91,35 +78,15 @@ export class StoreReader {
   }
 
   async #query(statement: string): Promise<(string | number | boolean | null)[][]> {
-    const address = this.#url;
-    const url = new URL('/query', address);
-    url.search = new URLSearchParams({ q: statement, db: this.#options.database, epoch: 'ms' }).toString();
-    let status: number;
-    let body: string;
-    try {
-      const response = await fetch(url, { headers: this.#headers(), signal: AbortSignal.timeout(QUERY_TIMEOUT_MS) });
-      status = response.status;
-      body = await response.text();
-    } catch (cause) {
-      throw new LatticeError('STORE_UNREACHABLE', `${address}: ${messageOf(cause)}.`, { cause });
-    }
-    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${address} said ${status}.`);
-    if (status >= 500) throw new LatticeError('STORE_UNREACHABLE', `${address} said ${status}.`);
-    const answer = parseAnswer(body, status);
-    const fault = answer.error ?? answer.results?.find(({ error }) => error !== undefined)?.error;
-    if (fault !== undefined) throw new LatticeError('QUERY_SYNTAX', `${fault}.`);
-    return answer.results?.[0]?.series?.[0]?.values ?? [];
-  }
-
-  #headers(): Record<string, string> {
-    return { authorization: basicAuthHeader(this.#options.username, this.#options.password) };
-  }
-}
-
-function parseAnswer(body: string, status: number): z.output<typeof answerSchema> {
-  try {
-    return answerSchema.parse(JSON.parse(body));
-  } catch (cause) {
-    throw new LatticeError('STORE_UNREACHABLE', `The answer (status ${status}) is none of an InfluxDB.`, { cause });
+    const { url } = this.#stores[this.#current]!;
+    const { database, username, password } = this.#options;
+    const store = { url, username, password, timeoutMs: QUERY_TIMEOUT_MS };
+    const { status, result } = await queryOnce(store, database, statement);
+    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} said ${status}.`);
+    if (status >= 500) throw new LatticeError('STORE_UNREACHABLE', `${url} said ${status}.`);
+    if (result === undefined)
+      throw new LatticeError('STORE_UNREACHABLE', `The answer (status ${status}) is none of an InfluxDB.`);
+    if (result.error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${result.error}.`);
+    return result.series[0]?.values ?? [];
   }
 }

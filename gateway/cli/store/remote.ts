@@ -1,11 +1,11 @@
-import { type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { loadConfig } from '../../../core/config/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { basicAuthHeader } from '../../../core/identity/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/mesh/index.ts';
+import { streamRequest } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../store/embedded/index.ts';
 
@@ -20,14 +20,12 @@ export class StoreRemote {
   readonly url: string;
   /** The operator's. */
   readonly account: { username: string; password: string };
-  readonly #authorization: string;
 
   constructor(url: string, database: string, account: { username: string; password: string }, id = 'store') {
     this.url = url;
     this.account = { username: account.username, password: account.password };
     this.id = id;
     this.database = database;
-    this.#authorization = basicAuthHeader(account.username, account.password);
   }
 
   /** The answer as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
@@ -37,14 +35,15 @@ export class StoreRemote {
 
   /** The answer's body, as it comes. */
   async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
-    const answer = await this.#send(method, `${path}?${new URLSearchParams(parameters)}`);
+    const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
     if ((answer.statusCode as number) < BAD_REQUEST) return answer;
     throw this.#refusal(answer, await text(answer));
   }
 
   /** Stores lines; resolves with what the store says about those that it refused. */
   async write(lines: string, parameters: Record<string, string>): Promise<string | undefined> {
-    const answer = await this.#send('POST', `/write?${new URLSearchParams(parameters)}`, lines);
+    const request = { method: 'POST', path: '/write', parameters, body: lines } as const;
+    const answer = await streamRequest({ url: this.url, ...this.account }, request);
     const body = await text(answer);
     if ((answer.statusCode as number) < BAD_REQUEST) return undefined;
     if (answer.statusCode === BAD_REQUEST) return errorIn(body);
@@ -56,16 +55,6 @@ export class StoreRemote {
       return new LatticeError('STORE_AUTH', `${this.url} refused the operator's account.`);
     const reason = errorIn(body).replace(/\.$/, '');
     return new LatticeError('STORE_REFUSED', `${this.url} answered ${statusCode}: ${reason}.`);
-  }
-
-  #send(method: string, path: string, body = ''): Promise<IncomingMessage> {
-    return new Promise((resolve, reject) => {
-      const sent = request(`${this.url}${path}`, { method, headers: { authorization: this.#authorization } }, resolve);
-      sent.once('error', (cause) =>
-        reject(new LatticeError('STORE_UNREACHABLE', `${this.url}: ${messageOf(cause)}.`, { cause })),
-      );
-      sent.end(body);
-    });
   }
 }
 

@@ -1,7 +1,7 @@
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { delay, type Timer } from '../../../core/time/index.ts';
+import { backoffMs, delay, type Timer } from '../../../core/time/index.ts';
 import type { CallOptions, Coordinator, Lease } from '../types.ts';
-import { type RecipeDeps, retryDelayMs, retrying } from './retry.ts';
+import { RETRY_BACKOFF, type RecipeDeps, retrying } from './retry.ts';
 
 const TTL_MS_DEFAULT = 10_000;
 /** Renewals are sent this often within a time to live, so that two may fail. */
@@ -97,7 +97,8 @@ export class Session {
     for (let failures = 0; ; ) {
       // From the sending on, as the time to live counts: the answer may have taken most of that.
       const passedMs = failures === 0 ? clock.monotonicMs() - sentMs : 0;
-      const waitMs = failures === 0 ? intervalMs * (0.9 + random.next() / 10) : retryDelayMs(failures - 1, random);
+      const waitMs =
+        failures === 0 ? intervalMs * (0.9 + random.next() / 10) : backoffMs(failures - 1, random, RETRY_BACKOFF);
       await delay(clock, Math.max(0, Math.min(waitMs, intervalMs) - passedMs), this.lost);
       if (this.isLost) return;
       sentMs = clock.monotonicMs();

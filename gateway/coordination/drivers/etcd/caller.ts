@@ -1,22 +1,16 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { backoffMs, type Clock, delay } from '../../../../core/time/index.ts';
 import type { CallOptions } from '../../types.ts';
 import { faultOf } from './faults.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
 /** Waits between two attempts, ms: the first, doubled to the last; half of each is random. */
-const RETRY_MS = { first: 20, last: 1_000 } as const;
+export const RETRY_BACKOFF = { firstMs: 20, lastMs: 1_000 } as const;
 
 export interface CallerDeps {
   clock: Clock;
   random: Random;
-}
-
-/** How long to wait before attempt `attempt` (0 is the first after a failure), ms. */
-export function retryDelayMs(attempt: number, random: Random): number {
-  const ceilingMs = Math.min(RETRY_MS.last, RETRY_MS.first * 2 ** Math.min(attempt, 16));
-  return ceilingMs * (0.5 + random.next() / 2);
 }
 
 /**
@@ -66,7 +60,7 @@ export class Caller {
         } catch (cause) {
           isUnderWay = false;
           const { error, isRetrySafe } = faultOf(cause, what, isWrite);
-          const waitMs = retryDelayMs(attempt, this.#deps.random);
+          const waitMs = backoffMs(attempt, this.#deps.random, RETRY_BACKOFF);
           if (!isRetrySafe || clock.monotonicMs() + waitMs >= deadlineMs) throw error;
           await delay(clock, waitMs, ended.signal);
           if (ended.signal.aborted) throw error;

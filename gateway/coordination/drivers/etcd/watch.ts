@@ -1,8 +1,8 @@
 import type { Etcd3, IRequestStream, IWatchRequest, IWatchResponse } from 'etcd3';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { delay } from '../../../../core/time/index.ts';
+import { backoffMs, delay } from '../../../../core/time/index.ts';
 import type { KeyRange, WatchBatch, WatchEvent } from '../../types.ts';
-import { type CallerDeps, retryDelayMs } from './caller.ts';
+import { type CallerDeps, RETRY_BACKOFF } from './caller.ts';
 import { faultOf } from './faults.ts';
 import type { EtcdRange, KeySpace } from './key-space.ts';
 
@@ -73,7 +73,7 @@ export async function* watchEtcd(
       signal.removeEventListener('abort', cancel);
       cancel();
     }
-    await delay(deps.clock, retryDelayMs(failures, deps.random), signal);
+    await delay(deps.clock, backoffMs(failures, deps.random, RETRY_BACKOFF), signal);
   }
 }
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import type { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { basicAuthHeader } from '../../../../core/identity/index.ts';
+import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { backoffMs, type Clock, delay } from '../../../../core/time/index.ts';
 import type { CallOptions } from '../../types.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import { answerFault, type Fault, transportFault } from './faults.ts';
@@ -13,7 +13,7 @@ const TIMEOUT_MS_DEFAULT = 5_000;
 /** A gateway that has not answered for so long is left for the next, ms. */
 const ATTEMPT_MS = 2_000;
 /** Waits between two rounds of the gateways, ms: the first, doubled to the last; half of each is random. */
-const RETRY_MS = { first: 20, last: 500 } as const;
+export const RETRY_BACKOFF = { firstMs: 20, lastMs: 500 } as const;
 /** Below what the state remembers of a client. */
 const REQUESTS_MAX = 48;
 
@@ -42,12 +42,6 @@ export interface HttpRequest {
    * therefore only asked for again when it was certainly not made.
    */
   kind: 'read' | 'change' | 'once';
-}
-
-/** How long to wait before attempt `attempt` (0 is the first after a failure), ms. */
-export function retryDelayMs(attempt: number, random: Random): number {
-  const ceilingMs = Math.min(RETRY_MS.last, RETRY_MS.first * 2 ** Math.min(attempt, 16));
-  return ceilingMs * (0.5 + random.next() / 2);
 }
 
 /** Asks several gateways as if they were one, within the deadline of a call. */
@@ -165,7 +159,7 @@ export class GatewaysCaller {
       if (fault.outcome === 'unknown' && request.kind === 'once') throw unknownError(what, fault);
       this.#leave(base);
       const round = Math.floor(attempt / this.#target.gateways.length);
-      const waitMs = (attempt + 1) % this.#target.gateways.length === 0 ? retryDelayMs(round, random) : 0;
+      const waitMs = (attempt + 1) % this.#target.gateways.length === 0 ? backoffMs(round, random, RETRY_BACKOFF) : 0;
       if (clock.monotonicMs() + waitMs >= deadlineMs) {
         throw mayBeDone || fault.outcome === 'unknown' ? unknownError(what, fault) : fault.error;
       }
@@ -191,18 +185,8 @@ export class GatewaysCaller {
     const url = new URL(`${COORDINATION_PATH}/${path}`, base);
     for (const [name, value] of Object.entries(query))
       if (value !== undefined) url.searchParams.set(name, String(value));
-    const { username, password } = this.#target;
-    return fetch(url, {
-      method,
-      signal,
-      headers: {
-        authorization: basicAuthHeader(username, password),
-        ...(body === undefined ? {} : { 'content-type': 'application/json' }),
-        ...(entry === undefined ? {} : { [ENTRY_HEADER]: String(entry) }),
-        ...headers,
-      },
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-    });
+    const audit = entry === undefined ? {} : { [ENTRY_HEADER]: String(entry) };
+    return gatewayRequest(url, { account: this.#target, method, body, headers: { ...audit, ...headers }, signal });
   }
 }
 

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { delay } from '../../../../core/time/index.ts';
+import { backoffMs, delay } from '../../../../core/time/index.ts';
 import type { KeyRange, WatchBatch } from '../../types.ts';
-import { type GatewaysCaller, retryDelayMs } from './caller.ts';
+import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';
 import { errorOf } from './faults.ts';
 import { HEARTBEAT_MS, rangeQuery, type WatchLine, watchLineSchema } from './wire.ts';
 
@@ -44,7 +44,7 @@ export async function* watchHttp(
       if (!mayPass(error)) throw error;
       caller.leave();
     }
-    await delay(clock, retryDelayMs(failures, random), signal);
+    await delay(clock, backoffMs(failures, random, RETRY_BACKOFF), signal);
   }
 }
 

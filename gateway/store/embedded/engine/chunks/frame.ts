@@ -38,10 +38,6 @@ export class Entries {
     return this.#f64[at * DOUBLES] as number;
   }
 
-  setOffset(at: number, offset: number): void {
-    this.#f64[at * DOUBLES] = offset;
-  }
-
   payloadBytes(at: number): number {
     return this.#u32[at * WORDS + 2] as number;
   }

@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { tryParseJson } from '../bytes/index.ts';
+import { ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 
 const errorSchema = z.object({ code: z.string(), what: z.string().optional(), detail: z.string().optional() });
 
@@ -11,20 +12,12 @@ export async function answerOf(response: Response, isChange: boolean): Promise<u
   const text = await response.text().catch((cause: unknown) => {
     throw lost(response.url, isChange, cause);
   });
-  const body = jsonIn(text);
+  const body = tryParseJson(text);
   if (response.ok) return body;
   const { code = 'UNREACHABLE', detail, what } = errorSchema.safeParse(body).data ?? {};
   if (code === 'NOT_FOUND') return undefined;
   const known = Object.hasOwn(ERROR_CODES, code) ? (code as ErrorCode) : 'UNREACHABLE';
   throw new LatticeError(known, detail ?? what ?? `${response.url} answered ${response.status}.`);
-}
-
-function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** No answer came: what was read was not, and what was changed may have been. */

@@ -1,0 +1,2 @@
+export { answerOf, lost } from './answers.ts';
+export { gatewayRequest } from './request.ts';
