@@ -47,6 +47,8 @@ export class TestMesh {
   endpoints!: Endpoints;
   /** Added to the environment of its processes. */
   env: Record<string, string> = {};
+  /** The program that is started; another checkout's for compatibility tests. */
+  entry = ENTRY;
   #child: ChildProcess | undefined;
 
   private constructor(dataDir: string, portBase: number) {
@@ -69,7 +71,7 @@ export class TestMesh {
   async up(...args: string[]): Promise<void> {
     const child = spawn(
       process.execPath,
-      [ENTRY, 'up', '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
+      [this.entry, 'up', '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
       { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...this.env } },
     );
     this.#child = child;

@@ -1,0 +1,181 @@
+import { fork } from 'node:child_process';
+import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../support/eventually.ts';
+import { TestMesh } from '../support/mesh.ts';
+import { extractData, releases } from './releases.ts';
+import {
+  ARTIFACT,
+  command,
+  connectTo,
+  DEVICES,
+  type Device,
+  QUEUED,
+  type Recorded,
+  RUNS,
+  readingsOf,
+  sessionsOf,
+  spawnShim,
+  storedRows,
+} from './scenario.ts';
+
+const TIMEOUT_MS = 60_000;
+
+function rowsOf(device: Device): unknown[][] {
+  return readingsOf(device).map(({ ts, temperature, door, note }, index) => [
+    ts,
+    temperature,
+    Number(door),
+    note,
+    index + 1,
+  ]);
+}
+
+describe.each(releases())('a data folder of %s, killed mid-flow', { timeout: 2 * TIMEOUT_MS }, (release) => {
+  let mesh: TestMesh;
+  let recorded: Recorded;
+
+  beforeAll(async () => {
+    mesh = await TestMesh.prepare();
+    extractData(release, mesh.dataDir);
+    recorded = JSON.parse(readFileSync(join(mesh.dataDir, 'recorded.json'), 'utf8'));
+    await mesh.up('--no-demo');
+  }, 3 * TIMEOUT_MS);
+
+  afterAll(() => mesh.destroy());
+
+  const account = (username: string): { username: string; password: string } => ({
+    username,
+    password: recorded.passwords[username]!,
+  });
+  const output = (line: string): Promise<unknown[]> => eventually(() => command(mesh, ...line.split(' ')), TIMEOUT_MS);
+
+  async function expectStored(device: Device): Promise<void> {
+    await eventually(async () => expect(await storedRows(mesh, device)).toEqual(rowsOf(device)), TIMEOUT_MS, 200);
+  }
+
+  it.each(DEVICES.filter((device) => device !== 'in-shim'))('stores each reading of %s once', expectStored);
+
+  // In a mesh the gateways write their buffers again, which would hide a store that lost its data.
+  it('has the chunks and the journal in a store that runs alone', async () => {
+    const alone = await TestMesh.prepare();
+    onTestFinished(() => alone.destroy());
+    extractData(release, alone.dataDir);
+    const { siteKey, operator } = JSON.parse(readFileSync(join(alone.dataDir, 'secrets.json'), 'utf8'));
+    const accounts = [{ username: 'operator', role: 'operator', passwordHash: operator.passwordHash }];
+    const listen = { host: '127.0.0.1', port: alone.portBase };
+    const file = join(alone.dataDir, 'store.yaml');
+    writeFileSync(
+      file,
+      JSON.stringify({ site: 'home', siteKey, accounts, listen, dataDir: join(alone.dataDir, 'store') }),
+    );
+    const store = fork(alone.entry, ['store', '--config', file], { execArgv: [], silent: true });
+    const exited = once(store, 'exit');
+    try {
+      expect(await once(store, 'message')).toContainEqual(expect.objectContaining({ type: 'ready' }));
+      const url = `http://${listen.host}:${listen.port}`;
+      alone.endpoints = { ...mesh.endpoints, stores: [], store: { ...mesh.endpoints.store, url } };
+      const rows = await Promise.all(DEVICES.map((device) => storedRows(alone, device)));
+      expect(rows).toEqual([rowsOf('in-chunk'), rowsOf('in-journal'), [], [], []]);
+    } finally {
+      store.kill();
+      await exited;
+    }
+  });
+
+  it("delivers the shim's buffer", async () => {
+    expect(await storedRows(mesh, 'in-shim')).toEqual([]);
+    const { shim } = spawnShim(mesh, account('in-shim').password);
+    const exited = once(shim, 'exit');
+    try {
+      await expectStored('in-shim');
+    } finally {
+      shim.kill();
+      await exited;
+    }
+  });
+
+  it.each(RUNS.flatMap(sessionsOf))(
+    'resumes session $clientId with its queue and subscription',
+    async ({ username, clientId, topic }) => {
+      const { client, sessionPresent, messages } = await connectTo(mesh, {
+        ...account(username),
+        clientId,
+        clean: false,
+      });
+      expect(sessionPresent).toBe(true);
+      const operator = await connectTo(mesh, account('operator'));
+      await operator.client.publishAsync(topic, 'new', { qos: 1 });
+      const expected = [...QUEUED, { payload: 'new', qos: 1 }].map((message) => ({ ...message, topic, retain: false }));
+      // MQTT orders messages within one QoS only.
+      const byQos = (one: { qos: number }, other: { qos: number }): number => one.qos - other.qos;
+      await eventually(() => expect(messages.toSorted(byQos)).toEqual(expected.toSorted(byQos)), TIMEOUT_MS);
+      await Promise.all([client.endAsync(), operator.client.endAsync()]);
+    },
+  );
+
+  describe.each([0, 1])('broker %i', (broker) => {
+    it.each(RUNS)('has the retained message of the %s run', async (run) => {
+      const topic = `homeassistant/retained/${run}`;
+      const { client, messages } = await connectTo(mesh, account('reader'), broker);
+      await client.subscribeAsync(topic, { qos: 1 });
+      await eventually(() => expect(messages).toEqual([{ topic, payload: run, qos: 1, retain: true }]), TIMEOUT_MS);
+      await client.endAsync();
+    });
+
+    it('accepts derived and issued device passwords unless they are locked out', async () => {
+      const connack = (username: string, password = account(username).password): Promise<unknown> =>
+        connectTo(mesh, { username, password, clientId: username }, broker).then(
+          ({ client }) => client.endAsync().then(() => 0),
+          (error) => error.code,
+        );
+      expect(await connack('pump')).toBe(0);
+      expect(await connack('card', recorded.issued.valid)).toBe(0);
+      expect(await connack('card', recorded.issued.revoked)).toBe(4);
+      expect(await connack('card')).toBe(4);
+      expect(await connack('stolen')).toBe(4);
+    });
+  });
+
+  it('has the keys with their revisions', async () => {
+    const [{ keyValues }] = recorded.outputs['kv get app/ --prefix'] as [{ keyValues: { value: string }[] }];
+    expect(keyValues.map(({ value }) => value)).toEqual(['value killed', 'value stopped']);
+    expect(await output('kv get app/ --prefix')).toMatchObject([{ keyValues }]);
+  });
+
+  it('has the dead letter', async () => {
+    const first = (printed: unknown[]): object =>
+      (printed.flat() as { letters: object[] }[]).flatMap(({ letters }) => letters)[0]!;
+    expect(first(await output('dead-letter list'))).toMatchObject(first(recorded.outputs['dead-letter list']!));
+  });
+
+  it('has the shadow', async () => {
+    const [{ state, metadata, version }] = recorded.outputs['shadow get pump'] as [Record<string, unknown>];
+    expect(state).toMatchObject({ desired: { stopped: 2, killed: 2 }, reported: { stopped: 1, killed: 1 } });
+    expect(await output('shadow get pump')).toMatchObject([{ state, metadata, version }]);
+  });
+
+  it('serves the artifact', async () => {
+    expect(await output('artifact ls')).toMatchObject(recorded.outputs['artifact ls']!);
+    // The download password, as flashed shims compute it.
+    const { valid } = recorded.issued;
+    const mac = createHmac('sha256', valid).update('lattice/v1/releases').digest('base64url');
+    const headers = { authorization: `Basic ${btoa(`card:${valid.split('.')[0]}.${mac}`)}` };
+    const get = (path: string): Promise<Response> =>
+      fetch(`${mesh.endpoints.gateways[0]!.http}/artifacts/${path}`, { headers });
+    const { chunks } = (await (await get('releases/firmware/1')).json()) as { chunks: string[] };
+    expect(await (await get(`chunks/${chunks[0]}`)).text()).toBe(ARTIFACT);
+  });
+
+  it('continues the audit log', async () => {
+    const before = recorded.outputs['audit list']!;
+    await output('device lock-out another');
+    const entries = await output('audit list');
+    expect(entries.slice(0, before.length)).toEqual(before);
+    expect(entries.slice(before.length)).toContainEqual(expect.objectContaining({ act: 'device.lock-out' }));
+    await command(mesh, 'audit', 'verify');
+  });
+});
