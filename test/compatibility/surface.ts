@@ -1,0 +1,122 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Registry } from 'prom-client';
+import type { z } from 'zod';
+import type * as errors from '../../core/errors/index.ts';
+import type { METRICS } from '../../core/wire/metrics.ts';
+import type { fillMetrics } from '../../device-sim/summary/metrics.ts';
+import { TestMesh } from '../support/mesh.ts';
+
+/* The public surface of a checkout, as lists of lines. A later version is compatible when it still has every line. */
+
+export type Surface = Record<string, string[]>;
+
+export interface Modules {
+  /** The index.ts of each part, by folder. */
+  parts: Record<string, object>;
+  storeConfigSchema: z.ZodType;
+  errors: typeof errors;
+  sensorMetrics: typeof METRICS;
+  fillSimMetrics: typeof fillMetrics;
+}
+
+type JsonSchema = z.core.JSONSchema.JSONSchema;
+
+const PROBE = `--import=${new URL('probe.ts', import.meta.url)}`;
+/** The console's scripts and styles are internal to its page. */
+const CONSOLE_ASSET = /^console GET .*\.\w+$/;
+
+export async function surfaceOf(entry: string, modules: Modules): Promise<Surface> {
+  const { parts, storeConfigSchema, errors, sensorMetrics } = modules;
+  const schemas = [...Object.values(parts), { storeConfigSchema }]
+    .flatMap((part) => Object.entries(part))
+    .filter(([name]) => name.endsWith('Schema')) as [string, z.ZodType][];
+  const env = { ...process.env, LATTICE_PROBE_COMMANDS: '1' };
+  const { routes, metrics } = await httpSurfaceOf(entry);
+  const surface: Surface = {
+    commands: execFileSync(process.execPath, [PROBE, entry, '--help'], { env, encoding: 'utf8' }).trim().split('\n'),
+    configuration: schemas.flatMap(([name, schema]) => [
+      ...keysOf(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }), name.replace(/(Config)?Schema$/, '')),
+    ]),
+    routes,
+    errors: (Object.keys(errors.ERROR_CODES) as errors.ErrorCode[]).map(
+      (code) => `${code} exits ${errors.exitCodeOf(new errors.LatticeError(code, ''))}`,
+    ),
+    metrics: [
+      ...metrics,
+      ...metricsIn('sim', await simMetricsPage(modules)),
+      ...Object.entries(sensorMetrics).map(([name, { unit }]) => `sensor ${name} ${unit}`),
+    ],
+    exports: Object.entries(parts).flatMap(([part, module]) => Object.keys(module).map((name) => `${part} ${name}`)),
+  };
+  return Object.fromEntries(Object.entries(surface).map(([name, lines]) => [name, [...new Set(lines)].sort()]));
+}
+
+/** Every key with its types or allowed values, and the keys that an object requires. */
+function* keysOf(schema: unknown, path: string): Generator<string> {
+  if (typeof schema !== 'object' || schema === null) return;
+  const { anyOf, oneOf, allOf, type = 'any', properties = {}, required = [], ...rest } = schema as JsonSchema;
+  const variants = anyOf ?? oneOf ?? allOf;
+  if (variants !== undefined) {
+    for (const variant of variants) yield* keysOf(variant, path);
+    return;
+  }
+  // The variants of a discriminated union have different keys.
+  const tag = required.map((key) => (properties[key] as JsonSchema | undefined)?.const).find(Boolean);
+  const own = tag === undefined ? path : `${path}(${tag})`;
+  const values = rest.const === undefined ? rest.enum : [rest.const];
+  for (const value of values?.map((one) => `= ${one}`) ?? [type].flat()) yield `${own} ${value}`;
+  for (const key of required) yield `${own} requires ${key}`;
+  for (const [key, child] of Object.entries(properties)) yield* keysOf(child, `${own}.${key}`);
+  yield* keysOf(rest.items, `${own}[]`);
+  yield* keysOf(rest.additionalProperties, `${own}.*`);
+}
+
+async function httpSurfaceOf(entry: string): Promise<{ routes: string[]; metrics: string[] }> {
+  const mesh = await TestMesh.prepare();
+  const file = join(mesh.dataDir, 'routes.txt');
+  mesh.entry = entry;
+  mesh.env = { NODE_OPTIONS: PROBE, LATTICE_PROBE_ROUTES: file };
+  try {
+    await mesh.up('--brokers', '1', '--gateways', '1', '--stores', '2', '--no-demo');
+    const { brokers, gateways, username, password } = mesh.endpoints;
+    const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` };
+    const metrics: string[] = [];
+    for (const [part, url] of Object.entries({ broker: brokers[0]?.http, gateway: gateways[0]?.http })) {
+      metrics.push(...metricsIn(part, await (await fetch(`${url}/metrics`, { headers })).text()));
+    }
+    const routes = readFileSync(file, 'utf8').trim().split('\n');
+    return { routes: routes.filter((route) => !CONSOLE_ASSET.test(route)), metrics };
+  } finally {
+    await mesh.destroy();
+  }
+}
+
+function simMetricsPage({ fillSimMetrics }: Modules): Promise<string> {
+  const registry = new Registry();
+  // Only the names matter: every field of this summary is 0.
+  const zeros = (fields: object = {}): object => new Proxy(fields, { get: (_, key) => Reflect.get(fields, key) ?? 0 });
+  fillSimMetrics(
+    registry,
+    zeros({ received: zeros({ latencyMs: zeros() }), latencyMs: zeros() }) as Parameters<typeof fillMetrics>[1],
+  );
+  return registry.metrics();
+}
+
+function metricsIn(part: string, page: string): string[] {
+  return [...page.matchAll(/^# TYPE (lattice_.*)$/gm)].map(([, nameAndType]) => `${part} ${nameAndType}`);
+}
+
+/** Released lines that are gone, and new requirements of a released command or configuration object. */
+export function breaks(released: readonly string[], current: readonly string[]): string[] {
+  const isRequirement = (line: string): boolean => line.includes(' requires ');
+  const wasReleased = (subject: string): boolean =>
+    released.some((line) => line === subject || line === `${subject} object` || line.startsWith(`${subject} ARG`));
+  return [
+    ...released.filter((line) => !isRequirement(line) && !current.includes(line)),
+    ...current.filter(
+      (line) => isRequirement(line) && !released.includes(line) && wasReleased(line.split(' requires ')[0]!),
+    ),
+  ];
+}
