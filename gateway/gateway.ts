@@ -1,9 +1,11 @@
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import { Authenticator, derivedPassword } from '../core/identity/index.ts';
 import { type DurableLog, openLog } from '../core/log/index.ts';
+import { hostPort } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import { delay, repeat, type Timer } from '../core/time/index.ts';
 import {
@@ -135,7 +137,9 @@ class Gateway {
     await this.#openShards();
     this.#site.duties?.start();
     const { api, url } = await this.#listen();
-    this.#site.listens(url);
+    // For a wildcard, Fastify's URL names the first interface, which is loopback.
+    const { address, port } = api.server.address() as AddressInfo;
+    this.#site.listens(`http://${hostPort(address, port)}`);
     this.#client.start();
     this.#readings.start();
     this.#shards?.start();

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import mqtt, { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { codeOf, LatticeError, messageOf } from '../errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../mesh/index.ts';
+import { hostOf, hostPort } from '../net/index.ts';
 
 /** How a client command finds its broker: the mesh of a data folder, or an address and an account given outright. */
 export interface ConnectionOptions {
@@ -25,7 +26,7 @@ export function connectToBroker(
   { host, port }: Endpoints['brokers'][number],
 ): Promise<MqttClient> {
   const { username, password } = endpoints;
-  return connectTo({ url: `mqtt://${host}:${port}`, username, password });
+  return connectTo({ url: `mqtt://${hostPort(host, port)}`, username, password });
 }
 
 /** One try: a command says at once what is wrong instead of trying for ever. */
@@ -84,17 +85,20 @@ export async function subscribe(client: MqttClient, filters: readonly string[], 
   }
 }
 
-const THIS_MACHINE = ['localhost', '127.0.0.1', '[::1]'];
+const THIS_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
 /** The data folder's mesh, if the broker at that address is one of it. Any other must not be told the operator's password. */
 function meshOf(url: string, data: string): Endpoints | undefined {
   if (!URL.canParse(url)) return undefined;
-  const { hostname, port } = new URL(url);
+  const { port } = new URL(url);
+  const hostname = hostOf(url);
   const hosts = THIS_MACHINE.includes(hostname) ? THIS_MACHINE : [hostname];
-  const isIt = (broker: Endpoints['brokers'][number]): boolean =>
-    hosts.includes(broker.host) && [broker.port, broker.wsPort].includes(Number(port || DEFAULT_PORT));
   try {
     const mesh = loadEndpoints(resolve(data));
+    const isDeviceHost = mesh.deviceHosts?.includes(hostname) === true;
+    const isIt = (broker: Endpoints['brokers'][number]): boolean =>
+      (isDeviceHost || hosts.includes(broker.host)) &&
+      [broker.port, broker.wsPort].includes(Number(port || DEFAULT_PORT));
     return mesh.brokers.some(isIt) ? mesh : undefined;
   } catch (error) {
     if (codeOf(error) === 'UNREACHABLE') return undefined;
@@ -114,9 +118,9 @@ function addressOf({ data, broker, username, password }: ConnectionOptions): Add
     return { url: broker, username: username ?? operator?.username, password: password ?? operator?.password };
   }
   const endpoints = loadEndpoints(resolve(data));
-  const first = endpoints.brokers[0];
+  const { host, port } = endpoints.brokers[0] as Endpoints['brokers'][number];
   return {
-    url: `mqtt://${first?.host}:${first?.port}`,
+    url: `mqtt://${hostPort(host, port)}`,
     username: username ?? endpoints.username,
     password: password ?? endpoints.password,
   };

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import { codeOf, LatticeError, messageOf } from '../errors/index.ts';
 import type { Endpoints } from '../mesh/index.ts';
+import { hostPort } from '../net/index.ts';
 import type { Series } from '../store-client/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import { MEASUREMENTS, meshTopic, PROBE_DEVICE_PREFIX, SHARD_COUNT, shardOf, shardPreference } from '../wire/index.ts';
@@ -173,7 +174,7 @@ class Probe {
 
   async #connect(broker: Endpoints['brokers'][number], clients: MqttClient[]): Promise<MqttClient> {
     const client = await this.#inTime(
-      `${broker.id} at ${broker.host}:${broker.port} does not answer`,
+      `${broker.id} at ${hostPort(broker.host, broker.port)} does not answer`,
       connectToBroker(this.#endpoints, broker),
     );
     clients.push(client);

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { LatticeError } from '../errors/index.ts';
 import { loadEndpoints, readSecrets } from '../mesh/index.ts';
+import { hostPort } from '../net/index.ts';
 
 /** Where a fleet connects to, and as whom: with the site's key each device has an account of its own. */
 export interface FleetTarget {
@@ -26,7 +27,7 @@ export function fleetTarget(options: {
   }
   const endpoints = loadEndpoints(dataDir);
   return {
-    brokers: endpoints.brokers.map(({ host, port }) => `mqtt://${host}:${port}`),
+    brokers: endpoints.brokers.map(({ host, port }) => `mqtt://${hostPort(host, port)}`),
     site: options.site ?? endpoints.site,
     ...(siteKey === undefined ? {} : { siteKey }),
   };

@@ -4,18 +4,23 @@ import {
   checkPorts,
   type Endpoints,
   EndpointsFile,
+  LOOPBACK,
+  listenHostOf,
   loadSecrets,
   type MeshChoice,
   type MeshLayout,
   type MeshSecrets,
   meshConfigs,
+  networkOf,
   type ProcessConfig,
   planMesh,
   saveCounts,
   saveEndpoints,
+  saveNetwork,
   shimConfig,
   withSettings,
 } from '../mesh/index.ts';
+import { hostPort, isLoopback } from '../net/index.ts';
 import { systemClock } from '../time/index.ts';
 import { probePaths, warningOf } from './doctor.ts';
 import { gatewayStatus } from './gateway-api.ts';
@@ -41,6 +46,7 @@ export class MeshRun {
   readonly #supervisor: Supervisor;
   readonly #file: EndpointsFile;
   #secrets: MeshSecrets | undefined;
+  #listenHosts = new Map<string, string | undefined>();
   #isReady = false;
 
   /** Throws USAGE. */
@@ -72,10 +78,13 @@ export class MeshRun {
     await checkPorts(this.#layout);
     // Before any process can take a message for the others.
     await saveCounts(dataDir, this.#options);
+    await saveNetwork(dataDir, networkOf(this.#layout));
     const secrets = await loadSecrets(dataDir);
     this.#secrets = secrets;
     const shim = shimConfig(this.#layout, secrets, dataDir);
     const configs = withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim]);
+    this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
+    this.#warnOfNetwork();
     // The console only looks at the others, and may come up beside them.
     for (const kinds of [
       ['store', 'broker'],
@@ -102,30 +111,55 @@ export class MeshRun {
   endpoints(): Endpoints {
     const { site, host, brokers, gateways, store, stores, console } = this.#layout;
     const secrets = this.#secrets as MeshSecrets;
+    const { bindAddress, advertise, deviceHosts } = networkOf(this.#layout);
     return {
       ready: true,
       brokers: brokers.map(({ id, port, wsPort, metricsPort }) => ({
         id,
         host,
+        listen: this.#listenHosts.get(id) ?? bindAddress,
         port,
         wsPort,
-        http: `http://${host}:${metricsPort}`,
+        http: `http://${LOOPBACK}:${metricsPort}`,
         pid: this.#supervisor.pidOf(id),
       })),
       gateways: gateways.map(({ id, port }) => ({
         id,
-        http: `http://${host}:${port}`,
+        http: `http://${hostPort(host, port)}`,
         pid: this.#supervisor.pidOf(id),
       })),
-      store: { url: `http://${host}:${stores[0].port}`, db: store.database, pid: this.#supervisor.pidOf('store') },
-      stores: stores.map(({ id, port }) => ({ id, url: `http://${host}:${port}`, pid: this.#supervisor.pidOf(id) })),
-      console: `http://${host}:${console.port}/?token=${secrets.consoleToken}`,
+      store: {
+        url: `http://${hostPort(host, stores[0].port)}`,
+        db: store.database,
+        pid: this.#supervisor.pidOf('store'),
+      },
+      stores: stores.map(({ id, port }) => ({
+        id,
+        url: `http://${hostPort(host, port)}`,
+        pid: this.#supervisor.pidOf(id),
+      })),
+      console: `http://${hostPort(host, console.port)}/?token=${secrets.consoleToken}`,
+      listen: bindAddress,
+      ...(advertise === undefined ? {} : { advertise }),
+      deviceHosts,
       username: secrets.operator.username,
       password: secrets.operator.password,
       ...(secrets.reader && { reader: { username: secrets.reader.username, password: secrets.reader.password } }),
       site,
       dataDir: this.#options.dataDir,
     };
+  }
+
+  #warnOfNetwork(): void {
+    const { onWarning } = this.#options;
+    const { bindAddress, advertise, deviceHosts } = networkOf(this.#layout);
+    if (!isLoopback(bindAddress) && advertise === undefined && deviceHosts.every(isLoopback)) {
+      onWarning('This machine has no network address to give to devices. Restart when it has one, or use --advertise.');
+    }
+    const overridden = [...this.#listenHosts].filter(([, host]) => host !== undefined && host !== bindAddress);
+    if (overridden.length === 0) return;
+    const list = overridden.map(([name, host]) => `${name} listens on ${host}`).join(', ');
+    onWarning(`settings.yaml overrides --listen ${bindAddress}: ${list}.`);
   }
 
   async #warnOfPaths(): Promise<void> {
@@ -144,8 +178,8 @@ export class MeshRun {
     const statuses = answers.flatMap((answer) =>
       answer.status === 'fulfilled' && answer.value.agreement ? [answer.value.agreement] : [],
     );
-    const { host, gateways } = this.#layout;
-    const running = gateways.map(({ id, peerPort }) => ({ id, address: `${host}:${peerPort}` }));
+    const { gateways } = this.#layout;
+    const running = gateways.map(({ id, peerPort }) => ({ id, address: `${LOOPBACK}:${peerPort}` }));
     for (const warning of memberWarnings(running, statuses)) this.#options.onWarning(warning);
   }
 

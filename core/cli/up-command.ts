@@ -7,6 +7,14 @@ export function addUpCommand(program: Command, entry: string): void {
     .command('up')
     .description('run a whole mesh on this machine: brokers, gateways, store, console and devices')
     .addOption(dataOption())
+    .option(
+      '--listen <address>',
+      'accept devices and clients on this IP address or host name; 0.0.0.0 or :: for every interface (default: as before, else 127.0.0.1)',
+    )
+    .option(
+      '--advertise <host>',
+      'the address or name to give to devices, in a container or behind NAT (default: as before, else detected)',
+    )
     .option('--port-base <n>', 'count every port from here, 1 to 65000 (default: 1883, 8086, 8080 …)', whole(1, 65_000))
     .option('--brokers <n>', 'how many brokers, 1 to 8 (default: as before in the data folder, else 2)', whole(1, 8))
     .option(
@@ -34,6 +42,9 @@ export function addUpCommand(program: Command, entry: string): void {
 With --json it prints one line when ready, with the addresses and the account it made, and nothing else.
 Warnings go to the standard error output.
 
+--listen opens the brokers, console, store, time service and OTA downloads. Clients need a password; traffic is unencrypted.
+The data folder remembers --listen and --advertise until the next --listen; --listen 127.0.0.1 closes the mesh again.
+
 The numbers of brokers and gateways belong to the data folder, because readings that were acknowledged wait there: in the
 buffer of a gateway for the store, and at a broker for the gateways that have their sessions with it. With other numbers
 \`up\` refuses to start (exit code 4). --force-layout overrides that: what waits for a gateway or at a broker that is no
@@ -42,6 +53,8 @@ The number of stores belongs to it too.
 
 Examples:
   $ lattice up
+  $ lattice up --listen 0.0.0.0
+  $ lattice up --listen 0.0.0.0 --advertise 192.168.1.10
   $ lattice up --port-base 21000 --data /tmp/mesh --devices 1000
   $ lattice up --stores 3
   $ lattice up --no-demo --json`,

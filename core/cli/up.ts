@@ -1,16 +1,28 @@
 import { resolve } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../errors/index.ts';
 import { lockDirectory, makePrivateDirectory } from '../files/index.ts';
-import { type Endpoints, type MeshChoice, readCounts, settleCounts, type WantedCounts } from '../mesh/index.ts';
+import {
+  type Endpoints,
+  type MeshChoice,
+  type NetworkChoice,
+  readCounts,
+  settleCounts,
+  settleNetwork,
+  type WantedCounts,
+} from '../mesh/index.ts';
 import { repeat, systemClock } from '../time/index.ts';
 import { meshAccount } from '../wire/index.ts';
 import { accountLine } from './account-line.ts';
+import { banner } from './banner.ts';
 import { gatewayStatus } from './gateway-api.ts';
 import { MeshRun } from './mesh-run.ts';
 import { count } from './output.ts';
 
 /** Numbers that are left out are those of the data folder. */
-export interface UpOptions extends Pick<MeshChoice, 'devices' | 'demo' | 'portBase' | 'keepDays'>, WantedCounts {
+export interface UpOptions
+  extends Pick<MeshChoice, 'devices' | 'demo' | 'portBase' | 'keepDays'>,
+    WantedCounts,
+    NetworkChoice {
   data: string;
   json: boolean;
   /** The program's entry, lattice.ts. */
@@ -45,10 +57,12 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   const say = options.json ? () => {} : (line: string) => process.stdout.write(`${line}\n`);
   const tell = (line: string): unknown => process.stderr.write(`${clearLine}${line}\n`);
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
+  const network = await settleNetwork(dataDir, options);
   const ended = untilToldToEnd();
   const run = new MeshRun({
     ...options,
     ...counts,
+    network,
     dataDir,
     onRestarting: (name, reason) => tell(`${name} ${reason}; starting it again.`),
     onWarning: tell,
@@ -58,7 +72,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     say(`Starting ${counts.brokers} brokers, ${counts.gateways} gateways, ${stores} and the console …`);
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
-      process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${welcome(endpoints)}\n`);
+      process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
       const live = options.json ? undefined : liveLine(endpoints);
       await ended;
       live?.cancel();
@@ -72,37 +86,6 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
 }
 
 const clearLine = process.stdout.isTTY ? '\r\x1b[K' : '';
-
-function welcome({
-  brokers,
-  store,
-  stores = [],
-  console,
-  username,
-  password,
-  reader,
-  site,
-  dataDir,
-}: Endpoints): string {
-  const first = brokers[0];
-  return `
-  Lattice runs.
-
-  Console      ${console}
-  MQTT         ${brokers.map(({ host, port }) => `mqtt://${host}:${port}`).join('   ')}
-  WebSocket    ${brokers.map(({ host, wsPort }) => `ws://${host}:${wsPort}`).join('   ')}
-  Store        ${[store.url, ...stores.slice(1).map(({ url }) => url)].join('   ')}   (InfluxDB 1.x API, database ${store.db})
-  User name    ${username}
-  Password     ${password}
-  Read only    ${reader?.username} / ${reader?.password}   (for Grafana and other dashboards)
-  Data         ${dataDir}
-
-  Subscribe:   lattice sub
-               mosquitto_sub -h ${first?.host} -p ${first?.port} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
-  Check:       lattice status     lattice doctor
-  Stop:        Ctrl-C
-`;
-}
 
 /** The live counts: one line that is written over on a terminal, a line every 10 s elsewhere. */
 function liveLine(endpoints: Endpoints): { cancel(): void } {

@@ -1,5 +1,6 @@
 import type { Random } from '../random/index.ts';
 import type { BrokerEntry, BrokerList } from '../wire/index.ts';
+import { seenFrom } from './broker-routes.ts';
 
 export interface BrokerChoiceOptions {
   /** The addresses in the client's configuration. */
@@ -36,7 +37,7 @@ const OWN_SHARE_MIN = 0.5;
  * broker after the other, each has its clients again.
  *
  * Of the addresses in the list only those are used whose scheme stands in the configuration too: a client that was told to
- * use TLS is not talked out of it.
+ * use TLS is not talked out of it. Of several such addresses of one broker, each failed round tries the next.
  */
 export class BrokerChoice {
   readonly #configured: readonly string[];
@@ -48,6 +49,7 @@ export class BrokerChoice {
   readonly #idAt = new Map<string, string>();
   readonly #tried = new Set<string>();
   #last: string | undefined;
+  #failedRounds = 0;
 
   /** Throws no errors; `configured` must not be empty. */
   constructor({ configured, own, random }: BrokerChoiceOptions) {
@@ -65,7 +67,7 @@ export class BrokerChoice {
 
   /** Takes the list that the broker at an address serves. */
   learn(url: string, list: BrokerList): void {
-    this.#list = list;
+    this.#list = seenFrom(url, list);
     const self = list.find(({ isSelf }) => isSelf);
     if (self !== undefined && this.#configured.includes(url)) this.#idAt.set(url, self.id);
   }
@@ -80,10 +82,12 @@ export class BrokerChoice {
   }
 
   next(): string {
-    const candidates = this.#candidates();
+    let candidates = this.#candidates();
     let open = candidates.filter(({ url }) => !this.#tried.has(url));
     if (open.length === 0) {
       this.#tried.clear();
+      this.#failedRounds += 1;
+      candidates = this.#candidates();
       open = candidates;
     }
     const { url } = this.#pick(open, candidates);
@@ -94,6 +98,7 @@ export class BrokerChoice {
 
   /** The client is connected: should the connection be lost, the others come first. */
   connected(url: string): void {
+    this.#failedRounds = 0;
     this.#tried.clear();
     this.#tried.add(url);
   }
@@ -139,7 +144,8 @@ export class BrokerChoice {
       candidates.push({ url, weight: entry?.weight ?? UNLISTED_WEIGHT, isDraining: entry?.isDraining ?? false });
     }
     for (const { id, urls, weight, isDraining } of this.#list) {
-      const url = placed.has(id) ? undefined : urls.find((each) => this.#schemes.has(schemeOf(each)));
+      const usable = placed.has(id) ? [] : urls.filter((each) => this.#schemes.has(schemeOf(each)));
+      const url = usable[this.#failedRounds % Math.max(1, usable.length)];
       if (url !== undefined) candidates.push({ url, weight, isDraining });
     }
     return candidates;

@@ -2,7 +2,10 @@ import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
 import { derivedPassword } from '../identity/index.ts';
-import type { MeshLayout } from './layout.ts';
+import { bracketed, hostPort, isLoopback } from '../net/index.ts';
+import { BROKER_URLS_MAX } from '../wire/index.ts';
+import { type MeshLayout, networkOf } from './layout.ts';
+import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
 /** The processes of a mesh, by the command that runs each. */
@@ -21,6 +24,9 @@ const VOTERS_MAX = 7;
 /** The configuration of each process of a mesh, as plain data; each process checks its own by its own schema. */
 export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: string): ProcessConfig[] {
   const { site, host } = layout;
+  const { listen, advertise, bindAddress, deviceHosts } = networkOf(layout);
+  const isOpen = !isLoopback(bindAddress);
+  const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
   const { siteKey } = secrets;
   const people = { operator: secrets.operator, ...(secrets.reader && { reader: secrets.reader }) };
   const accounts = Object.entries(people).map(([role, { username, passwordHash }]) => ({
@@ -29,13 +35,13 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
     role,
   }));
   const common = { site, siteKey, accounts };
-  const storeUrl = `http://${host}:${layout.stores[0].port}`;
+  const storeUrl = `http://${hostPort(host, layout.stores[0].port)}`;
   const { database, keepDays } = layout.store;
   const brokerUrls = brokerUrlsOf(layout);
   const members = layout.gateways.map(({ id }) => id);
   const voters = layout.gateways.map(({ id, peerPort }, index) => ({
     name: id,
-    address: `${host}:${peerPort}`,
+    address: `${LOOPBACK}:${peerPort}`,
     role: index < VOTERS_MAX ? 'voter' : 'learner',
   }));
 
@@ -45,7 +51,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       name: id,
       kind: 'store',
       config: {
-        ...{ ...common, dataDir: join(dataDir, id), listen: { host, port }, database },
+        ...{ ...common, dataDir: join(dataDir, id), listen: { host: bindAddress, port }, database },
         ...(group === undefined ? {} : { group: { ...group, name: id } }),
       },
     }),
@@ -58,15 +64,20 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         ...common,
         id,
         dataDir: join(dataDir, id),
-        listen: { host, port, wsPort },
-        metrics: { host, port: metricsPort },
+        listen: {
+          host: bindAddress,
+          port,
+          wsPort,
+          ...(isOpen && { advertise: advertisedUrls(deviceHosts, port, wsPort) }),
+        },
+        metrics: { host: LOOPBACK, port: metricsPort },
         links: {
-          listen: { host, port: linkPort },
+          listen: { host: LOOPBACK, port: linkPort },
           peers: layout.brokers
             .filter((peer) => peer.id !== id)
-            .map((peer) => ({ id: peer.id, host, port: peer.linkPort })),
+            .map((peer) => ({ id: peer.id, host: LOOPBACK, port: peer.linkPort })),
         },
-        time: { servers: layout.gateways.map((gateway) => `${host}:${gateway.port}`) },
+        time: { servers: layout.gateways.map((gateway) => hostPort(host, gateway.port)) },
       },
     }),
   );
@@ -78,7 +89,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         ...common,
         id,
         dataDir: join(dataDir, id),
-        http: { host, port },
+        http: { host: bindAddress, port },
+        ...(advertise === undefined ? {} : { artifacts: { url: `http://${hostPort(advertise, port)}` } }),
         members,
         broker: { url: brokerUrls[index % brokerUrls.length], urls: brokerUrls },
         store: {
@@ -91,8 +103,13 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         },
         // The other store gets it from the buffer as soon as it can, or by repair.
         ...(group === undefined ? {} : { replication: { consistency: 'one' } }),
-        agreement: { driver: 'raft', listen: { host, port: peerPort }, members: voters, addresses: 'configured' },
-        time: { devices: { listen: { host, port } } },
+        agreement: {
+          driver: 'raft',
+          listen: { host: LOOPBACK, port: peerPort },
+          members: voters,
+          addresses: 'configured',
+        },
+        time: { devices: { listen: { host: bindAddress, port } } },
         ...(keepDays === undefined ? {} : { retention: { readingsDays: keepDays } }),
       },
     }),
@@ -102,20 +119,31 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
     kind: 'console',
     config: {
       ...common,
-      listen: { host, port: layout.console.port },
+      listen: { host: bindAddress, port: layout.console.port, ...(isOpen && { names: consoleNames }) },
       accessToken: secrets.consoleToken,
       brokers: layout.brokers.map(({ id, port: brokerPort }) => ({ id, host, port: brokerPort })),
-      gateways: layout.gateways.map(({ id, port: httpPort }) => ({ id, http: `http://${host}:${httpPort}` })),
-      store: { url: storeUrl, others: layout.stores.slice(1).map(({ port }) => `http://${host}:${port}`), database },
+      gateways: layout.gateways.map(({ id, port: httpPort }) => ({ id, http: `http://${hostPort(host, httpPort)}` })),
+      store: {
+        url: storeUrl,
+        others: layout.stores.slice(1).map(({ port }) => `http://${hostPort(host, port)}`),
+        database,
+      },
     },
   };
   return [...stores, ...brokers, ...gateways, console];
 }
 
+/** A broker's entry in the broker list, by which devices fail over and leave a draining broker. */
+function advertisedUrls(hosts: readonly string[], port: number, wsPort: number): string[] {
+  return hosts
+    .flatMap((host) => [`mqtt://${hostPort(host, port)}`, `ws://${hostPort(host, wsPort)}`])
+    .slice(0, BROKER_URLS_MAX);
+}
+
 /** The stores that share the data; undefined when there is one. */
 function groupOf({ host, stores }: MeshLayout): Record<string, unknown> | undefined {
   if (stores.length === 1) return undefined;
-  return { members: stores.map(({ id, port }) => ({ name: id, url: `http://${host}:${port}` })), copies: 2 };
+  return { members: stores.map(({ id, port }) => ({ name: id, url: `http://${hostPort(host, port)}` })), copies: 2 };
 }
 
 /** The shim of the machine that the mesh runs on: the demo's real sensors. */
@@ -137,7 +165,7 @@ export function shimConfig(layout: MeshLayout, secrets: MeshSecrets, dataDir: st
 }
 
 function brokerUrlsOf({ host, brokers }: MeshLayout): string[] {
-  return brokers.map(({ port }) => `mqtt://${host}:${port}`);
+  return brokers.map(({ port }) => `mqtt://${hostPort(host, port)}`);
 }
 
 const WRITTEN_ANEW = `# Written anew at each start of the mesh. What you want otherwise goes into settings.yaml, one folder up:

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { writeFileAtomic } from '../files/index.ts';
+import { hostPort } from '../net/index.ts';
 
 /** Where a running mesh can be reached, and with which account: what `lattice up --json` prints when it is ready. */
 export const endpointsSchema = z.object({
@@ -10,7 +11,10 @@ export const endpointsSchema = z.object({
   brokers: z.array(
     z.object({
       id: z.string(),
+      /** For programs on this machine; devices use `deviceHosts`. */
       host: z.string(),
+      /** The address that it is bound to, after settings.yaml. */
+      listen: z.string().optional(),
       port: z.int(),
       wsPort: z.int(),
       /** /metrics and /health; a folder of an older version does not have it. */
@@ -23,6 +27,11 @@ export const endpointsSchema = z.object({
   store: z.object({ url: z.string(), db: z.string(), pid: z.int() }),
   stores: z.array(z.object({ id: z.string(), url: z.string(), pid: z.int() })).optional(),
   console: z.string(),
+  /** The address that `--listen` stands for; absent means loopback. */
+  listen: z.string().optional(),
+  advertise: z.string().optional(),
+  /** Where other machines connect, the likeliest first. */
+  deviceHosts: z.array(z.string()).optional(),
   username: z.string(),
   password: z.string(),
   /** The account that may only read. */
@@ -32,6 +41,11 @@ export const endpointsSchema = z.object({
 });
 
 export type Endpoints = z.infer<typeof endpointsSchema>;
+
+/** The mqtt:// URL of each broker as a device should use it; loopback URLs while the mesh is closed to the network. */
+export function deviceBrokerUrls({ brokers, deviceHosts }: Pick<Endpoints, 'brokers' | 'deviceHosts'>): string[] {
+  return brokers.map(({ host, port }) => `mqtt://${hostPort(deviceHosts?.[0] ?? host, port)}`);
+}
 
 function endpointsPath(dataDir: string): string {
   return join(dataDir, 'mesh.json');

@@ -1,7 +1,8 @@
 export { meshConfigs, type ProcessConfig, type ProcessKind, shimConfig, writeConfig } from './configs.ts';
-export { type Endpoints, endpointsSchema, loadEndpoints, saveEndpoints } from './endpoints.ts';
+export { deviceBrokerUrls, type Endpoints, endpointsSchema, loadEndpoints, saveEndpoints } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
-export { type MeshChoice, type MeshLayout, planMesh, portsOf, SITE } from './layout.ts';
+export { type MeshChoice, type MeshLayout, networkOf, planMesh, portsOf, SITE } from './layout.ts';
+export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachine } from './network.ts';
 export { checkPorts } from './ports.ts';
 export {
   DEFAULT_COUNTS,
@@ -11,5 +12,6 @@ export {
   settleCounts,
   type WantedCounts,
 } from './saved-counts.ts';
+export { saveNetwork, settleNetwork } from './saved-network.ts';
 export { loadSecrets, type MeshSecrets, readSecrets } from './secrets.ts';
-export { withSettings } from './settings.ts';
+export { listenHostOf, withSettings } from './settings.ts';

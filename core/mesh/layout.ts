@@ -1,4 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
+import { isWildcard } from '../net/index.ts';
+import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 /** What a person chooses when starting a mesh on one machine. */
 export interface MeshChoice {
@@ -13,11 +15,16 @@ export interface MeshChoice {
   portBase?: number | undefined;
   /** How long the store keeps readings; left out, that stays as it is. */
   keepDays?: number | undefined;
+  /** Default: loopback. */
+  network?: MeshNetwork | undefined;
 }
 
 export interface MeshLayout {
   site: string;
+  /** Where programs on this machine connect to the ports for clients. */
   host: string;
+  /** Default: `host` alone. */
+  network?: MeshNetwork | undefined;
   brokers: { id: string; port: number; wsPort: number; linkPort: number; metricsPort: number }[];
   gateways: { id: string; port: number; peerPort: number }[];
   /** Each answers for all; the first is the one that people are told of. */
@@ -27,7 +34,6 @@ export interface MeshLayout {
 }
 
 export const SITE = 'home';
-const HOST = '127.0.0.1';
 const BROKERS_MAX = 8;
 const GATEWAYS_MAX = 16;
 const STORES_MAX = 8;
@@ -54,9 +60,11 @@ export function planMesh(choice: MeshChoice): MeshLayout {
   if (choice.portBase !== undefined) checkRange('--port-base', choice.portBase, 1, 65_535 - 80);
   const ports = choice.portBase === undefined ? DEFAULT_PORTS : portsFrom(choice.portBase, { ...choice, stores });
   const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
+  const { network } = choice;
   return {
     site: SITE,
-    host: HOST,
+    host: network === undefined || isWildcard(network.bindAddress) ? LOOPBACK : network.bindAddress,
+    network,
     brokers: range(choice.brokers).map((index) => ({
       id: `broker-${index + 1}`,
       port: ports.mqtt + index,
@@ -79,18 +87,23 @@ export function planMesh(choice: MeshChoice): MeshLayout {
   };
 }
 
-/** Every port that a mesh listens on, with what it is for. */
-export function portsOf(layout: MeshLayout): { port: number; purpose: string }[] {
+/** Where the ports for clients listen, and where devices find them. */
+export function networkOf({ host, network }: MeshLayout): MeshNetwork {
+  return network ?? { listen: host, bindAddress: host, deviceHosts: [host] };
+}
+
+/** Every port that a mesh listens on, with what it is for. Internal ports always stay on loopback. */
+export function portsOf(layout: MeshLayout): { port: number; purpose: string; isInternal?: boolean }[] {
   return [
     ...layout.brokers.flatMap(({ id, port, wsPort, linkPort, metricsPort }) => [
       { port, purpose: `MQTT of ${id}` },
       { port: wsPort, purpose: `WebSocket of ${id}` },
-      { port: linkPort, purpose: `links of ${id}` },
-      { port: metricsPort, purpose: `metrics of ${id}` },
+      { port: linkPort, purpose: `links of ${id}`, isInternal: true },
+      { port: metricsPort, purpose: `metrics of ${id}`, isInternal: true },
     ]),
     ...layout.gateways.flatMap(({ id, port, peerPort }) => [
       { port, purpose: `HTTP of ${id}` },
-      { port: peerPort, purpose: `agreement of ${id}` },
+      { port: peerPort, purpose: `agreement of ${id}`, isInternal: true },
     ]),
     ...layout.stores.map(({ id, port }) => ({
       port,

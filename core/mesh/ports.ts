@@ -1,22 +1,26 @@
 import { createServer } from 'node:net';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { type MeshLayout, portsOf } from './layout.ts';
+import { type MeshLayout, networkOf, portsOf } from './layout.ts';
+import { LOOPBACK } from './network.ts';
 
 /**
  * Checks that every port of a mesh can be listened on before anything is started; the message names each that cannot, and
  * why. Throws PORT_TAKEN, or PORT_UNUSABLE when none is taken but one cannot be had for another reason.
  */
 export async function checkPorts(layout: MeshLayout): Promise<void> {
-  const faults: { error: unknown; port: string }[] = [];
-  for (const { port, purpose } of portsOf(layout)) {
-    const error = await listenFault(layout.host, port);
-    if (error !== undefined) faults.push({ error, port: `${port} (${purpose})` });
+  const faults: { error: unknown; host: string; port: string }[] = [];
+  for (const { port, purpose, isInternal } of portsOf(layout)) {
+    const host = isInternal ? LOOPBACK : networkOf(layout).bindAddress;
+    const error = await listenFault(host, port);
+    if (error !== undefined) faults.push({ error, host, port: `${port} (${purpose})` });
   }
   if (faults.length === 0) return;
   const taken = faults.filter(({ error }) => errnoOf(error) === 'EADDRINUSE');
-  const parts = taken.length === 0 ? [] : [`${portsText(taken)} on ${layout.host} taken by another program.`];
+  const parts = [...Map.groupBy(taken, ({ host }) => host)].map(
+    ([host, ports]) => `${portsText(ports)} on ${host} taken by another program.`,
+  );
   for (const fault of faults) {
-    if (!taken.includes(fault)) parts.push(`${portsText([fault])} on ${layout.host}: ${faultText(fault.error)}.`);
+    if (!taken.includes(fault)) parts.push(`${portsText([fault])} on ${fault.host}: ${faultText(fault.error)}.`);
   }
   throw new LatticeError(taken.length > 0 ? 'PORT_TAKEN' : 'PORT_UNUSABLE', parts.join(' '));
 }

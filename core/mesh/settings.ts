@@ -30,6 +30,12 @@ export function withSettings(dataDir: string, configs: readonly ProcessConfig[])
   });
 }
 
+/** The address on which a process accepts clients; undefined if it accepts none. */
+export function listenHostOf({ kind, config }: ProcessConfig): string | undefined {
+  const listener = config[kind === 'gateway' ? 'http' : 'listen'];
+  return isGroup(listener) && typeof listener['host'] === 'string' ? listener['host'] : undefined;
+}
+
 /** Groups are merged, but one that names another driver has nothing to do with what was set for the former. */
 function merged(base: Settings, over: Settings): Settings {
   if (over['driver'] !== undefined && over['driver'] !== base['driver']) return over;

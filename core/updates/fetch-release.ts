@@ -68,7 +68,10 @@ async function get({ authorization, signal }: FetchReleaseOptions, url: string):
   throw new LatticeError('UNREACHABLE', `${url} answered ${response.status}.`);
 }
 
-/** Asks one after the other. While one cannot be reached, that is the fault: it may have what the others lack. */
+/**
+ * Tries each gateway in turn. If one is unreachable, that is the fault: it may have what the others lack. An untrusted signature
+ * comes first, because it is the same everywhere and the list may hold addresses on networks that this device never reaches.
+ */
 async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) => Promise<T>): Promise<T> {
   const faults: LatticeError[] = [];
   for (const gateway of gateways) {
@@ -82,7 +85,8 @@ async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) =>
       );
     }
   }
-  throw faults.find(({ code }) => code === 'UNREACHABLE') ?? (faults[0] as LatticeError);
+  const faultOf = (wanted: string): LatticeError | undefined => faults.find(({ code }) => code === wanted);
+  throw faultOf('ARTIFACT_UNTRUSTED') ?? faultOf('UNREACHABLE') ?? (faults[0] as LatticeError);
 }
 
 /** In the order in which they answer the question that costs them least; those that do not, behind. */

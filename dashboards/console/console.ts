@@ -1,6 +1,8 @@
 import type { AddressInfo } from 'node:net';
+import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { Authenticator, derivedPassword } from '../../core/identity/index.ts';
+import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ConsoleConfig } from './config.ts';
@@ -22,7 +24,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const password = derivedPassword(siteKey, 'console', 'console');
   const model = new MeshModel({
     site,
-    brokers: config.brokers.map(({ id, host, port }) => ({ id, address: `${host}:${port}` })),
+    brokers: config.brokers.map(({ id, host, port }) => ({ id, address: hostPort(host, port) })),
     gateways: config.gateways.map(({ id, http }) => ({ id, address: new URL(http).host })),
     storeAddress: new URL(config.store.url).host,
   });
@@ -77,7 +79,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   feed.start();
   poller.start();
   const { port } = app.server.address() as AddressInfo;
-  const url = `http://${listen.host.includes(':') ? `[${listen.host}]` : listen.host}:${port}`;
+  const url = `http://${hostPort(listen.host, port)}`;
   log.info({ url }, 'console listens');
   return {
     detail: { url },
@@ -89,7 +91,8 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   };
 }
 
-/** A wildcard address is no name that anybody comes by. */
+/** A console on every interface also answers to the machine's name, plain and as mDNS announces it. */
 function namesOf({ host, names }: ConsoleConfig['listen']): string[] {
-  return ['0.0.0.0', '::'].includes(host) ? names : [...names, host.includes(':') ? `[${host}]` : host];
+  const machine = isWildcard(host) ? [hostname(), `${hostname().split('.')[0]}.local`] : [];
+  return [...names, bracketed(host), ...machine];
 }

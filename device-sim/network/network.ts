@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { hostOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
@@ -47,8 +48,8 @@ export class Network {
   open(broker: string): Duplex {
     const way = this.#way(broker);
     const random = this.#random.fork(String(this.#opened++));
-    const { hostname, port } = new URL(broker);
-    const socket = connect({ host: hostname, port: Number(port) || MQTT_PORT });
+    const { port } = new URL(broker);
+    const socket = connect({ host: hostOf(broker), port: Number(port) || MQTT_PORT });
     const connection = new Connection(socket, way, { clock: this.#clock, random });
     way.connections.add(connection);
     connection.once('close', () => way.connections.delete(connection));

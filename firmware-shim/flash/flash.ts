@@ -76,7 +76,7 @@ export async function flash(
     const targets = targetsOf(targetPath, options.count);
     const limits = limitsOf(options);
     const first = await choose(targets[0] as string, limits);
-    const identities = await identitiesOf(options, prompter);
+    const identities = await identitiesOf(options, prompter, note);
     const image = await openImage(imagePath);
     for (const target of targets) await checkApart(imagePath, target);
     checkRoom(first, image.sizeBytes);
@@ -115,7 +115,7 @@ export async function reprovision(
   try {
     const limits = limitsOf(options);
     const boot = await bootFilesOnCard((await choose(targetPath, limits)).path);
-    const plans = await plansOf(await identitiesOf(options, prompter), boot, options);
+    const plans = await plansOf(await identitiesOf(options, prompter, note), boot, options);
     const { identity, files, firstBoot } = plans[0] as CardPlan;
     if (firstBoot === 'rpi-preseed') {
       throw new LatticeError('USAGE', 'A system with rpi-preseed looks at its card once; write the card anew.');

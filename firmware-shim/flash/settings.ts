@@ -4,9 +4,18 @@ import { resolve } from 'node:path';
 import { siteArtifactKey } from '../../core/artifacts/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { issuedPassword } from '../../core/identity/index.ts';
-import { type Endpoints, loadEndpoints, readSecrets, SITE } from '../../core/mesh/index.ts';
+import {
+  deviceBrokerUrls,
+  type Endpoints,
+  loadEndpoints,
+  readSecrets,
+  SITE,
+  thisMachine,
+} from '../../core/mesh/index.ts';
+import { hostOf, isLoopback } from '../../core/net/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { brokerUrlSchema, isMeshName } from '../../core/wire/index.ts';
+import { brokerWarning } from './broker-warning.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { pskOf, type Wifi } from './plan/wifi.ts';
 import type { Prompter } from './prompter.ts';
@@ -29,7 +38,11 @@ export interface IdentityOptions {
 }
 
 /** Makes the identities of all cards, each with an instance id and a password of its own. Rejects with USAGE and CONFIG_UNREADABLE. */
-export async function identitiesOf(options: IdentityOptions, prompter: Prompter): Promise<NodeIdentity[]> {
+export async function identitiesOf(
+  options: IdentityOptions,
+  prompter: Prompter,
+  warn: (text: string) => void,
+): Promise<NodeIdentity[]> {
   const { name, count, user } = options;
   const names = count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}-${index + 1}`);
   const unfit = names.find((each) => !isNodeName(each));
@@ -40,6 +53,11 @@ export async function identitiesOf(options: IdentityOptions, prompter: Prompter)
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" cannot stand in a topic.`);
   const brokers = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
+  const mesh = meshToCheck(options, dataDir);
+  for (const broker of brokers) {
+    const warning = await brokerWarning(broker, mesh, thisMachine);
+    if (warning !== undefined) warn(`Warning: ${warning}`);
+  }
   const { passwordOf, releaseKeys } = await secretsOf(options, dataDir);
   const ca = options.caFile === undefined ? undefined : await textOf('--ca-file', options.caFile);
   const wifi = await wifiOf(options, prompter);
@@ -62,16 +80,26 @@ function brokerOf(url: string): string {
   throw new LatticeError('USAGE', `--broker: "${url}": ${error.issues[0]?.message}.`);
 }
 
-const LOOPBACK = /^(127\.|localhost$|::1$)/;
+/** The mesh that the card will join; undefined if it has never started, or the card is for another one. */
+function meshToCheck({ broker, siteKeyFile }: IdentityOptions, dataDir: string): Endpoints | undefined {
+  if (broker !== undefined && siteKeyFile !== undefined) return undefined;
+  try {
+    return loadEndpoints(dataDir);
+  } catch {
+    // With --broker and --site a card needs nothing from mesh.json.
+    return undefined;
+  }
+}
 
 function ownBrokers(dataDir: string): string[] {
-  const brokers = endpointsOf(dataDir)?.brokers ?? [];
-  const reachable = brokers
-    .filter(({ host }) => !LOOPBACK.test(host))
-    .map(({ host, port }) => `mqtt://${host}:${port}`);
+  const mesh = endpointsOf(dataDir);
+  const reachable = (mesh === undefined ? [] : deviceBrokerUrls(mesh)).filter((url) => !isLoopback(hostOf(url)));
   if (reachable.length > 0) return reachable;
-  const why = brokers.length === 0 ? `No mesh has run in ${dataDir}` : 'Its brokers listen on this machine alone';
-  throw new LatticeError('USAGE', `${why}; name the brokers as the device will reach them: --broker mqtt://HOST:1883.`);
+  const why = mesh === undefined ? `No mesh has run in ${dataDir}` : 'The mesh has no address that a device can reach';
+  throw new LatticeError(
+    'USAGE',
+    `${why}; run \`lattice up --listen 0.0.0.0\`, or name the brokers as the device will reach them: --broker mqtt://HOST:1883.`,
+  );
 }
 
 /** The password of each device, and the keys by which it knows its releases: without the site key there is none. */

@@ -10,7 +10,7 @@ export const artifactsConfigSchema = z.strictObject({
     .int()
     .min(MIB)
     .default(2_048 * MIB),
-  /** Where devices reach this gateway's HTTP. Left out: `http.host`, or the machine's name when that is every address. */
+  /** Where devices reach this gateway's HTTP. Left out: `http.host`, or each of the machine's addresses when that is a wildcard. */
   url: z.url({ protocol: /^https?$/ }).exactOptional(),
 });
 export type ArtifactsConfig = z.output<typeof artifactsConfigSchema>;

@@ -4,6 +4,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { derivedPassword } from '../../core/identity/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/mesh/index.ts';
 import { logNote, timeServerSchema, UdpTime } from '../../core/mesh-clock/index.ts';
+import { hostOf } from '../../core/net/index.ts';
 import { hostService } from '../../core/process/index.ts';
 import { NtpServer } from '../clock/ntp/index.ts';
 import { DEPS } from './site.ts';
@@ -70,6 +71,6 @@ function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   const siteKey = readSecrets(dataDir)?.siteKey;
   if (siteKey === undefined) throw new LatticeError('UNREACHABLE', `${dataDir} holds no secrets of a mesh.`);
   // A mesh of `lattice up` answers devices on the port numbers of the gateways' HTTP.
-  const servers = gateways.map(({ http }) => ({ host: new URL(http).hostname, port: Number(new URL(http).port) }));
+  const servers = gateways.map(({ http }) => ({ host: hostOf(http), port: Number(new URL(http).port) }));
   return { servers, device, password: derivedPassword(siteKey, 'device', device) };
 }

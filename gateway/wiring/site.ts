@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import type { Clock } from '../../core/time/index.ts';
 import { type Agreement, openAgreement } from '../agreement/index.ts';
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
-import { Artifacts, announceAddress, reachableUrl } from '../artifacts/index.ts';
+import { Artifacts, keepAddressesAnnounced, reachableUrls } from '../artifacts/index.ts';
 import { ClockService, type TimeTopics } from '../clock/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { type LedgerAuthor, loadOrCreateSigningKey } from '../ledger/index.ts';
@@ -98,8 +98,8 @@ export class SiteParts {
   listens(url: string): void {
     const { id, site, artifacts } = this.#config;
     if (this.#artifacts === undefined || this.#agreement === undefined) return;
-    void announceAddress(this.#agreement.coordinator, {
-      ...{ site, name: id, url: reachableUrl(url, artifacts.url) },
+    void keepAddressesAnnounced(this.#agreement.coordinator, {
+      ...{ site, name: id, urls: () => reachableUrls(url, artifacts.url) },
       ...{ clock: this.#deps.clock, signal: this.#stopped.signal },
     });
   }

@@ -1,12 +1,18 @@
+import { isIP } from 'node:net';
+import { isWildcard, parseHost } from '../../../core/net/index.ts';
+
 const LOCAL_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 
 /**
  * Whether a Host header names this console. A page elsewhere can point its own name at 127.0.0.1 (DNS rebinding) and then
- * reads what it likes; the browser still sends that name here.
+ * reads what it likes; the browser still sends that name here. A wildcard address among `names` admits every IP address:
+ * the machine's addresses can change, and rebinding needs a name.
  */
 export function isKnownHost(hostHeader: string | undefined, names: readonly string[]): boolean {
   const host = hostNameOf(hostHeader ?? '');
-  return host !== undefined && [...LOCAL_NAMES, ...names.map((name) => name.toLowerCase())].includes(host);
+  if (host === undefined) return false;
+  if (names.some(isWildcard) && isIP(parseHost(host) ?? '') !== 0) return true;
+  return [...LOCAL_NAMES, ...names.map((name) => name.toLowerCase())].includes(host);
 }
 
 /**

@@ -127,7 +127,10 @@ function renderCounts(): void {
 }
 
 function noDevices({ site, brokers }: Overview): Node[] {
-  const [host = 'localhost', port = '1883'] = (brokers[0]?.address ?? '').split(':');
+  const broker = new URL(`http://${brokers[0]?.address ?? 'localhost:1883'}`);
+  // A broker on the console's loopback is on the machine that served this page.
+  const host = (broker.hostname === '127.0.0.1' ? location : broker).hostname.replace(/^\[|\]$/g, '');
+  const port = broker.port || '80';
   return [
     el(
       'p',

@@ -16,7 +16,9 @@ it.each(['192.168.1.10', '192.168.1.10:1883', 'tcp://192.168.1.10', 'mqtt://fd00
   async (broker) => {
     const options = { data: folder, name: 'kitchen', count: 1, user: 'pi', siteKeyFile: join(folder, 'key') };
     const prompter = { ask: async () => '', secret: async () => '', close() {} };
-    expect(await identitiesOf({ ...options, broker: ['mqtt://[fd00::5]:1883'] }, prompter)).toHaveLength(1);
-    await expect(identitiesOf({ ...options, broker: [broker] }, prompter)).rejects.toMatchObject({ code: 'USAGE' });
+    expect(await identitiesOf({ ...options, broker: ['mqtt://[fd00::5]:1883'] }, prompter, () => {})).toHaveLength(1);
+    await expect(identitiesOf({ ...options, broker: [broker] }, prompter, () => {})).rejects.toMatchObject({
+      code: 'USAGE',
+    });
   },
 );

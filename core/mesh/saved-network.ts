@@ -1,0 +1,35 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { loadConfig } from '../config/index.ts';
+import { LatticeError, messageOf } from '../errors/index.ts';
+import { writeFileAtomic } from '../files/index.ts';
+import { type Machine, type MeshNetwork, type NetworkChoice, resolveNetwork, thisMachine } from './network.ts';
+
+const savedSchema = z.object({ listen: z.string(), advertise: z.string().optional() });
+
+/**
+ * The network to start with: the options, else what the data folder remembers, else loopback. `listen` replaces both
+ * remembered values. Throws USAGE, CONFIG_INVALID, CONFIG_UNREADABLE.
+ */
+export async function settleNetwork(
+  dataDir: string,
+  wanted: NetworkChoice,
+  machine: Machine = thisMachine,
+): Promise<MeshNetwork> {
+  const path = networkPath(dataDir);
+  if (wanted.listen !== undefined || !existsSync(path)) return resolveNetwork(wanted, machine);
+  const saved = await resolveNetwork(loadConfig(path, savedSchema), machine).catch((cause: unknown) => {
+    throw new LatticeError('CONFIG_INVALID', `${path}: the remembered ${messageOf(cause)}`, { cause });
+  });
+  return wanted.advertise === undefined ? saved : resolveNetwork({ ...saved, advertise: wanted.advertise }, machine);
+}
+
+/** Remembers the options rather than their addresses, which may differ at the next start. */
+export async function saveNetwork(dataDir: string, { listen, advertise }: MeshNetwork): Promise<void> {
+  await writeFileAtomic(networkPath(dataDir), `${JSON.stringify({ listen, advertise }, null, 2)}\n`);
+}
+
+function networkPath(dataDir: string): string {
+  return join(dataDir, 'network.json');
+}

@@ -1,0 +1,2 @@
+export { bracketed, hostOf, hostPort, isLoopback, isWildcard, parseHost, withHost } from './hosts.ts';
+export { type InterfaceAddress, interfaceAddresses, reachableHosts } from './interfaces.ts';

@@ -1,0 +1,50 @@
+import { readFileSync } from 'node:fs';
+import { isIPv4 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { isLoopback, isWildcard } from './hosts.ts';
+
+export interface InterfaceAddress {
+  /** Of the interface, for example eth0. */
+  name: string;
+  address: string;
+  hasDefaultRoute: boolean;
+}
+
+/** Host-only bridges: many machines have the same address on them, and their guests reach the host's other addresses too. */
+const CONTAINER_BRIDGE = /^(docker\d|br-[\da-f]{12}$|virbr\d|lx[cd]br\d|podman\d|cni)/;
+/** Usable only with a zone index, which differs on every machine. */
+const IPV6_LINK_LOCAL = /^fe[89ab][\da-f]:/;
+
+/** The addresses of this machine's active interfaces, except loopback and IPv6 link-local ones. */
+export function interfaceAddresses(): InterfaceAddress[] {
+  // Only Linux has this file, and a sandbox may forbid listing the interfaces.
+  const routes = orElse(() => readFileSync('/proc/net/route', 'utf8'), '');
+  const defaultRoute = /^(\S+)\t0{8}(?:\t\S+){5}\t0{8}\t/m.exec(routes)?.[1];
+  return Object.entries(orElse(networkInterfaces, {})).flatMap(([name, addresses = []]) =>
+    addresses
+      .filter(({ address }) => !isLoopback(address) && !IPV6_LINK_LOCAL.test(address))
+      .map(({ address }) => ({ name, address, hasDefaultRoute: name === defaultRoute })),
+  );
+}
+
+/**
+ * The hosts at which clients can reach a listener, the likeliest first: IPv4 before IPv6, and the interface with the default
+ * route before the others. Empty for a wildcard on a machine without a network.
+ */
+export function reachableHosts(listenHost: string, interfaces: readonly InterfaceAddress[]): string[] {
+  if (!isWildcard(listenHost)) return [listenHost];
+  const served = interfaces.filter(({ address }) => !isIPv4(listenHost) || isIPv4(address));
+  const external = served.filter(({ name }) => !CONTAINER_BRIDGE.test(name));
+  const rank = ({ address, hasDefaultRoute }: InterfaceAddress): number =>
+    (address.startsWith('169.254.') ? 4 : 0) + (isIPv4(address) ? 0 : 2) + (hasDefaultRoute ? 0 : 1);
+  const ranked = (external.length > 0 ? external : served).toSorted((a, b) => rank(a) - rank(b));
+  return [...new Set(ranked.map(({ address }) => address))];
+}
+
+function orElse<T>(read: () => T, fallback: T): T {
+  try {
+    return read();
+  } catch {
+    return fallback;
+  }
+}

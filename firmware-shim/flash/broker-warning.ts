@@ -1,0 +1,43 @@
+import { isIP, isIPv4 } from 'node:net';
+import type { Endpoints, Machine } from '../../core/mesh/index.ts';
+import { hostOf, isLoopback, isWildcard } from '../../core/net/index.ts';
+
+/** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */
+export async function brokerWarning(
+  url: string,
+  mesh: Pick<Endpoints, 'brokers' | 'advertise'> | undefined,
+  machine: Machine,
+): Promise<string | undefined> {
+  const host = hostOf(url);
+  if (isLoopback(host) || isWildcard(host)) {
+    return `on the device, ${url} is the device itself. Use the address that \`lattice up --listen 0.0.0.0\` prints.`;
+  }
+  if (mesh === undefined) return undefined;
+  const warning = (reason: string): string => `the mesh does not listen at ${url}: ${reason}.`;
+  const open = mesh.brokers
+    .map((broker) => ({ ...broker, listen: broker.listen ?? broker.host }))
+    .filter(({ listen }) => !isLoopback(listen));
+  if (open.length === 0) return warning('it listens on loopback only. Restart it with `lattice up --listen 0.0.0.0`');
+
+  const { protocol, port } = new URL(url);
+  const broker = open.find((each) =>
+    protocol === 'ws:'
+      ? each.wsPort === Number(port || 80)
+      : protocol === 'mqtt:' && each.port === Number(port || 1883),
+  );
+  if (broker === undefined) {
+    return warning(`its ports are ${open.map((each) => `${each.port} (mqtt), ${each.wsPort} (ws)`).join(', ')}`);
+  }
+  if (host === mesh.advertise) return undefined;
+
+  const own = machine.interfaces().map(({ address }) => address);
+  const served = own.filter((address) =>
+    isWildcard(broker.listen) ? !isIPv4(broker.listen) || isIPv4(address) : address === broker.listen,
+  );
+  const addresses = isIP(host) === 0 ? await machine.resolve(host) : [host];
+  if (addresses.some((address) => served.includes(address))) return undefined;
+  const where = served.length > 0 ? `it listens on ${served.join(', ')}` : 'its network interface is down';
+  return addresses.every(isLoopback)
+    ? `cannot check that the mesh listens at ${url}: ${host} has no network address here; ${where}.`
+    : warning(where);
+}
