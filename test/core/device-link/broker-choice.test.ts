@@ -144,3 +144,28 @@ describe('the choice of a broker', () => {
     expect(round.toSorted()).toEqual(['mqtts://a:8883', 'mqtts://c:8883']);
   });
 });
+
+describe('brokers on one machine with several addresses', () => {
+  const list = [entry('a', { isSelf: true }), entry('b', { urls: ['mqtt://a:1884'] })];
+  function triesAfter(url: string): string[] {
+    const choice = choiceOf([url]);
+    choice.connected(url);
+    choice.learn(url, list);
+    return [choice.next(), choice.next(), choice.next()].filter((each) => each !== url);
+  }
+
+  it('are tried at the host that the client has reached, then as advertised', () => {
+    expect(triesAfter('mqtt://[fd00::1]')).toEqual(['mqtt://[fd00::1]:1884', 'mqtt://a:1884']);
+  });
+
+  it('are tried as advertised by a client behind a proxy', () => {
+    expect(triesAfter('mqtt://proxy:5000')).toEqual(['mqtt://a:1884', 'mqtt://a:1884']);
+  });
+
+  it('count once for a client that has them all on loopback', () => {
+    const choice = choiceOf(['mqtt://127.0.0.1:1883', 'mqtt://127.0.0.1:1884'], 1);
+    choice.learn('mqtt://127.0.0.1:1883', list);
+    expect(choice.size).toBe(2);
+    expect(choice.leaveReason('mqtt://127.0.0.1:1883')).toBe('ownIsBack');
+  });
+});

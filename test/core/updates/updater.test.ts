@@ -9,6 +9,7 @@ import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { encodeWanted, runningVersion, stepUpdate, Updater } from '../../../core/updates/index.ts';
 import { MemoryReleases } from '../../../device-sim/updates/memory-releases.ts';
 import { eventually } from '../../support/eventually.ts';
+import { freePortBase } from '../../support/free-port.ts';
 
 const KEY = createSigningKey();
 /** What is waited for takes a hundredth of its time. */
@@ -148,4 +149,14 @@ it('stops fetching when it is told to keep what it runs', async () => {
   expect(one.reported()).toEqual({ release: ['keep'], update: null });
   await new Promise((resolve) => setTimeout(resolve, 50));
   expect(await one.version()).toBe(0);
+});
+
+it('refuses an untrusted release although one download address is unreachable', async () => {
+  const reachable = await gateway();
+  reachable.put(1, createSigningKey());
+  const one = await device();
+  one.desire(1, `http://127.0.0.1:${await freePortBase()}`, reachable.url);
+  await eventually(() =>
+    expect(one.reported()['update']).toMatchObject({ state: 'refused', code: 'ARTIFACT_UNTRUSTED' }),
+  );
 });

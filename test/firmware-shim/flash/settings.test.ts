@@ -1,9 +1,11 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { loadSecrets, saveEndpoints } from '../../../core/mesh/index.ts';
 import { identitiesOf } from '../../../firmware-shim/flash/settings.ts';
 
+const prompter = { ask: async () => '', secret: async () => '', close() {} };
 let folder: string;
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-settings-'));
@@ -15,10 +17,26 @@ it.each(['192.168.1.10', '192.168.1.10:1883', 'tcp://192.168.1.10', 'mqtt://fd00
   'no card is written with the broker %s, with which its shim would never start',
   async (broker) => {
     const options = { data: folder, name: 'kitchen', count: 1, user: 'pi', siteKeyFile: join(folder, 'key') };
-    const prompter = { ask: async () => '', secret: async () => '', close() {} };
     expect(await identitiesOf({ ...options, broker: ['mqtt://[fd00::5]:1883'] }, prompter, () => {})).toHaveLength(1);
     await expect(identitiesOf({ ...options, broker: [broker] }, prompter, () => {})).rejects.toMatchObject({
       code: 'USAGE',
     });
   },
 );
+
+it('writes the advertised broker by default, and warns of one where the mesh does not listen', async () => {
+  await loadSecrets(folder);
+  await saveEndpoints(folder, {
+    ...{ ready: true, gateways: [], console: '', username: '', password: '', site: 'home', dataDir: folder },
+    store: { url: '', db: 'lattice', pid: 1 },
+    brokers: [{ id: 'broker-1', host: '127.0.0.1', listen: '0.0.0.0', port: 1883, wsPort: 9001, pid: 1 }],
+    advertise: 'fd00::5',
+    deviceHosts: ['fd00::5'],
+  });
+  const options = { data: folder, name: 'kitchen', count: 1, user: 'pi' };
+  const warn = vi.fn();
+  expect(await identitiesOf(options, prompter, warn)).toMatchObject([{ brokers: ['mqtt://[fd00::5]:1883'] }]);
+  expect(warn).not.toHaveBeenCalled();
+  await identitiesOf({ ...options, broker: ['mqtt://[fd00::5]:1999'] }, prompter, warn);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('does not listen at mqtt://[fd00::5]:1999'));
+});
