@@ -12,60 +12,54 @@ const qos = z.union([z.literal(0), z.literal(1)]).default(1);
 
 /** What every kind of fleet has. */
 const common = {
-  qos,
-  /** The part of the devices that sends at QoS 0, whatever `qos` says. */
-  qos0Share: z.number().min(0).max(1).default(0),
-  /** What goes wrong on purpose; `--truth FILE` writes down what did. */
-  faults: faultsSchema,
-  /** Payloads are filled up with blanks to a size between these, by chance. Left out: as large as their values are. */
+  qos: qos.describe('MQTT QoS of readings.'),
+  qos0Share: z.number().min(0).max(1).default(0).describe('Fraction of devices that use QoS 0 regardless.'),
+  faults: faultsSchema.describe('Faults to inject; `--truth FILE` records them.'),
   payloadBytes: z
-    .strictObject({ min: z.int().min(0).max(60_000), max: z.int().min(0).max(60_000) })
+    .strictObject({
+      min: z.int().min(0).max(60_000).describe('Smallest size, in bytes.'),
+      max: z.int().min(0).max(60_000).describe('Largest size, in bytes.'),
+    })
     .refine(({ min, max }) => min <= max, { path: ['max'], message: 'must not be below min' })
-    .optional(),
+    .optional()
+    .describe('Pads payloads to a random size in this range. Default: no padding.'),
 };
 
 const simulatedFleetSchema = z.strictObject({
-  kind: z.literal('simulated'),
-  /** Devices are called {prefix}-001 and so on. */
-  prefix: nameSchema.default('sim'),
-  count: z.int().min(1).max(100_000),
-  intervalMs: z.int().min(10).max(86_400_000).default(1_000),
-  /** Spreads the devices over the interval; without it all of them send at once. */
-  phaseJitter: z.boolean().default(true),
+  kind: z.literal('simulated').describe('Devices with generated values.'),
+  prefix: nameSchema.default('sim').describe('Devices are named {prefix}-001 and so on.'),
+  count: z.int().min(1).max(100_000).describe('Number of devices.'),
+  intervalMs: z.int().min(10).max(86_400_000).default(1_000).describe('Interval between readings.'),
+  phaseJitter: z.boolean().default(true).describe("Spread the devices' sends over the interval."),
   ...common,
-  /** Devices of one room see the same swings of the room. */
-  devicesPerRoom: z.int().min(1).default(4),
-  metrics: metricsSchema.default(DEFAULT_METRICS),
-  /** What is wrong with the clock of each of them. Left out: they have the clock of this machine. */
-  clock: clockFaultSchema.optional(),
+  devicesPerRoom: z.int().min(1).default(4).describe("Devices that share a room's noise and events."),
+  metrics: metricsSchema.default(DEFAULT_METRICS).describe('Value generators, by metric name.'),
+  clock: clockFaultSchema.optional().describe('Clock error of each device. Default: none.'),
 });
 export type SimulatedFleet = z.infer<typeof simulatedFleetSchema>;
 
 const moteReplayFleetSchema = z.strictObject({
-  kind: z.literal('mote-replay'),
-  /** Devices are called {prefix}-1 to {prefix}-4. */
-  prefix: nameSchema.default('mote'),
-  /** 1 replays as recorded, a reading every 5 s; 10 replays one every 0.5 s. Starts again at the end. */
-  speed: z.number().min(0.01).max(500).default(1),
+  kind: z.literal('mote-replay').describe('Replay of the bundled mote data set, in a loop.'),
+  prefix: nameSchema.default('mote').describe('Devices are named {prefix}-1 to {prefix}-4.'),
+  speed: z.number().min(0.01).max(500).default(1).describe('Speed factor; 1 is a reading every 5 s.'),
   ...common,
-  /** Publishes the data set's label too: 1 where somebody made an event on purpose, else 0. */
-  withLabel: z.boolean().default(false),
+  withLabel: z.boolean().default(false).describe("Also publish the data set's event label (0 or 1)."),
 });
 export type MoteReplayFleet = z.infer<typeof moteReplayFleetSchema>;
 
 const csvReplayFleetSchema = z.strictObject({
-  kind: z.literal('csv-replay'),
-  prefix: nameSchema.default('csv'),
-  /** A file with a header; its columns of numbers are the metrics. Seen from the folder in which the command runs. */
-  file: z.string().min(1),
-  /** Column with the time of a row: ISO 8601, or seconds or ms since 1970. Left out: a row every intervalMs. */
-  timeColumn: z.string().optional(),
-  /** Without a timeColumn, and from the last row to the first again. */
-  intervalMs: z.int().min(10).max(86_400_000).default(1_000),
-  /** 60 replays an hour in a minute. */
-  speed: z.number().min(0.001).max(1_000_000).default(1),
-  /** Devices that replay the file, each from another row on. */
-  count: z.int().min(1).max(100_000).default(1),
+  kind: z.literal('csv-replay').describe('Replay of a CSV file, in a loop.'),
+  prefix: nameSchema.default('csv').describe('Devices are named {prefix}-001 and so on.'),
+  file: z.string().min(1).describe('CSV path from the working directory; numeric columns become metrics.'),
+  timeColumn: z.string().optional().describe('Header of the timestamp column: ISO 8601, or Unix s or ms.'),
+  intervalMs: z
+    .int()
+    .min(10)
+    .max(86_400_000)
+    .default(1_000)
+    .describe('Interval between rows without `timeColumn`, and between loops.'),
+  speed: z.number().min(0.001).max(1_000_000).default(1).describe('Speed factor; 60 is an hour per minute.'),
+  count: z.int().min(1).max(100_000).default(1).describe('Number of devices, each starting at a different row.'),
   ...common,
 });
 export type CsvReplayFleet = z.infer<typeof csvReplayFleetSchema>;

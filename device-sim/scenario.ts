@@ -8,10 +8,9 @@ import { budgetsSchema } from './summary/index.ts';
 import { updatesSchema } from './updates/index.ts';
 
 const phaseSchema = z.strictObject({
-  name: z.string().min(1).max(40),
-  durationS: z.number().positive(),
-  /** How the network is in that time. Left out: as it really is. */
-  network: networkSchema.optional(),
+  name: z.string().min(1).max(40).describe('Phase name in the summary.'),
+  durationS: z.number().positive().describe('Length of the phase.'),
+  network: networkSchema.optional().describe('Network impairment during the phase. Default: none.'),
 });
 
 /** Lets a check of some parts run whatever is wrong with the others, so that every fault is told at once. */
@@ -21,48 +20,40 @@ const whenSound = (...parts: string[]): z.core.$ZodSuperRefineParams => ({
 
 export const scenarioSchema = z
   .strictObject({
-    /** The same seed gives the same values. Left out: made at random and printed. */
-    seed: z.union([z.string().min(1), z.number()]).optional(),
-    site: nameSchema.default('home'),
-    brokers: z.array(brokerUrlSchema).min(1).default(['mqtt://127.0.0.1:1883']),
-    /** One account for all devices (an operator's). */
-    username: z.string().optional(),
-    password: z.string().optional(),
-    /** Instead: each device logs in under its own name, its password derived from the site's key. */
-    siteKey: z.string().min(1).optional(),
-    /** What devices stamp by: their own clocks, or the gateways' time, which they ask for through the brokers. */
-    time: z.enum(['system', 'mesh']).default('system'),
-    /** Whether devices follow their shadows: `intervalMs` sets how often a device has a reading. It costs three subscriptions for each. */
-    shadows: z.boolean().default(false),
-    /** Lets devices take the releases that their shadows desire; only with `shadows`. Left out: they have no updates. */
-    updates: updatesSchema.optional(),
-    /** Whether devices answer `lattice device call`. It costs a subscription for each. */
-    commands: z.boolean().default(false),
-    /** Hour of the day that the fleet believes to start at. */
-    startHour: z.number().min(0).max(24).default(8),
-    /** Devices come up spread over this time. Default: 5 ms a device. */
-    rampUpMs: z.int().min(0).optional(),
-    /** Connects under way at once. */
-    connectConcurrencyMax: z.int().min(1).default(50),
-    /**
-     * Readings that a device keeps while they are unacknowledged; at the bound the oldest that was never sent is dropped,
-     * counted, and declared in a gap record. Default: 200,000 divided by the devices, from 100 to 5,000.
-     */
-    queueReadingsMax: z.int().min(10).optional(),
-    /** Readings of one device that may be under way without a PUBACK. */
-    windowMax: z.int().min(1).max(1_000).default(20),
-    /** Parts of the run, one after another; each has a line of its own in the summary. The run ends with the last. */
-    phases: z.array(phaseSchema).max(100).default([]),
-    /** Beyond them the exit code is 1. */
-    budgets: budgetsSchema.default({}),
-    /** Left out: runs until it is told to stop, or its phases are over. */
+    seed: z
+      .union([z.string().min(1), z.number()])
+      .optional()
+      .describe('Seed for reproducible values. Default: random, and printed.'),
+    site: nameSchema.default('home').describe('Site name, as used in topics.'),
+    brokers: z.array(brokerUrlSchema).min(1).default(['mqtt://127.0.0.1:1883']).describe('Broker URLs.'),
+    username: z.string().optional().describe('Operator account shared by all devices.'),
+    password: z.string().optional().describe('Password of that account.'),
+    siteKey: z.string().min(1).optional().describe('Site secret to derive a login per device, instead of `username`.'),
+    time: z.enum(['system', 'mesh']).default('system').describe('Timestamp source: device clock or mesh time.'),
+    shadows: z.boolean().default(false).describe('Devices follow the `intervalMs` of their shadows.'),
+    updates: updatesSchema.optional().describe('Simulated OTA updates. Needs `shadows`.'),
+    commands: z.boolean().default(false).describe('Devices respond to `lattice device call`.'),
+    startHour: z.number().min(0).max(24).default(8).describe('Simulated hour of the day at the start.'),
+    rampUpMs: z.int().min(0).optional().describe('Time over which devices start. Default: 5 ms per device.'),
+    connectConcurrencyMax: z.int().min(1).default(50).describe('Concurrent connection attempts.'),
+    queueReadingsMax: z
+      .int()
+      .min(10)
+      .optional()
+      .describe(
+        'Unacknowledged readings per device; the oldest unsent is dropped and reported as a gap. Default: 200,000 / devices, within 100 to 5,000.',
+      ),
+    windowMax: z.int().min(1).max(1_000).default(20).describe('Readings in flight per device without a PUBACK.'),
+    phases: z.array(phaseSchema).max(100).default([]).describe('Consecutive phases; the run ends with the last.'),
+    budgets: budgetsSchema.default({}).describe('Thresholds above which the exit code is 1.'),
     stop: z
       .strictObject({
-        afterS: z.number().positive().optional(),
-        afterReadings: z.int().min(1).optional(),
+        afterS: z.number().positive().optional().describe('Stop after this time.'),
+        afterReadings: z.int().min(1).optional().describe('Stop after this many readings in total.'),
       })
-      .default({}),
-    fleets: z.array(fleetSchema).min(1),
+      .default({})
+      .describe('Stop conditions. Default: run until interrupted or the phases end.'),
+    fleets: z.array(fleetSchema).min(1).describe('Groups of devices to run.'),
   })
   .superRefine(
     ({ shadows, updates }, context) => {

@@ -19,91 +19,86 @@ const switchName = z
   );
 
 const driversSchema = z.strictObject(
-  Object.fromEntries(DRIVER_NAMES.map((driver) => [driver, z.boolean().default(true)])) as Record<
-    DriverName,
-    z.ZodDefault<z.ZodBoolean>
-  >,
+  Object.fromEntries(
+    DRIVER_NAMES.map((driver) => [driver, z.boolean().default(true).describe(`Enable the ${driver} driver.`)]),
+  ) as Record<DriverName, z.ZodDefault<z.ZodBoolean>>,
 );
 
 /** The configuration of one shim. */
 export const shimConfigSchema = z
   .strictObject({
-    /** What the device is called in topics. Default: the machine's host name. */
-    device: name.default(() => meshNameOf(hostname())),
-    site: name.default('home'),
-    brokers: z.array(brokerUrlSchema).min(1).default(['mqtt://127.0.0.1:1883']),
-    username: z.string().optional(),
-    password: z.string().optional(),
-    /** Instead of a password: the device logs in under its own name with the password that the site's key gives it. */
-    siteKey: z.string().min(1).optional(),
-    /** PEM file of the authority that signed the brokers' certificates. */
-    caFile: z.string().optional(),
-    /** Where readings wait on disk for the broker. */
-    dataDir: z.string().min(1),
-    intervalMs: z.int().min(100).max(86_400_000).default(5_000),
-    /** Folder that holds sys/ and proc/. */
-    sysfsRoot: z.string().default('/'),
-    /** A Unix socket that takes readings from other local programs. Left out: none. */
-    socketPath: z.string().min(1).optional(),
-    /** Whether the group of the shim's user may hand in readings there too. */
-    socketGroup: z.boolean().default(false),
+    device: name.default(() => meshNameOf(hostname())).describe('Device name in topics. Default: the host name.'),
+    site: name.default('home').describe('Site name, as used in topics.'),
+    brokers: z.array(brokerUrlSchema).min(1).default(['mqtt://127.0.0.1:1883']).describe('Broker URLs.'),
+    username: z.string().optional().describe('MQTT username.'),
+    password: z.string().optional().describe('MQTT password.'),
+    siteKey: z.string().min(1).optional().describe('Site secret to derive the login from, instead of a password.'),
+    caFile: z.string().optional().describe("PEM file of the CA that signed the brokers' certificates."),
+    dataDir: z.string().min(1).describe('Directory for buffered readings and state.'),
+    intervalMs: z.int().min(100).max(86_400_000).default(5_000).describe('Sensor sampling interval.'),
+    sysfsRoot: z.string().default('/').describe('Directory that contains sys/ and proc/.'),
+    socketPath: z.string().min(1).optional().describe('Unix socket for readings from local programs.'),
+    socketGroup: z.boolean().default(false).describe("Let the shim user's group write to the socket."),
     buffer: z
       .strictObject({
-        /** Bound of the readings on disk; beyond it the oldest are dropped, counted and declared in a gap record. */
         bytesMax: z
           .int()
           .min(64 * 1024)
-          .default(64 * MIB),
-        /**
-         * `low`: for SD cards. Readings of its own sensors are written only while the broker is away, many at a time, so that a power cut may then cost those of
-         * five minutes. What programs hand in is on the disk before they have their `ok` all the same.
-         */
-        wear: z.enum(['normal', 'low']).default('normal'),
-        /** After an outage: in the order in which they were taken, or so that whoever looks sees the present first. */
-        backfill: z.enum(BACKFILL_ORDERS).default('oldest-first'),
+          .default(64 * MIB)
+          .describe('Disk limit. The oldest readings are dropped and reported in a gap record.'),
+        wear: z
+          .enum(['normal', 'low'])
+          .default('normal')
+          .describe(
+            '`low` spares SD cards: sensor readings are written only while offline, in batches, so a power cut may lose five minutes. Socket input is always durable.',
+          ),
+        backfill: z.enum(BACKFILL_ORDERS).default('oldest-first').describe('Send order after an outage.'),
       })
-      .prefault({}),
-    drivers: driversSchema.prefault({}),
+      .prefault({})
+      .describe('Disk buffer for unacknowledged readings.'),
+    drivers: driversSchema.prefault({}).describe('Sensor drivers to enable.'),
     gpio: z
       .strictObject({
-        /** Lines that are watched, by the names of their metrics, which are on or off. */
-        inputs: z.record(switchName, gpioInputLineSchema).default({}),
-        /** Lines that operators may set, by the names that they use. */
-        outputs: z.record(name, gpioLineSchema).default({}),
+        inputs: z.record(switchName, gpioInputLineSchema).default({}).describe('Input lines, by metric name.'),
+        outputs: z.record(name, gpioLineSchema).default({}).describe('Lines that operators may set, by name.'),
       })
-      .prefault({}),
-    /** What starts the machine anew when an operator asks for it. Left out: nobody can. */
-    rebootCommand: z.array(z.string().min(1)).min(1).optional(),
+      .prefault({})
+      .describe('GPIO lines, each a line number or an object.'),
+    rebootCommand: z.array(z.string().min(1)).min(1).optional().describe('Command that enables remote reboot.'),
     time: z
       .strictObject({
-        /**
-         * `mqtt`: follows the gateways' time through the brokers. `udp`: by datagrams to `servers`, which is more exact. `system`:
-         * takes the machine's clock as it is.
-         */
-        mode: z.enum(['mqtt', 'udp', 'system']).default('mqtt'),
-        /** Of gateways, as host:port; for `udp`. */
-        servers: z.array(timeServerSchema).max(16).default([]),
-        /** How long readings of an unknown time wait for the mesh's, once there is a connection, before they are published as they are. */
-        waitMsMax: z.int().min(0).max(3_600_000).default(10_000),
+        mode: z
+          .enum(['mqtt', 'udp', 'system'])
+          .default('mqtt')
+          .describe(
+            'Mesh time through the brokers (`mqtt`), more precisely from `servers` (`udp`), or none (`system`).',
+          ),
+        servers: z.array(timeServerSchema).max(16).default([]).describe('Gateway host:port list for `udp`.'),
+        waitMsMax: z
+          .int()
+          .min(0)
+          .max(3_600_000)
+          .default(10_000)
+          .describe('How long readings wait for clock sync, once connected, before they are published anyway.'),
       })
-      .prefault({}),
-    /** Takes the releases that the shadow desires. Left out: what runs stays. */
+      .prefault({})
+      .describe('Clock synchronization.'),
     updates: z
       .strictObject({
-        /** What its releases are called. */
-        program: artifactNameSchema.default('shim'),
-        /** Public keys that releases may be signed by, beside that of the site, which follows from the site key. */
-        keys: z.array(hashSchema).max(16).default([]),
-        /** How long a new release has to stay connected, with readings acknowledged, before it counts as well. */
-        stayMs: z.int().min(100).max(86_400_000).default(30_000),
-        /** Beyond that the release before runs again. */
-        withinMs: z.int().min(1_000).max(86_400_000).default(600_000),
+        program: artifactNameSchema.default('shim').describe('Artifact name of the releases.'),
+        keys: z.array(hashSchema).max(16).default([]).describe("Trusted public signing keys besides the site's."),
+        stayMs: z
+          .int()
+          .min(100)
+          .max(86_400_000)
+          .default(30_000)
+          .describe('How long a new release must stay connected, with readings acknowledged, to be confirmed.'),
+        withinMs: z.int().min(1_000).max(86_400_000).default(600_000).describe('Roll back if unconfirmed by then.'),
       })
-      .optional(),
-    /** Readings under way without a PUBACK. */
-    windowMax: z.int().min(1).max(1_000).default(64),
-    /** Place of the device, for people. */
-    area: z.string().max(128).optional(),
+      .optional()
+      .describe('OTA updates to the release in the device shadow. Default: disabled.'),
+    windowMax: z.int().min(1).max(1_000).default(64).describe('Readings in flight without a PUBACK.'),
+    area: z.string().max(128).optional().describe('Location of the device, for display.'),
   })
   .superRefine((config, context) => {
     if (config.password !== undefined && config.username === undefined) {

@@ -17,89 +17,81 @@ const port = z.int().min(0).max(65_535);
 
 /** The configuration of one gateway process. */
 export const gatewayConfigSchema = z.strictObject({
-  id: meshName,
-  site: meshName,
-  dataDir: z.string().min(1),
-  http: z.strictObject({ host: z.string().default('127.0.0.1'), port }),
-  /** Every gateway of the site, this one among them: the devices are divided among these. */
-  members: z.array(meshName).min(1).max(64),
-  /**
-   * The broker that keeps this gateway's session (`url`, or the first of `urls`), and others that it may go to when that one
-   * is away or drains. Our brokers tell of more.
-   */
+  id: meshName.describe('Gateway id, unique in the site.'),
+  site: meshName.describe('Site name, as used in topics.'),
+  dataDir: z.string().min(1).describe("Directory for this gateway's buffer and state."),
+  http: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: port.describe('TCP port; 0 picks a free one.'),
+    })
+    .describe('HTTP API listener.'),
+  members: z.array(meshName).min(1).max(64).describe('Ids of all gateways that share the shards, including this one.'),
   broker: z
-    .strictObject({ url: brokerUrlSchema.optional(), urls: z.array(brokerUrlSchema).max(64).default([]) })
-    .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls has to name a broker'),
-  /** Secret of the site, from which the passwords of machines are derived. */
-  siteKey: z.string().min(16),
-  /** People who may read this gateway's HTTP API. */
-  accounts: z.array(accountSchema).default([]),
-  /** Where readings go, and what is asked by this gateway's jobs. */
-  store: storeTargetSchema,
-  /** More stores that get every reading, each at its own pace. */
-  copies: z.array(storeTargetSchema).max(8).default([]),
-  /** Readings on disk until the stores have them. */
-  buffer: bufferConfigSchema.prefault({}),
-  /** What is kept of shards that others own, until they have stored it; only where the gateways agree. */
+    .strictObject({
+      url: brokerUrlSchema.optional().describe('Preferred broker. Default: the first of `urls`.'),
+      urls: z.array(brokerUrlSchema).max(64).default([]).describe('Failover brokers.'),
+    })
+    .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls has to name a broker')
+    .describe('Brokers to consume from; more are discovered through them.'),
+  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
+  copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
+  buffer: bufferConfigSchema.prefault({}).describe('Disk buffer for readings that are not stored yet.'),
   standBy: z
     .strictObject({
-      /** At the bound the oldest goes, and is counted: its owner still has it. */
       bytesMax: z
         .int()
         .min(1024 * 1024)
-        .default(512 * 1024 * 1024),
+        .default(512 * 1024 * 1024)
+        .describe('Disk limit. The oldest records are dropped; the shard owner still has them.'),
       segmentBytes: z
         .int()
         .min(64 * 1024)
-        .default(4 * 1024 * 1024),
+        .default(4 * 1024 * 1024)
+        .describe('Size of a segment file.'),
     })
-    .prefault({}),
+    .prefault({})
+    .describe("Standby log of other gateways' shards, for failover. Needs `agreement`."),
   replication: z
     .strictObject({
-      /** How many of the stores have to have a reading for it to count as stored: one, more than half, or all. */
-      consistency: z.enum(['one', 'majority', 'all']).default('majority'),
-      /** Bytes of buffered readings per write to the store. */
+      consistency: z.enum(['one', 'majority', 'all']).default('majority').describe('Write quorum among the stores.'),
       batchBytesMax: z
         .int()
         .min(1024)
-        .default(128 * 1024),
-      /** How long readings are gathered before a write; the price is that much latency. */
-      lingerMs: z.int().min(0).max(10_000).default(50),
-      backoffMsMin: z.int().min(1).default(250),
-      backoffMsMax: z.int().min(1).default(10_000),
-      /** New readings go first after an outage. When they are later than half of this, what waits is made up for more slowly. */
-      liveLateMsMax: z.int().min(100).default(2_000),
-      /** Of what waits, records a second: at first and at least, and at most. */
-      backfillRateMin: z.int().min(1).default(2_000),
-      backfillRateMax: z.int().min(1).default(200_000),
-      /** A write of the backlog that takes longer slows it down. */
-      backfillLatencyMsMax: z.int().min(1).default(500),
+        .default(128 * 1024)
+        .describe('Buffered bytes per write request.'),
+      lingerMs: z.int().min(0).max(10_000).default(50).describe('Batching delay before a write.'),
+      backoffMsMin: z.int().min(1).default(250).describe('Initial retry backoff.'),
+      backoffMsMax: z.int().min(1).default(10_000).describe('Longest retry backoff.'),
+      liveLateMsMax: z.int().min(100).default(2_000).describe('Backfill slows at half this live-data lag.'),
+      backfillRateMin: z.int().min(1).default(2_000).describe('Initial and lowest backfill, in records/s.'),
+      backfillRateMax: z.int().min(1).default(200_000).describe('Highest backfill rate, in records/s.'),
+      backfillLatencyMsMax: z.int().min(1).default(500).describe('Write latency that slows backfill.'),
     })
-    .prefault({}),
-  /**
-   * How the gateways of the site agree on who leads, on locks and on the configuration of the fleet: among themselves (raft), or through
-   * an etcd cluster. Left out, this gateway takes no part in it.
-   */
-  agreement: agreementSchema.optional(),
-  /** How they agree on time; only a gateway with `agreement` takes part. */
-  time: clockConfigSchema.prefault({}),
-  /** How they notice which of them are there; only a gateway with `agreement` takes part. */
-  membership: membershipConfigSchema.prefault({}),
-  /** The state that the gateways share. */
-  state: stateConfigSchema.prefault({}),
-  jobs: jobsConfigSchema.prefault({}),
-  /**
-   * For whom devices are announced. Home Assistant understands the form of openHAB too, but for the availability of single sensors. Who changes this
-   * clears the retained messages of the other form (below `homeassistant/`).
-   */
-  discovery: z.enum(DISCOVERY_FORMS).default('home-assistant'),
-  /** What it says of unusual readings. */
-  anomalies: anomaliesConfigSchema.prefault({}),
-  /** Releases for devices, which the gateways hold together; only with `agreement` by raft. */
-  artifacts: artifactsConfigSchema.prefault({}),
-  /** How long the embedded store keeps readings, and what the leader rolls them up to. */
-  retention: retentionConfigSchema.prefault({}),
-  log: z.strictObject({ level: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info') }).prefault({}),
+    .prefault({})
+    .describe('Writes from the buffer to the stores.'),
+  agreement: agreementSchema.optional().describe('Consensus for leader election, locks and KV. Default: disabled.'),
+  time: clockConfigSchema.prefault({}).describe('Berkeley clock synchronization. Needs `agreement`.'),
+  membership: membershipConfigSchema.prefault({}).describe('SWIM failure detection. Needs `agreement`.'),
+  state: stateConfigSchema.prefault({}).describe('CRDT fleet state replicated between gateways.'),
+  jobs: jobsConfigSchema.prefault({}).describe("Schedules of the leader's jobs: cron in UTC, or `off`."),
+  discovery: z
+    .enum(DISCOVERY_FORMS)
+    .default('home-assistant')
+    .describe(
+      'MQTT discovery format. Home Assistant also reads `openhab`, without per-sensor availability. After a change, clear the old retained messages under `homeassistant/`.',
+    ),
+  anomalies: anomaliesConfigSchema.prefault({}).describe('Anomaly detection on readings.'),
+  artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases. Needs the `raft` driver.'),
+  retention: retentionConfigSchema.prefault({}).describe('Embedded store retention; the same on all gateways.'),
+  log: z
+    .strictObject({
+      level: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').describe('Lowest level logged.'),
+    })
+    .prefault({})
+    .describe('Logging.'),
 });
 
 export type GatewayConfig = z.output<typeof gatewayConfigSchema>;

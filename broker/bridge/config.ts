@@ -20,15 +20,14 @@ const filter = z
 
 const routeSchema = z
   .strictObject({
-    /** `in`: from the other broker to this one. `out`: from this one to the other. */
-    direction: z.enum(['in', 'out', 'both']),
-    /** Topics that cross, without their prefixes. */
-    filter,
-    /** Stands before the filter here: `localPrefix` + x is `remotePrefix` + x at the other broker. */
-    localPrefix: prefix,
-    remotePrefix: prefix,
-    /** The highest QoS with which a message crosses. One of QoS 2 crosses with QoS 1: at least once, as over our links. */
-    qos: z.union([z.literal(0), z.literal(1)], 'the highest QoS of a bridge is 0 or 1').default(1),
+    direction: z.enum(['in', 'out', 'both']).describe('`in` imports from the remote broker, `out` exports to it.'),
+    filter: filter.describe('Topic filter, without the prefixes.'),
+    localPrefix: prefix.describe('Topic prefix on this broker.'),
+    remotePrefix: prefix.describe('Topic prefix on the remote broker.'),
+    qos: z
+      .union([z.literal(0), z.literal(1)], 'the highest QoS of a bridge is 0 or 1')
+      .default(1)
+      .describe('Highest QoS; QoS 2 messages are downgraded.'),
   })
   .refine((route) => !`${route.localPrefix}${route.filter}`.startsWith('$'), 'what begins with $ stays in the mesh')
   .refine(
@@ -39,47 +38,46 @@ const routeSchema = z
 /** A bridge to one broker of another kind, or of another mesh. */
 export const bridgeSchema = z
   .strictObject({
-    /** Unique in this broker; names the session in which messages for the other broker wait. */
-    id: z.string().refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore'),
-    url: brokerUrlSchema,
-    /** 5 when the other broker speaks it: then loops are recognised for certain. 4 is MQTT 3.1.1. */
-    protocolVersion: z.union([z.literal(4), z.literal(5)]).default(5),
-    /**
-     * Says in a CONNECT of MQTT 3.1.1 that this is a bridge, as Mosquitto's `try_private` does: the other broker then keeps
-     * retain flags and sends nothing back. Left out once the other broker refuses it; false for one that hangs up instead.
-     */
-    bridgeBit: z.boolean().default(true),
-    username: z.string().min(1).optional(),
-    password: z.string().optional(),
-    /** A file whose first line is the password; read at each attempt to connect. */
-    passwordFile: z.string().min(1).optional(),
-    /** Default: made of the mesh's key, the broker and the bridge, so that no two are the same. */
-    clientId: z.string().min(1).max(256).optional(),
-    /** PEM files; read at each attempt to connect. */
+    id: z
+      .string()
+      .refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore')
+      .describe('Bridge id, unique in this broker.'),
+    url: brokerUrlSchema.describe('URL of the remote broker.'),
+    protocolVersion: z
+      .union([z.literal(4), z.literal(5)])
+      .default(5)
+      .describe('5 for MQTT 5, which detects loops reliably; 4 for MQTT 3.1.1.'),
+    bridgeBit: z
+      .boolean()
+      .default(true)
+      .describe(
+        "Identify as a bridge in MQTT 3.1.1, like Mosquitto's `try_private`. Dropped if refused; set false if the remote broker disconnects instead.",
+      ),
+    username: z.string().min(1).optional().describe('Username at the remote broker.'),
+    password: z.string().optional().describe('Password at the remote broker.'),
+    passwordFile: z.string().min(1).optional().describe('File with the password on line 1; read at each connect.'),
+    clientId: z.string().min(1).max(256).optional().describe('Client id. Default: unique to this bridge.'),
     tls: z
       .strictObject({
-        caFile: z.string().min(1).optional(),
-        certFile: z.string().min(1).optional(),
-        keyFile: z.string().min(1).optional(),
+        caFile: z.string().min(1).optional().describe('PEM file of the trusted CA.'),
+        certFile: z.string().min(1).optional().describe('PEM file of the client certificate.'),
+        keyFile: z.string().min(1).optional().describe('PEM file of the private key.'),
       })
       .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
         error: 'certFile and keyFile go together',
       })
-      .optional(),
-    keepaliveS: z.int().min(1).max(65_535).default(30),
-    /** True: what the other broker has for this one while the bridge is down is not kept there. */
-    cleanStart: z.boolean().default(false),
-    /** The first one that fits a topic decides. */
-    routes: z.array(routeSchema).min(1),
-    /** Messages that may wait for the other broker. At the bound: oldest QoS 0 first, then the oldest; counted. */
-    queueMessagesMax: z.int().min(1).default(100_000),
-    /** Bytes of topic and payload that may wait for it. Same policy. */
+      .optional()
+      .describe('TLS files, read at each connect.'),
+    keepaliveS: z.int().min(1).max(65_535).default(30).describe('MQTT keepalive interval.'),
+    cleanStart: z.boolean().default(false).describe('Keep no session at the remote broker while offline.'),
+    routes: z.array(routeSchema).min(1).describe('Topics to bridge; the first match applies.'),
+    queueMessagesMax: z.int().min(1).default(100_000).describe('Outbound queue limit, in messages.'),
     queueBytesMax: z
       .int()
       .min(KIB)
-      .default(64 * MIB),
-    /** Messages on their way that the other broker has not acknowledged; it may ask for fewer. */
-    inflightMessagesMax: z.int().min(1).max(60_000).default(1_000),
+      .default(64 * MIB)
+      .describe('Outbound queue limit. A full queue drops QoS 0 first, then the oldest message.'),
+    inflightMessagesMax: z.int().min(1).max(60_000).default(1_000).describe('Limit of unacknowledged sends.'),
   })
   .refine(({ password, passwordFile }) => password === undefined || passwordFile === undefined, {
     error: 'password or passwordFile, not both',

@@ -16,9 +16,8 @@ export interface Identity {
 
 /** A person's account in a configuration file. Machines have none: their passwords are derived from the site key. */
 export const accountSchema = z.object({
-  username: z.string().min(1).max(64),
-  /** Made by hashPassword. */
-  passwordHash: z.string().startsWith('scrypt$'),
-  role: z.enum(['operator', 'reader']),
+  username: z.string().min(1).max(64).describe('Login name.'),
+  passwordHash: z.string().startsWith('scrypt$').describe('scrypt hash of the password.'),
+  role: z.enum(['operator', 'reader']).describe('An operator may make changes; a reader is read-only.'),
 });
 export type Account = z.infer<typeof accountSchema>;

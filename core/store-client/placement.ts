@@ -3,13 +3,17 @@ import { fnv1a, SHARD_COUNT, shardPreference } from '../wire/index.ts';
 
 /** Embedded stores that share the data: each point is in some of them, and each of them answers for all. */
 export const storeGroupSchema = z.strictObject({
-  /** All of them, in any order. What is placed goes by the names: one that changes moves data. */
   members: z
-    .array(z.strictObject({ name: z.string().min(1).max(64), url: z.url({ protocol: /^https?$/ }) }))
+    .array(
+      z.strictObject({
+        name: z.string().min(1).max(64).describe('Store name; renaming a store moves data.'),
+        url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store.'),
+      }),
+    )
     .min(1)
-    .max(16),
-  /** How many stores have each point; all but one of them may be away, and queries are still answered in full. */
-  copies: z.int().min(1).default(2),
+    .max(16)
+    .describe('All stores of the cluster, in any order.'),
+  copies: z.int().min(1).default(2).describe('Replication factor: stores that hold each point.'),
 });
 export type StoreGroupConfig = z.output<typeof storeGroupSchema>;
 

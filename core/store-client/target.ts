@@ -5,22 +5,17 @@ import { storeGroupSchema } from './placement.ts';
 
 /** One store that a gateway writes to and reads from. */
 export const storeTargetSchema = z.strictObject({
-  /**
-   * `embedded`: the store that comes with Lattice. `influx`: an InfluxDB 1.x, or a later one by the API of 1.x. `victoriametrics`, and
-   * `line-protocol` for whatever else takes InfluxDB's lines by POST /write: these are written to and not asked.
-   */
-  driver: z.enum(['embedded', 'influx', 'victoriametrics', 'line-protocol']).default('embedded'),
-  /** May have a path, for a store behind a proxy or in a cluster: http://vminsert:8480/insert/0/influx */
-  url: z.url({ protocol: /^https?$/ }),
-  /** Embedded stores that share the data; `url` is one of them. */
-  group: storeGroupSchema.optional(),
-  database: z.string().min(1).default('lattice'),
-  username: z.string().optional(),
-  password: z.string().optional(),
-  /** In place of a password, for InfluxDB 3 and other engines. For InfluxDB 2, `influx v1 auth create` makes a name and a password. */
-  token: z.string().optional(),
-  /** From the start of a request to the end of its answer. */
-  timeoutMs: z.int().min(1).default(10_000),
+  driver: z
+    .enum(['embedded', 'influx', 'victoriametrics', 'line-protocol'])
+    .default('embedded')
+    .describe('Store type. `influx` uses the InfluxDB 1.x API; `victoriametrics` and `line-protocol` are write-only.'),
+  url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store; may include a path.'),
+  group: storeGroupSchema.optional().describe('Cluster of embedded stores that `url` belongs to.'),
+  database: z.string().min(1).default('lattice').describe('Database name.'),
+  username: z.string().optional().describe('Username for HTTP basic authentication.'),
+  password: z.string().optional().describe('Password; for InfluxDB 2, from `influx v1 auth create`.'),
+  token: z.string().optional().describe('API token instead of a password, as for InfluxDB 3.'),
+  timeoutMs: z.int().min(1).default(10_000).describe('Timeout of a request, including its response.'),
 });
 export type StoreConfig = z.output<typeof storeTargetSchema>;
 

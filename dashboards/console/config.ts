@@ -7,30 +7,42 @@ const port = z.int().min(0).max(65_535);
 
 /** The configuration of the console's process. */
 export const consoleConfigSchema = z.strictObject({
-  site: meshName,
-  listen: z.strictObject({
-    host: z.string().default('127.0.0.1'),
-    port,
-    /** Host names under which people reach the console, besides localhost; any other Host header is refused. */
-    names: z.array(z.string().min(1)).default([]),
-  }),
-  /** The site's key, from which the passwords of machines are derived. */
-  siteKey: z.string().min(16),
-  /** People who may log in. */
-  accounts: z.array(accountSchema).default([]),
-  /** The token of the login link that `lattice up` prints. */
-  accessToken: z.string().min(16),
-  brokers: z.array(z.strictObject({ id: meshName, host: z.string(), port })).min(1),
-  gateways: z.array(z.strictObject({ id: meshName, http: z.url() })).default([]),
-  store: z.strictObject({
-    url: z.url(),
-    /** Stores that answer for it when it is away, as those of a group do. */
-    others: z.array(z.url()).default([]),
-    database: z.string().min(1),
-    /** Left out: the console's own account, with the password that follows from the site key. */
-    username: z.string().optional(),
-    password: z.string().optional(),
-  }),
+  site: meshName.describe('Site name, as used in topics.'),
+  listen: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: port.describe('TCP port; 0 picks a free one.'),
+      names: z.array(z.string().min(1)).default([]).describe('Host headers accepted besides localhost.'),
+    })
+    .describe('HTTP listener.'),
+  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  accessToken: z.string().min(16).describe('Token in the login link that `lattice up` prints.'),
+  brokers: z
+    .array(
+      z.strictObject({
+        id: meshName.describe('Broker id.'),
+        host: z.string().describe('Broker host.'),
+        port: port.describe('MQTT port.'),
+      }),
+    )
+    .min(1)
+    .describe('Brokers to monitor.'),
+  gateways: z
+    .array(
+      z.strictObject({ id: meshName.describe('Gateway id.'), http: z.url().describe('Base URL of its HTTP API.') }),
+    )
+    .default([])
+    .describe('Gateways to monitor.'),
+  store: z
+    .strictObject({
+      url: z.url().describe('Base URL of the store.'),
+      others: z.array(z.url()).default([]).describe('Failover store URLs.'),
+      database: z.string().min(1).describe('Database name.'),
+      username: z.string().optional().describe("Store username. Default: the console's machine account."),
+      password: z.string().optional().describe('Store password. Default: derived from the site key.'),
+    })
+    .describe('Time-series store to query.'),
 });
 
 export type ConsoleConfig = z.output<typeof consoleConfigSchema>;

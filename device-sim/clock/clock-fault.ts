@@ -4,15 +4,18 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 
 /** What is wrong with a device's clock; its plan keeps it, so the truth can be told from its stamps. */
 export const clockFaultSchema = z.strictObject({
-  /** What its wall clock is ahead when the fleet starts. */
-  offsetMs: z.number().min(-1e12).max(1e12).default(0),
-  /** How much faster than the truth it goes. Crystals are off by 100 or less. */
-  ppm: z.number().min(-300).max(300).default(0),
-  /** Somebody sets it: so many seconds after the start it goes on by so much more, or less. */
+  offsetMs: z.number().min(-1e12).max(1e12).default(0).describe('Initial wall clock offset; positive is ahead.'),
+  ppm: z.number().min(-300).max(300).default(0).describe('Drift; positive is fast. Crystals stay within 100.'),
   jumps: z
-    .array(z.strictObject({ atS: z.number().min(0), byMs: z.number().min(-1e12).max(1e12) }))
+    .array(
+      z.strictObject({
+        atS: z.number().min(0).describe('Time since the start.'),
+        byMs: z.number().min(-1e12).max(1e12).describe('Step size; positive is forward.'),
+      }),
+    )
     .max(100)
-    .optional(),
+    .optional()
+    .describe('Steps of the wall clock.'),
 });
 export type ClockFault = z.infer<typeof clockFaultSchema>;
 

@@ -2,33 +2,34 @@ import { z } from 'zod';
 
 /** When a fault comes, and upon which devices of the fleet. */
 const common = {
-  /** On the average so many seconds from the end of one to the start of the next, by chance (a Poisson process). */
-  everyS: z.number().positive().optional(),
-  /** Instead: once, so many seconds after the start of the fleet. */
-  atS: z.number().min(0).optional(),
-  durationS: z.number().positive(),
-  /** The part of the fleet's devices that has it. */
-  share: z.number().min(0).max(1).default(1),
+  everyS: z.number().positive().optional().describe('Mean gap between occurrences (Poisson process).'),
+  atS: z.number().min(0).optional().describe('Time of a single occurrence, instead of `everyS`.'),
+  durationS: z.number().positive().describe('Length of each occurrence.'),
+  share: z.number().min(0).max(1).default(1).describe('Fraction of the devices affected.'),
 };
 
 /** Faults of a value name their metric. */
-const valued = { ...common, metric: z.string() };
+const valued = { ...common, metric: z.string().describe('Metric affected.') };
 
 const faultSchema = z.discriminatedUnion('kind', [
-  /** The value stays what it was. */
-  z.strictObject({ kind: z.literal('stuck'), ...valued }),
-  /** The value jumps by `size`, up or down by chance. */
-  z.strictObject({ kind: z.literal('spike'), ...valued, size: z.number().positive() }),
-  /** The value goes away from the truth, by so much in an hour, and is right again at the end. */
-  z.strictObject({ kind: z.literal('drift'), ...valued, perHour: z.number() }),
-  /** No readings. They are not made, so none is missing. */
-  z.strictObject({ kind: z.literal('dropout'), ...common }),
-  /** The metric `battery`, where there is one, falls to 0; then the device is gone for good. */
-  z.strictObject({ kind: z.literal('battery-death'), ...common }),
-  /** Each reading is sent twice. */
-  z.strictObject({ kind: z.literal('duplicate'), ...common }),
-  /** Each second reading comes before the first. */
-  z.strictObject({ kind: z.literal('reorder'), ...common }),
+  z.strictObject({ kind: z.literal('stuck').describe('The value freezes.'), ...valued }),
+  z.strictObject({
+    kind: z.literal('spike').describe('The value jumps up or down.'),
+    ...valued,
+    size: z.number().positive().describe("Height of the spike, in the metric's unit."),
+  }),
+  z.strictObject({
+    kind: z.literal('drift').describe('The value drifts, then recovers.'),
+    ...valued,
+    perHour: z.number().describe("Drift per hour, in the metric's unit."),
+  }),
+  z.strictObject({ kind: z.literal('dropout').describe('No readings are produced; none count as lost.'), ...common }),
+  z.strictObject({
+    kind: z.literal('battery-death').describe('`battery` falls to 0 and the device stops.'),
+    ...common,
+  }),
+  z.strictObject({ kind: z.literal('duplicate').describe('Each reading is sent twice.'), ...common }),
+  z.strictObject({ kind: z.literal('reorder').describe('Pairs of readings are swapped.'), ...common }),
 ]);
 export type Fault = z.infer<typeof faultSchema>;
 

@@ -2,71 +2,60 @@ import { z } from 'zod';
 import { isMetricName } from '../../core/wire/index.ts';
 
 const noise = z.strictObject({
-  sd: z.number().min(0),
-  timeS: z.number().positive(),
+  sd: z.number().min(0).describe("Standard deviation, in the metric's unit."),
+  timeS: z.number().positive().describe('Correlation time.'),
 });
 
 const common = {
-  /** Digits kept behind the point. */
-  decimals: z.int().min(0).max(6).default(2),
-  min: z.number().optional(),
-  max: z.number().optional(),
+  decimals: z.int().min(0).max(6).default(2).describe('Decimal places.'),
+  min: z.number().optional().describe('Lowest value.'),
+  max: z.number().optional().describe('Highest value.'),
 };
 
 const diurnalSchema = z.strictObject({
-  kind: z.literal('diurnal'),
-  mean: z.number(),
-  amplitude: z.number().min(0),
-  /** Hour of the day of the highest value. */
-  peakHour: z.number().min(0).max(24).default(15),
-  /** What this sensor alone sees. */
-  noise: noise.optional(),
-  /** What every sensor of the room sees. */
-  room: noise.optional(),
-  /** Standard deviation of the lasting difference between devices. */
-  spreadSd: z.number().min(0).default(0),
+  kind: z.literal('diurnal').describe('Daily cycle.'),
+  mean: z.number().describe('Mean value.'),
+  amplitude: z.number().min(0).describe('Peak deviation from the mean.'),
+  peakHour: z.number().min(0).max(24).default(15).describe('Hour of the day with the highest value.'),
+  noise: noise.optional().describe('Noise of each sensor.'),
+  room: noise.optional().describe('Noise shared by the sensors of a room.'),
+  spreadSd: z.number().min(0).default(0).describe('Standard deviation of the fixed per-device offset.'),
   ...common,
 });
 
 const coupledSchema = z.strictObject({
-  kind: z.literal('coupled'),
-  /** The metric that this one follows; relative humidity falls as temperature rises, so its slope is negative. */
-  to: z.string(),
-  mean: z.number(),
-  /** Change for each unit that the other lies above its mean. */
-  slope: z.number(),
-  noise: noise.optional(),
+  kind: z.literal('coupled').describe('Linear function of another metric.'),
+  to: z.string().describe('Diurnal metric to follow.'),
+  mean: z.number().describe('Mean value.'),
+  slope: z.number().describe('Change per unit that the other metric is above its mean.'),
+  noise: noise.optional().describe('Noise of each sensor.'),
   ...common,
 });
 
 const walkSchema = z.strictObject({
-  kind: z.literal('walk'),
-  start: z.number(),
-  sdPerMinute: z.number().min(0),
+  kind: z.literal('walk').describe('Bounded random walk.'),
+  start: z.number().describe('Initial value.'),
+  sdPerMinute: z.number().min(0).describe('Standard deviation of the change in one minute.'),
   ...common,
-  min: z.number(),
-  max: z.number(),
+  min: z.number().describe('Lowest value.'),
+  max: z.number().describe('Highest value.'),
 });
 
 const batterySchema = z.strictObject({
-  kind: z.literal('battery'),
-  startPercent: z.number().min(0).max(100).default(100),
-  /** Devices start at up to this much less, at random. */
-  startSpreadPercent: z.number().min(0).max(100).default(0),
-  lifetimeH: z.number().positive(),
+  kind: z.literal('battery').describe('Battery discharge curve.'),
+  startPercent: z.number().min(0).max(100).default(100).describe('Initial charge.'),
+  startSpreadPercent: z.number().min(0).max(100).default(0).describe('Largest random cut in initial charge.'),
+  lifetimeH: z.number().positive().describe('Hours until empty.'),
   ...common,
 });
 
 const eventsSchema = z.strictObject({
-  kind: z.literal('events'),
-  /** The value while nothing happens, and while something does: a door that opens, a lamp that is switched on. */
-  rest: z.number().default(0),
-  active: z.number().default(1),
-  /** On the average so many seconds from the end of one to the start of the next, by chance. */
-  everyS: z.number().positive(),
-  durationS: z.number().positive(),
-  /** Every sensor of the room sees it; otherwise each has events of its own. */
-  ofRoom: z.boolean().default(false),
+  kind: z.literal('events').describe('Random on/off events, such as a door opening.'),
+  rest: z.number().default(0).describe('Value between events.'),
+  active: z.number().default(1).describe('Value during an event.'),
+  everyS: z.number().positive().describe('Mean gap between events.'),
+  durationS: z.number().positive().describe('Length of an event.'),
+  ofRoom: z.boolean().default(false).describe('Share events among the sensors of a room.'),
   ...common,
 });
 

@@ -3,10 +3,8 @@ import type { Summary } from './fleet-stats.ts';
 
 /** What a run may cost. Beyond it the exit code is 1. */
 export const budgetsSchema = z.strictObject({
-  /** The part of the readings that may be lost or dropped: 0 for none, 0.001 for one in a thousand. */
-  lossMax: z.number().min(0).max(1).optional(),
-  /** 99 of 100 readings are there by then: at the subscriber, or where none checks, at the broker. */
-  latencyP99MsMax: z.number().positive().optional(),
+  lossMax: z.number().min(0).max(1).optional().describe('Fraction of readings that may be lost or dropped.'),
+  latencyP99MsMax: z.number().positive().optional().describe('p99 latency to the subscriber, else to the broker.'),
 });
 export type Budgets = z.infer<typeof budgetsSchema>;
 

@@ -1,16 +1,14 @@
 import { z } from 'zod';
 
 const line = {
-  /** Offset on the chip; on a Raspberry Pi the GPIO number. */
-  line: z.int().min(0).max(1_023),
-  /** Name, number or path; `gpiodetect` lists them. */
+  line: z.int().min(0).max(1_023).describe('Line offset on the chip; the GPIO number on a Raspberry Pi.'),
   chip: z
     .string()
     .regex(/^[\w/-]{1,64}$/, 'such as gpiochip0')
-    .default('gpiochip0'),
-  /** On while the voltage is low. */
-  activeLow: z.boolean().default(false),
-  bias: z.enum(['as-is', 'disabled', 'pull-up', 'pull-down']).default('as-is'),
+    .default('gpiochip0')
+    .describe('Chip name, number or path, as listed by `gpiodetect`.'),
+  activeLow: z.boolean().default(false).describe('Treat low voltage as on.'),
+  bias: z.enum(['as-is', 'disabled', 'pull-up', 'pull-down']).default('as-is').describe('Internal pull resistor.'),
 };
 
 /** The number alone stands for a line that is wired as usual. */
@@ -24,8 +22,7 @@ export const gpioInputLineSchema = z.preprocess(
   orNumber,
   z.strictObject({
     ...line,
-    /** How long it has to stay as it is before it counts. */
-    debounceMs: z.int().min(0).max(10_000).default(20),
+    debounceMs: z.int().min(0).max(10_000).default(20).describe('Time a level must be stable to count.'),
   }),
 );
 export type GpioInputLine = z.output<typeof gpioInputLineSchema>;

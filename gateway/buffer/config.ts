@@ -6,41 +6,40 @@ const MIB = 1024 * 1024;
 const SEGMENTS_MIN = 16;
 
 export const bufferConfigSchema = z.strictObject({
-  /** Bound of the readings that wait on disk. */
   bytesMax: z
     .int()
     .min(MIB)
-    .default(1024 * MIB),
-  /** Bytes of a file of it, at most a sixteenth of the bound. */
+    .default(1024 * MIB)
+    .describe('Disk limit for buffered readings.'),
   segmentBytes: z
     .int()
     .min(64 * 1024)
-    .default(16 * MIB),
-  /**
-   * What happens at the bound, and when the disk has less than `freeBytesMin`. `reject`: nothing more is taken, so it waits in the brokers.
-   * `drop-oldest`: the oldest readings are given up. `thin`: of the oldest, every nth of each series stays (`keepEvery`), so a long
-   * outage costs detail and no time at all; it writes what stays once more. What is given up is counted as dropped, and told to the store as gaps.
-   */
-  atBound: z.enum(['reject', 'drop-oldest', 'thin']).default('reject'),
-  keepEvery: z.int().min(2).max(1_000).default(2),
-  /** What the buffer leaves free on its disk, for everybody else there. */
+    .default(16 * MIB)
+    .describe('Size of a segment file, capped at a sixteenth of `bytesMax`.'),
+  atBound: z
+    .enum(['reject', 'drop-oldest', 'thin'])
+    .default('reject')
+    .describe(
+      'Policy when the buffer or disk is full: `reject` applies backpressure to the brokers, `drop-oldest` drops and `thin` downsamples the oldest readings. Drops are stored as gaps.',
+    ),
+  keepEvery: z.int().min(2).max(1_000).default(2).describe('`thin` keeps every nth reading of a series.'),
   freeBytesMin: z
     .int()
     .min(0)
-    .default(64 * MIB),
-  /** Readings whose stamp is older than this, and that no store has taken, are given up whatever `atBound` says; looked at once a minute. 0: never. */
-  ageMsMax: z.int().min(0).default(0),
-  /**
-   * `low` spares SD cards. Readings are synced to the disk every 500 ms or 32 KiB, and not at once. The price: they reach the store half a second
-   * later, and after a crash a minute of them is written to the store again, which changes nothing. The risk: nothing that was acknowledged is lost;
-   * a power cut loses what was not acknowledged yet, which the broker sends again.
-   */
-  wear: z.enum(['normal', 'low']).default('normal'),
-  /** How quickly what lies in the buffer is read again to find damage early; a new round begins every hour at most. 0: never. */
+    .default(64 * MIB)
+    .describe('Disk space to leave free.'),
+  ageMsMax: z.int().min(0).default(0).describe('Age at which unstored readings are dropped; 0 is never.'),
+  wear: z
+    .enum(['normal', 'low'])
+    .default('normal')
+    .describe(
+      '`low` spares SD cards by syncing every 500 ms or 32 KiB. It adds that latency and loses nothing acknowledged.',
+    ),
   scrubBytesPerSecond: z
     .int()
     .min(0)
-    .default(256 * 1024),
+    .default(256 * 1024)
+    .describe('Read rate of the corruption scan, which starts at most hourly; 0 disables it.'),
 });
 export type BufferConfig = z.output<typeof bufferConfigSchema>;
 

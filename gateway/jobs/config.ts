@@ -5,19 +5,11 @@ const schedule = z.string().refine((text) => text === 'off' || isCronExpression(
 
 /** When the leader of the site does what, as cron expressions in UTC; `off` for never. */
 export const jobsConfigSchema = z.strictObject({
-  /** Checks the whole ledger of administrative acts. */
-  'ledger-verify': schedule.default('0 3 * * *'),
-  /** Has the store let go of readings that are too old, where `retention.readingsDays` says when that is. */
-  retention: schedule.default('30 * * * *'),
-  /**
-   * Compares stores that are to have the same: those of a group with each other, and `copies` with the store. Once a day, and after a start
-   * of one of them, all is compared; in between the last hours.
-   */
-  repair: schedule.default('*/5 * * * *'),
-  /** Rolls readings up to minutes and hours, in the embedded store. */
-  rollups: schedule.default('* * * * *'),
-  /** Writes what the embedded store holds as a point of the measurement lattice_store. */
-  'store-usage': schedule.default('0 * * * *'),
+  'ledger-verify': schedule.default('0 3 * * *').describe('Verifies the whole audit log.'),
+  retention: schedule.default('30 * * * *').describe('Deletes readings older than `retention.readingsDays`.'),
+  repair: schedule.default('*/5 * * * *').describe('Repairs replicas: recent hours, all daily or after a restart.'),
+  rollups: schedule.default('* * * * *').describe('Computes minute and hour rollups in the embedded store.'),
+  'store-usage': schedule.default('0 * * * *').describe('Records store usage in the measurement lattice_store.'),
 });
 
 export type JobsConfig = z.output<typeof jobsConfigSchema>;

@@ -5,14 +5,9 @@ const days = z.number().min(1).max(36_500);
 
 /** How long the embedded store keeps what, in days. The leader of the site sees to it, so all gateways should say the same. */
 export const retentionConfigSchema = z.strictObject({
-  /**
-   * The readings themselves; they are not shortened before they are rolled up. Left out, nothing is changed of what the store keeps: for ever, or
-   * the `retention.durationHours` of its own configuration.
-   */
-  readingsDays: days.optional(),
-  minutesDays: days.default(730),
-  /** For ever when left out. */
-  hoursDays: days.optional(),
+  readingsDays: days.optional().describe("Retention of raw readings once rolled up. Default: the store's own."),
+  minutesDays: days.default(730).describe('Retention of minute rollups.'),
+  hoursDays: days.optional().describe('Retention of hour rollups. Default: forever.'),
 });
 export type RetentionConfig = z.output<typeof retentionConfigSchema>;
 

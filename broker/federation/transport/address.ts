@@ -25,7 +25,10 @@ const urlSchema = z.string().transform((text, context): LinkAddress => {
 });
 
 const hostAndPortSchema = z
-  .strictObject({ host: z.string().min(1), port: z.int().min(0).max(65_535) })
+  .strictObject({
+    host: z.string().min(1).describe('Host name or IP address.'),
+    port: z.int().min(0).max(65_535).describe('TCP port.'),
+  })
   .transform(({ host, port }): LinkAddress => ({ host, port, isTls: false, isWebSocket: false, path: '/' }));
 
 /** An address in a configuration: a text, or host and port for TCP. */

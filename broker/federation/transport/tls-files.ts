@@ -9,9 +9,9 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
  */
 export const linkTlsSchema = z
   .strictObject({
-    certFile: z.string().min(1).optional(),
-    keyFile: z.string().min(1).optional(),
-    caFile: z.string().min(1).optional(),
+    certFile: z.string().min(1).optional().describe("PEM file of this broker's certificate."),
+    keyFile: z.string().min(1).optional().describe('PEM file of the private key.'),
+    caFile: z.string().min(1).optional().describe('PEM file of the CA; enables mutual TLS. Default: system CAs.'),
   })
   .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
     message: 'certFile and keyFile belong together',

@@ -3,8 +3,13 @@ import type { MeshTime, TimeKind } from '../../../core/mesh-time/index.ts';
 
 /** `time.devices` of a gateway's configuration. Over MQTT devices are answered without it. */
 export const deviceTimeSchema = z.strictObject({
-  /** Where devices and brokers are answered over UDP; nowhere when left out. */
-  listen: z.strictObject({ host: z.string().default('127.0.0.1'), port: z.int().min(0).max(65_535) }).optional(),
+  listen: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: z.int().min(0).max(65_535).describe('UDP port.'),
+    })
+    .optional()
+    .describe('UDP listener. Default: time is served over MQTT only.'),
 });
 export type DeviceTimeConfig = z.output<typeof deviceTimeSchema>;
 

@@ -6,71 +6,66 @@ const MIB = 1024 * 1024;
 
 /** Bounds of the embedded store. What is beyond one is refused with a message that names it; nothing dies of it. */
 export const storeLimitsSchema = z.strictObject({
-  /** A body after unpacking, as influxd's max-body-size. */
-  bodyBytesMax: z.int().min(1024).default(25_000_000),
-  /** Bodies that wait to be durable; beyond it 503, and the sender tries again. */
+  bodyBytesMax: z.int().min(1024).default(25_000_000).describe('Largest request body after decompression.'),
   writeQueueBytesMax: z
     .int()
     .min(1024)
-    .default(64 * MIB),
-  /** Names take memory: some 500 bytes for each series. What is beyond either bound is quarantined and counted. */
-  seriesMax: z.int().min(1).default(100_000),
-  newSeriesPerHourMax: z.int().min(1).default(100_000),
-  fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(1_000),
-  /** Points in memory before they are packed; while they are, as much again may come. */
+    .default(64 * MIB)
+    .describe('Writes waiting for the disk; more get HTTP 503.'),
+  seriesMax: z.int().min(1).default(100_000).describe('Series (about 500 B of RAM each); more are quarantined.'),
+  newSeriesPerHourMax: z.int().min(1).default(100_000).describe('New series per hour; more are quarantined.'),
+  fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(1_000).describe('Fields per measurement.'),
   headBytesMax: z
     .int()
     .min(64 * 1024)
-    .default(24 * MIB),
-  /** Unpacked points that are kept for the next query. */
+    .default(24 * MIB)
+    .describe('Memory for points before a flush; up to twice this during one.'),
   cacheBytesMax: z
     .int()
     .min(0)
-    .default(24 * MIB),
-  malformedReportedMax: z.int().min(1).default(20),
-  /** A query that takes longer ends with influxd's query-timeout. */
-  queryMsMax: z.int().min(1).default(300_000),
-  /** Rows of up to ten columns that one query may hold in memory: those of its answer, and what functions need at once. */
-  queryRowsMax: z.int().min(1).default(1_000_000),
-  /** Rows that one statement may read from disk. */
-  queryPointsMax: z.int().min(1).default(20_000_000),
-  /** Points that a statement may bring here from the other stores of a group, when they cannot compute its functions apart. */
+    .default(24 * MIB)
+    .describe('Query cache of decompressed points.'),
+  malformedReportedMax: z.int().min(1).default(20).describe('Malformed lines reported per request.'),
+  queryMsMax: z.int().min(1).default(300_000).describe('Query timeout.'),
+  queryRowsMax: z.int().min(1).default(1_000_000).describe('Rows of ten columns a query may hold in memory.'),
+  queryPointsMax: z.int().min(1).default(20_000_000).describe('Rows a statement may read from disk.'),
   gatherBytesMax: z
     .int()
     .min(1024)
-    .default(128 * MIB),
-  /** Groups of time per series of one statement, as influxd's max-select-buckets. */
-  queryBucketsMax: z.int().min(1).default(500_000),
+    .default(128 * MIB)
+    .describe('Raw points a statement may fetch from other stores of the cluster.'),
+  queryBucketsMax: z.int().min(1).default(500_000).describe('Time buckets per series in a statement.'),
 });
 export type StoreLimits = z.output<typeof storeLimitsSchema>;
 
 /** Configuration of the process of the embedded store. */
 export const storeConfigSchema = z.strictObject({
-  site: z.string().min(1).max(64),
-  dataDir: z.string().min(1),
-  listen: z.strictObject({ host: z.string().default('127.0.0.1'), port: z.int().min(0).max(65_535) }),
-  /** Made at the start if it is not there. */
-  database: z.string().min(1).default('lattice'),
-  siteKey: z.string().min(16),
-  accounts: z.array(accountSchema).default([]),
-  limits: storeLimitsSchema.prefault({}),
-  /** Left out, this store has all data. */
+  site: z.string().min(1).max(64).describe('Site name.'),
+  dataDir: z.string().min(1).describe("Directory for this store's data."),
+  listen: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: z.int().min(0).max(65_535).describe('TCP port; 0 picks a free one.'),
+    })
+    .describe('HTTP listener.'),
+  database: z.string().min(1).default('lattice').describe('Database created at startup if missing.'),
+  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  limits: storeLimitsSchema.prefault({}).describe('Resource limits.'),
   group: storeGroupSchema
     .extend({
-      /** Of this store, among the members. */
-      name: z.string(),
-      /** Gateways place what they write by its device; another tag is for stores that they do not write to. */
-      placedBy: z.string().min(1).default(PLACED_BY),
+      name: z.string().describe("This store's name in `members`."),
+      placedBy: z.string().min(1).default(PLACED_BY).describe('Tag to shard by; gateways need `device`.'),
     })
     .refine(({ name, members }) => members.some((member) => member.name === name), 'name has to be one of the members')
-    .optional(),
+    .optional()
+    .describe('Sharding and replication across stores. Default: this store holds all data.'),
   retention: z
     .strictObject({
-      /** How long the default policy of the database keeps points; for ever when left out. */
-      durationHours: z.number().positive().optional(),
-      /** How often what is older is deleted. */
-      checkIntervalMs: z.int().min(1_000).default(600_000),
+      durationHours: z.number().positive().optional().describe('Default retention policy; forever if unset.'),
+      checkIntervalMs: z.int().min(1_000).default(600_000).describe('Interval between retention checks.'),
     })
-    .prefault({}),
+    .prefault({})
+    .describe('Deletion of old points.'),
 });
 export type StoreProcessConfig = z.output<typeof storeConfigSchema>;

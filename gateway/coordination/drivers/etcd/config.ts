@@ -3,17 +3,17 @@ import { z } from 'zod';
 /** An etcd cluster that the site's gateways agree through, instead of by themselves. */
 export const etcdDriverSchema = z
   .strictObject({
-    driver: z.literal('etcd'),
-    /** Its members, each with its protocol: all http or all https. */
-    endpoints: z.array(z.url({ protocol: /^https?$/ })).min(1),
-    username: z.string().min(1).optional(),
-    password: z.string().optional(),
-    /** PEM files: whom to trust, and what to show to a server that asks for it. */
-    caFile: z.string().min(1).optional(),
-    certFile: z.string().min(1).optional(),
-    keyFile: z.string().min(1).optional(),
-    /** Stands before every key, so that a cluster can be shared. */
-    prefix: z.string().min(1).default('lattice/'),
+    driver: z.literal('etcd').describe('Use an external etcd cluster.'),
+    endpoints: z
+      .array(z.url({ protocol: /^https?$/ }))
+      .min(1)
+      .describe('URLs of the etcd members, all http or all https.'),
+    username: z.string().min(1).optional().describe('etcd username.'),
+    password: z.string().optional().describe('etcd password.'),
+    caFile: z.string().min(1).optional().describe('PEM file of the trusted CA.'),
+    certFile: z.string().min(1).optional().describe('PEM file of the client certificate.'),
+    keyFile: z.string().min(1).optional().describe('PEM file of the private key.'),
+    prefix: z.string().min(1).default('lattice/').describe('Prefix of every key, for sharing a cluster.'),
   })
   .refine(({ username, password }) => (username === undefined) === (password === undefined), {
     message: 'username and password belong together',
