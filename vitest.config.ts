@@ -43,6 +43,7 @@ export default defineConfig({
     // Timeouts only end a test that hangs; they leave room for a busy machine.
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: { poll: { timeout: 60_000 } },
     // Many tests start real processes, which would starve each other on a small machine.
     maxWorkers: 2,
     // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.

@@ -16,6 +16,8 @@ const DURATION_S = { whole: 60, quick: 15 };
 /** Devices start one after the other. */
 const START_S = 12;
 const STORED_MS_MAX = 2_000;
+const START_MS_MAX = 20_000;
+const STOP_MS_MAX = 5_000;
 const RESIDENT_MB_MAX = 250;
 const SAMPLE_MS = 1_000;
 const BYTES_PER_MB = 1024 * 1024;
@@ -23,7 +25,8 @@ const BYTES_PER_MB = 1024 * 1024;
 const HELP = `npm run bench:mesh [-- OPTIONS]
 
 A mesh as \`lattice up\` makes it, and ${DEVICES.toLocaleString('en')} devices with a reading a second each, on this machine: whether all are stored, how soon, and how much
-memory each process takes. Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes a minute and a half.
+memory each process takes; also the time to start and to stop.
+Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes a minute and a half.
 
   --quick        ends in 45 s
   --json         ends in one line of figures
@@ -39,7 +42,7 @@ await runIn(tmpdir(), 'bench-mesh', measure);
 
 async function measure(folder: string): Promise<void> {
   const mesh = await TestMesh.prepare(folder);
-  await mesh.up('--no-demo');
+  const startMs = await durationOf(() => mesh.up('--no-demo'));
   endWithParent(mesh.pid);
   const processes = pidsOf(mesh.endpoints);
   const samples = new Map<string, number[]>(processes.map(({ name }) => [name, []]));
@@ -57,14 +60,21 @@ async function measure(folder: string): Promise<void> {
   await sampling;
   const sim = JSON.parse(stdout.trim().split('\n').at(-1) ?? '{}');
   const status = await settledStatus(mesh, sim.acknowledged);
-  await mesh.interrupt();
-  report(sim, status, samples);
+  const stopMs = await durationOf(() => mesh.interrupt());
+  report(sim, status, samples, { startMs, stopMs });
+}
+
+async function durationOf(action: () => Promise<unknown>): Promise<number> {
+  const beganMs = systemClock.monotonicMs();
+  await action();
+  return Math.round(systemClock.monotonicMs() - beganMs);
 }
 
 function report(
   sim: { sent: number; acknowledged: number; latencyMs: { p99: number } },
   status: { storeCount: number; gateways: { latencyMs: { p99: number } }[] },
   samples: Map<string, number[]>,
+  { startMs, stopMs }: { startMs: number; stopMs: number },
 ): void {
   const storedP99Ms = Math.max(...status.gateways.map(({ latencyMs }) => latencyMs.p99));
   const sentMin = DEVICES * (durationS - START_S);
@@ -74,6 +84,8 @@ function report(
     figureOf('lost', lost, 'readings', '= 0', lost === 0),
     figureOf('publish to PUBACK p99', sim.latencyMs.p99, 'ms'),
     figureOf('publish to stored p99', storedP99Ms, 'ms', `< ${STORED_MS_MAX}`, storedP99Ms < STORED_MS_MAX),
+    figureOf('startup', startMs, 'ms', `< ${START_MS_MAX}`, startMs < START_MS_MAX),
+    figureOf('shutdown', stopMs, 'ms', `< ${STOP_MS_MAX}`, stopMs < STOP_MS_MAX),
   ];
   for (const [name, series] of samples) {
     const max = rounded(Math.max(...series), 0);

@@ -1,4 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { Crowding } from '../../broker/crowding.ts';
+import type { Session } from '../../broker/state/index.ts';
+import { VirtualClock } from '../../core/time/index.ts';
 import { shardOfTopic } from '../../core/wire/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { startChain } from './support/harness.ts';
@@ -53,12 +56,20 @@ describe('a gateway that does not keep up', () => {
     await eventually(() => expect(publisher.count(how.qos === 2 ? 'pubcomp' : 'puback')).toBe(COUNT));
   });
 
+  it('holds publishers back for 2 s after its last acknowledgement', () => {
+    const clock = new VirtualClock();
+    const crowding = new Crowding({ clock, bounds: { messagesMax: 400, bytesMax: 1e9 }, isConnected: () => true });
+    crowding.look([{ isGateway: true, queue: { waiting: 200, bytes: 0, landed: 60 } } as Session]);
+    clock.advance(1_999);
+    expect(crowding.room()).toBeDefined();
+    clock.advance(1);
+    expect(crowding.room()).toBeUndefined();
+  });
+
   it('is waited for no longer when it stands still, and again as soon as it goes on', async () => {
     const { gateway, publisher } = await publishAll();
     await work(gateway, 0, 60);
-    const startMs = performance.now();
     await eventually(() => expect(publisher.pubacks.length).toBeGreaterThan(300), 20_000);
-    expect(performance.now() - startMs).toBeGreaterThan(1_500);
     await work(gateway, 60, 120);
     await eventually(() => expect(publisher.pubacks).toHaveLength(COUNT), 20_000);
   });

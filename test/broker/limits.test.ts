@@ -3,6 +3,7 @@ import net from 'node:net';
 import { generate, type Packet, parser } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
+import { SteppedClock } from '../support/stepped-clock.ts';
 import { cleanup, connect, credentials, itOfOneBroker, OPERATOR, startBroker } from './support/harness.ts';
 import { MemoryLog } from './support/memory-log.ts';
 import { newFolder, openStore } from './support/store.ts';
@@ -45,7 +46,7 @@ describe('what a client may not do to the others', () => {
   });
 
   it('disconnects a subscriber that reads nothing, while a healthy one gets everything', async () => {
-    const { port, codes } = await startBroker({ limits: { drainTimeoutMs: 300 } });
+    const { port, codes } = await startBroker({ limits: { drainTimeoutMs: 300 } }, { clock: new SteppedClock() });
     const healthy = await connect(port);
     await healthy.mqtt.subscribeAsync(TOPIC, { qos: 1 });
     const frozen = await rawSocket(port);
@@ -78,7 +79,7 @@ describe('what a client may not do to the others', () => {
   }, 20_000);
 
   it('waits for a subscriber that reads slowly, and acknowledges what it has read', async () => {
-    const { port, codes } = await startBroker({ limits: { drainTimeoutMs: 100 } });
+    const { port, codes } = await startBroker({ limits: { drainTimeoutMs: 100 } }, { clock: new SteppedClock() });
     const slow = await rawSocket(port);
     const reader = parser();
     const seen: Packet[] = [];

@@ -71,19 +71,19 @@ it('closes a WebSocket that sends an invalid frame, and nothing else', async () 
   await connect(port);
 });
 
-it('stops at once, whatever sockets are open', async () => {
-  const { broker, port, stop } = await startBroker({ listen: { port: 0, wsPort: 0 } });
-  for (const each of [port, broker.addresses.wsPort as number]) {
-    const silent = net.connect(each, '127.0.0.1');
+it('stops without waiting for idle sockets to time out', async () => {
+  const limits = { connectTimeoutMs: 3_600_000 };
+  const { broker, port, stop } = await startBroker({ listen: { port: 0, wsPort: 0 }, limits });
+  const sockets = [port, broker.addresses.wsPort as number].map((each) => net.connect(each, '127.0.0.1'));
+  for (const silent of sockets) {
     cleanup(() => silent.destroy());
     silent.on('error', () => {});
-    await once(silent, 'connect');
   }
+  await Promise.all(sockets.map((silent) => once(silent, 'connect')));
   // An answered CONNECT shows that the sockets before it were accepted too.
   await connect(port);
-  const begunMs = performance.now();
   await stop();
-  expect(performance.now() - begunMs).toBeLessThan(2_000);
+  await eventually(() => expect(sockets.map(({ closed }) => closed)).toEqual([true, true]));
 });
 
 it('names a port that is taken', async () => {

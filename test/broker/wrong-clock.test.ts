@@ -64,6 +64,7 @@ const retain = (client: TestClient, topic: string, payload: string) =>
 
 describe('a broker whose clock is an hour ahead', () => {
   it('is not believed by the others, which deliver what it has; put right while it runs, it comes to the same as they', async () => {
+    const startMs = Date.now();
     const { clock, right, wrong } = await startPair(HOUR_MS);
     const atWrong = await connect(wrong.port);
     const atRight = await connect(right.port);
@@ -84,7 +85,8 @@ describe('a broker whose clock is an hour ahead', () => {
     expect(metricIn(page, 'lattice_hlc_drift_ms')).toBeLessThan(1_000);
     const told = right.log.filter(({ code }) => code === 'HLC_STAMP_FUTURE');
     expect(told).toMatchObject([{ peer: 'b1', aheadMsMax: 60_000 }]);
-    expect(Math.abs((told[0]?.['aheadMs'] as number) - HOUR_MS)).toBeLessThan(5_000);
+    // The timestamp aged on its way, by no more than this test has run.
+    expect(Math.abs((told[0]?.['aheadMs'] as number) - HOUR_MS)).toBeLessThanOrEqual(Date.now() - startMs);
     // The one that is ahead has no reason to refuse anything.
     expect(await metricsOf(wrong)).not.toContain('lattice_hlc_refused_total{');
 

@@ -7,6 +7,9 @@ import type { Point } from '../../core/wire/index.ts';
 import type { Rewrites, StoreConfig, TimeSeriesStore } from '../../gateway/store/index.ts';
 import { FaultyProxy } from './proxy.ts';
 
+/** Longer than a test may run. */
+const NEVER_MS = 600_000;
+
 /** What the tests of a store get from the suite around them. */
 export interface WrittenStore {
   config(): StoreConfig;
@@ -60,12 +63,12 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
   test('a server that hangs is STORE_UNREACHABLE within the time-out, and works at once when it is back', async () => {
     const proxy = new FaultyProxy(config().url);
     await proxy.start();
-    const far = open({ url: proxy.url, timeoutMs: 300 });
+    const far = open({ url: proxy.url, timeoutMs: 2_000 });
     await far.ping();
     proxy.hang();
-    const startMs = performance.now();
-    expect(await codesOf(far)).toEqual(allOf('STORE_UNREACHABLE'));
-    expect(performance.now() - startMs).toBeLessThan(2_000);
+    // Starts first, so it would also end first if the configured timeout were ignored.
+    const patient = codesOf(open({ url: proxy.url, timeoutMs: NEVER_MS })).then(() => 'ended first');
+    expect(await Promise.race([codesOf(far), patient])).toEqual(allOf('STORE_UNREACHABLE'));
     await proxy.stop();
     await proxy.start();
     expect(await far.write([point(2)])).toEqual({ rejected: [] });
@@ -95,14 +98,12 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     const proxy = new FaultyProxy(config().url);
     await proxy.start();
     proxy.hang();
-    const far = open({ url: proxy.url });
+    const far = open({ url: proxy.url, timeoutMs: NEVER_MS });
     const aborter = new AbortController();
     const write = far.write([point(1)], aborter.signal).catch((error) => error);
-    const startMs = performance.now();
     aborter.abort();
     expect(codeOf(await write)).toBe('STORE_UNREACHABLE');
     expect(codeOf(await far.ping(AbortSignal.abort()).catch((error) => error))).toBe('STORE_UNREACHABLE');
-    expect(performance.now() - startMs).toBeLessThan(1_000);
     await proxy.stop();
   });
 
@@ -110,7 +111,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     const proxy = new FaultyProxy(config().url);
     await proxy.start();
     proxy.hang();
-    const far = open({ url: proxy.url });
+    const far = open({ url: proxy.url, timeoutMs: NEVER_MS });
     const write = far.write([point(1)]).catch((error) => error);
     await far.close();
     expect(codeOf(await write)).toBe('STORE_UNREACHABLE');

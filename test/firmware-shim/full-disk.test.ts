@@ -12,7 +12,7 @@ import { FakeSysfs } from './fake-sysfs.ts';
 const card = await mkdtemp(join(tmpdir(), 'lattice-card-'));
 const mounting = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', card], { encoding: 'utf8' });
 const isMounted = mounting.status === 0;
-const reason = isMounted ? '' : ` (skipped, tmpfs cannot be mounted: ${(mounting.stderr ?? 'no mount').trim()})`;
+const reason = isMounted ? '' : ' (needs permission to mount a tmpfs: run as root)';
 afterAll(async () => {
   if (isMounted) spawnSync('umount', ['-l', card]);
   await rm(card, { recursive: true, force: true });

@@ -5,9 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
+import { delay } from '../../core/time/index.ts';
 import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
+import { SteppedClock } from '../support/stepped-clock.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
 
 /** After four seconds the process ends, whatever is still in its memory; see core/process/host.ts. */
@@ -17,13 +19,14 @@ it('what waits in memory is on the disk in time when it is stopped, though a the
   const dataDir = await mkdtemp(join(tmpdir(), 'lattice-stop-'));
   const sysfs = await FakeSysfs.create();
   const broker = await new PlainBroker().start();
+  const clock = new SteppedClock();
   const start = () =>
     startShim(
       shimConfigSchema.parse({
         ...{ device: 'pi', brokers: [broker.url], dataDir, sysfsRoot: sysfs.root, intervalMs: 100 },
         ...{ buffer: { wear: 'low' }, time: { mode: 'system' } },
       }),
-      { log: pino({ level: 'silent' }) },
+      { log: pino({ level: 'silent' }), clock },
     );
   await broker.kill();
   const shim = await start();
@@ -32,13 +35,11 @@ it('what waits in memory is on the disk in time when it is stopped, though a the
   mkdirSync(folder, { recursive: true });
   const temperature = join(folder, 'temperature');
   execFileSync('mkfifo', [temperature]);
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await delay(clock, 500);
   const { recorded } = shim.counts();
-  const late = new Promise((resolve) => setTimeout(resolve, STOP_MS_MAX, 'late'));
-  const ended = await Promise.race([shim.stop(), late]);
+  await clock.within(STOP_MS_MAX, () => shim.stop());
   closeSync(openSync(temperature, 'r+'));
   await shim.stop();
-  expect(ended).toBeUndefined();
   await rm(folder, { recursive: true });
   await broker.start();
   const again = await start();

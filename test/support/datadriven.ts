@@ -21,9 +21,9 @@ export interface DataDrivenArg {
 
 /** Where the recorded cases are: beside the project, or where LATTICE_CONFORMANCE says. */
 export const CONFORMANCE =
-  process.env['LATTICE_CONFORMANCE'] ?? new URL('../../../shared/conformance', import.meta.url).pathname;
+  process.env['LATTICE_CONFORMANCE'] ?? join(import.meta.dirname, '../../../shared/conformance');
 
-/** `describe` over the files of a folder of the recorded cases; skipped, loudly, where the folder is not there. */
+/** `describe` over the .txt files in a folder of the conformance data; skipped if the folder is missing. */
 export function describeRecorded(name: string, folder: string, body: (files: string[]) => void): void {
   const path = join(CONFORMANCE, folder);
   if (existsSync(path)) {
@@ -31,8 +31,7 @@ export function describeRecorded(name: string, folder: string, body: (files: str
     describe(name, () => body(files.sort().map((file) => join(path, file))));
     return;
   }
-  console.warn(`Recorded cases are NOT run: there is no ${path}. LATTICE_CONFORMANCE names the folder they are in.`);
-  describe.skip(`${name} (no folder ${path})`, () => body([]));
+  describe.skip(`${name} (needs the conformance data in ${CONFORMANCE}: see CONTRIBUTING.md)`, () => body([]));
 }
 
 /** The cases of one file in cockroachdb/datadriven's form. Throws on what is not of that form. */

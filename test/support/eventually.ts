@@ -1,5 +1,5 @@
-/** Tries until the check passes, for conditions that no event tells of. Rejects with the last failure at the deadline. */
-export async function eventually<T>(check: () => T | Promise<T>, timeoutMs = 10_000, intervalMs = 25): Promise<T> {
+/** Polls until the check passes. The timeout only ends a test that is stuck, with the last failure; it is not a way to assert on speed. */
+export async function eventually<T>(check: () => T | Promise<T>, timeoutMs = 60_000, intervalMs = 25): Promise<T> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
     try {

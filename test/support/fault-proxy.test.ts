@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock, VirtualClock } from '../../core/time/index.ts';
 import { eventually } from './eventually.ts';
 import { FaultProxy, type FaultProxyOptions } from './fault-proxy.ts';
+import { SteppedClock } from './stepped-clock.ts';
 
 const cleanups: (() => Promise<unknown> | unknown)[] = [];
 afterEach(async () => {
@@ -51,12 +52,6 @@ function closed(socket: Socket): Promise<boolean> {
   return new Promise((resolve) => socket.once('close', resolve));
 }
 
-async function msUntil(check: () => void): Promise<number> {
-  const startMs = performance.now();
-  await eventually(check, 10_000, 1);
-  return performance.now() - startMs;
-}
-
 describe('FaultProxy', () => {
   it('passes bytes and a FIN both ways, and counts them by direction', async () => {
     const { proxy, pair } = await world();
@@ -70,16 +65,20 @@ describe('FaultProxy', () => {
   });
 
   it('delays one direction and keeps the order under jitter', async () => {
-    const { proxy, pair } = await world();
+    const clock = new VirtualClock();
+    const { proxy, pair } = await world({ clock });
     const [client, target] = await pair();
     proxy.impair({ delayMs: 250, jitterMs: 100 }, 'toTarget');
     const text = Array.from({ length: 50 }, (_, i) => `${i};`).join('');
     for (const part of text.split(/(?<=;)/)) client.socket.write(part);
-    expect(await msUntil(() => expect(target.bytes()).toBe(text.length))).toBeGreaterThan(249);
-    expect(Buffer.concat(target.received).toString()).toBe(text);
-    proxy.impair({ delayMs: 5_000 }, 'toTarget');
+    await eventually(() => expect(proxy.heldBytesPeakOf('toTarget')).toBe(text.length));
+    clock.advance(249);
     target.socket.write('quick');
-    expect(await msUntil(() => expect(client.bytes()).toBe(5))).toBeLessThan(5_000);
+    await eventually(() => expect(client.bytes()).toBe(5));
+    expect(target.bytes()).toBe(0);
+    clock.advance(101);
+    await eventually(() => expect(target.bytes()).toBe(text.length));
+    expect(Buffer.concat(target.received).toString()).toBe(text);
   });
 
   it('does not let a FIN overtake the bytes before it', async () => {
@@ -92,13 +91,16 @@ describe('FaultProxy', () => {
   });
 
   it('bounds bandwidth over all connections, and what it holds; the sender waits', async () => {
-    const { proxy, pair } = await world();
+    const clock = new SteppedClock();
+    const { proxy, pair } = await world({ clock });
     const pairs = [await pair(), await pair()] as const;
     proxy.impair({ bytesPerSecondMax: 20_000_000 }, 'toTarget');
     const sent = Buffer.alloc(4_000_000);
     for (const [client] of pairs) client.socket.write(sent);
     const bytes = (): number => pairs[0][1].bytes() + pairs[1][1].bytes();
-    expect(await msUntil(() => expect(bytes()).toBe(8_000_000))).toBeGreaterThan(395);
+    const startMs = clock.monotonicMs();
+    await eventually(() => expect(bytes()).toBe(8_000_000));
+    expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(400);
     expect(proxy.heldBytesPeakOf('toTarget')).toBeGreaterThan(500_000);
     // One chunk may come on top of the bound.
     expect(proxy.heldBytesPeakOf('toTarget')).toBeLessThan(1_200_000);
@@ -146,13 +148,15 @@ describe('FaultProxy', () => {
   });
 
   it('loses what was under way when it goes silent', async () => {
-    const { proxy, pair } = await world();
+    const clock = new VirtualClock();
+    const { proxy, pair } = await world({ clock });
     const [client, target] = await pair();
     proxy.impair({ delayMs: 100 });
     client.socket.write('x'.repeat(100));
-    await eventually(() => expect(proxy.heldBytesPeakOf('toTarget')).toBe(100), 1_000, 1);
+    await eventually(() => expect(proxy.heldBytesPeakOf('toTarget')).toBe(100));
     proxy.stall();
-    await delay(systemClock, 150);
+    clock.advance(100);
+    await delay(systemClock, 50);
     expect(target.bytes()).toBe(0);
   });
 

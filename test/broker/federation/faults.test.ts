@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { wakingTime } from '../../support/waking-time.ts';
 import type { FakeBroker } from './fake-broker.ts';
 import { drained, interestKnown, linked, linkOf, newBench, pair } from './mesh.ts';
 
@@ -70,17 +69,13 @@ describe('a link that breaks', () => {
     'half-open, silent %s, is found by both ends within three keep-alive periods',
     async (direction) => {
       const keepAliveMs = 500;
-      const { a, b, proxy, fa, fb } = await pair(bench, { limits: { keepAliveMs } });
+      const { a, b, proxy, fa, fb, clock } = await pair(bench, { limits: { keepAliveMs } });
       b.subscribe('t');
       await interestKnown(fb);
-      const silentMs = wakingTime();
       proxy.silence(direction);
-      await eventually(() => {
-        for (const federation of [fa, fb]) expect(federation.reachable()).toEqual([]);
-      });
-      const foundMs = silentMs();
-      console.log(`silent ${direction}: found after ${Math.round(foundMs)} ms of ${3 * keepAliveMs} allowed`);
-      expect(foundMs).toBeLessThan(3 * keepAliveMs);
+      await clock.within(3 * keepAliveMs, () =>
+        eventually(() => expect([fa.reachable(), fb.reachable()]).toEqual([[], []])),
+      );
       await a.publish('t', 'meanwhile');
       proxy.reset();
       proxy.mend();

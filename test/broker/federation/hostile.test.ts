@@ -19,7 +19,7 @@ import {
   linkKey,
 } from '../../../broker/federation/wire/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { wakingTime } from '../../support/waking-time.ts';
+import { SteppedClock } from '../../support/stepped-clock.ts';
 import type { FakeBroker } from './fake-broker.ts';
 import {
   at,
@@ -43,20 +43,22 @@ interface Scene {
   fb: LinkFederation;
   fc: LinkFederation;
   lines: LogLine[];
+  clock: SteppedClock;
 }
 
 async function scene(limits: Partial<LinkLimits> = {}): Promise<Scene> {
   const { log, lines } = keptLog();
+  const clock = new SteppedClock();
   const c = await bench.broker('c');
-  const fc = await federate(bench, c, { peers: [{ id: 'b' }], limits });
+  const fc = await federate(bench, c, { peers: [{ id: 'b' }], limits, clock });
   const b = await bench.broker('b');
   const peers = [{ id: 'c', address: at(portOf(fc)) }, { id: 'a' }];
-  const fb = await federate(bench, b, { peers, log, limits: { handshakeMsMax: 300, ...limits } });
+  const fb = await federate(bench, b, { peers, log, clock, limits: { handshakeMsMax: 300, ...limits } });
   await linked(fb, fc);
   b.subscribe('t');
   c.subscribe('t');
   await interestKnown(fb, fc);
-  return { b, c, fb, fc, lines };
+  return { b, c, fb, fc, lines, clock };
 }
 
 /** The link to c was up all the time, and carries messages. */
@@ -201,10 +203,8 @@ describe('a stranger at the link port', () => {
   ])('that says %s is cut off in time', async (_name, bytes) => {
     const all = await scene();
     const { socket, closed } = dial(all.fb);
-    const startedAt = performance.now();
     socket.write(bytes);
-    await closed;
-    expect(performance.now() - startedAt).toBeLessThan(1_000);
+    await all.clock.within(1_000, () => closed);
     await eventually(() => expect(all.lines.at(-1)).toMatchObject({ code: 'LINK_DOWN', msg: 'a link was refused' }));
     await othersLiveOn(all);
   });
@@ -252,10 +252,8 @@ describe('a peer that breaks the protocol', () => {
   it('by silence after half a frame is cut off within three keep-alive periods', async () => {
     const all = await scene();
     const { socket, closed } = await neighbour(all.fb);
-    const heldMs = wakingTime();
     socket.write(data().subarray(0, 12));
-    await closed;
-    expect(heldMs()).toBeLessThan(700);
+    await all.clock.within(600, () => closed);
     await eventually(() => expect(all.fb.reachable()).toEqual(['c']));
     expect(all.lines.findLast(({ peer, level }) => peer === 'a' && level >= 40)).toMatchObject({ code: 'LINK_DOWN' });
     await othersLiveOn(all);

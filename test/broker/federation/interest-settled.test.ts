@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { wakingTime } from '../../support/waking-time.ts';
 import { Mesh, newBench } from './mesh.ts';
 
 const bench = newBench();
@@ -50,9 +49,7 @@ describe('interestSettled', () => {
     });
     mesh.proxy('b', 'c').stall();
     mesh.broker('a').subscribe('t');
-    const waitedMs = wakingTime();
-    expect(await mesh.federation('a').interestSettled(100)).toBe(false);
-    expect(waitedMs()).toBeLessThan(400);
+    expect(await mesh.clock.within(100, () => mesh.federation('a').interestSettled(100))).toBe(false);
     expect(await mesh.federation('a').interestSettled(5_000)).toBe(true);
     expect(mesh.federation('a').reachable()).toEqual(['b']);
   });

@@ -8,9 +8,10 @@ import {
   type LinkLimits,
 } from '../../../broker/federation/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
+import { SteppedClock } from '../../support/stepped-clock.ts';
 import { Bench, type FakeBroker } from './fake-broker.ts';
 
 export const SITE_KEY = 'a site key of the tests';
@@ -57,19 +58,20 @@ export interface NodeOptions extends Partial<FederationConfig> {
   siteKey?: string;
   limits?: Partial<LinkLimits>;
   log?: Logger;
+  clock?: Clock;
 }
 
 /** Starts the federation of one broker, listening on a port that the system chooses unless one is given. */
 export async function federate(
   bench: Bench,
   broker: FakeBroker,
-  { siteKey = SITE_KEY, limits, log = pino({ level: 'silent' }), ...config }: NodeOptions = {},
+  { siteKey = SITE_KEY, limits, clock = systemClock, log = pino({ level: 'silent' }), ...config }: NodeOptions = {},
 ): Promise<LinkFederation> {
   const federation = createFederation({
     port: broker,
     config: { listen: at(0), peers: [], uplinks: [], acceptsLeaves: false, compresses: false, ...config },
     siteKey,
-    clock: systemClock,
+    clock,
     random: seededRandom(broker.brokerId),
     log,
     limits: { ...QUICK, ...limits },
@@ -120,7 +122,7 @@ export async function interestKnown(...federations: LinkFederation[]): Promise<v
   if (settled.includes(false)) throw new Error('the subscriptions were not known everywhere within 10 s');
 }
 
-export interface MeshOptions extends NodeOptions {
+export interface MeshOptions extends Omit<NodeOptions, 'clock'> {
   edges: readonly (readonly [string, string])[];
   /** Brokers by id that exist before the mesh; the others are made. */
   brokers?: Iterable<FakeBroker>;
@@ -128,6 +130,7 @@ export interface MeshOptions extends NodeOptions {
 
 /** Brokers over TCP, with a fault proxy in every link. */
 export class Mesh {
+  readonly clock = new SteppedClock();
   readonly brokers = new Map<string, FakeBroker>();
   readonly federations = new Map<string, LinkFederation>();
   readonly #proxies = new Map<string, FaultProxy>();
@@ -152,7 +155,7 @@ export class Mesh {
         mesh.#proxies.set(`${id}-${peer}`, proxy);
         peers.push({ id: peer, address: at(proxy.port) });
       }
-      mesh.federations.set(id, await federate(bench, mesh.broker(id), { ...options, peers }));
+      mesh.federations.set(id, await federate(bench, mesh.broker(id), { ...options, peers, clock: mesh.clock }));
     }
     await linked(...mesh.federations.values());
     return mesh;
@@ -186,5 +189,6 @@ export async function pair(bench: Bench, options: NodeOptions = {}) {
     fa: mesh.federation('a'),
     fb: mesh.federation('b'),
     proxy: mesh.proxy('a', 'b'),
+    clock: mesh.clock,
   };
 }

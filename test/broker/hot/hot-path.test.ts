@@ -99,11 +99,11 @@ describe('what the hot path delivers', () => {
 describe('a client of the hot path', () => {
   it('is alive as long as it publishes, for its keep-alive', async () => {
     const { port } = await startBroker(HOT);
-    const publisher = await RawClient.open(port, 'publisher', true, 1);
+    const publisher = await RawClient.open(port, 'publisher', true, 2);
     const subscriber = await connect(port);
     await subscriber.mqtt.subscribeAsync(TOPIC);
-    const untilMs = performance.now() + 2_500;
-    for (let sent = 1; performance.now() < untilMs; sent++) {
+    // 20 pauses of 200 ms outlast the 3 s after which a silent client is dropped.
+    for (let sent = 1; sent <= 20; sent++) {
       publisher.send(publish(`${sent}`, 0));
       await eventually(() => expect(subscriber.payloads().length).toBe(sent));
       await new Promise((resolve) => setTimeout(resolve, 200));

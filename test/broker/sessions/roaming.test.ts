@@ -1,8 +1,9 @@
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { SteppedClock } from '../../support/stepped-clock.ts';
 import { connect, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { type FakeCluster, FakeNetwork } from './fake-network.ts';
 
@@ -18,13 +19,18 @@ interface Node extends TestBroker {
 async function startMesh(
   ids: string[],
   sessions: Record<string, unknown> = {},
+  clock: Clock = systemClock,
 ): Promise<{ network: FakeNetwork; nodes: Node[] }> {
-  const network = new FakeNetwork(systemClock, seededRandom('roaming'));
+  const network = new FakeNetwork(clock, seededRandom('roaming'));
   network.noticeMsMax = 0;
   const nodes: Node[] = [];
   for (const id of ids) {
     const cluster = network.join(id);
-    nodes.push({ id, cluster, ...(await startBroker({ id, sessions }, { federate: () => cluster.asFederation() })) });
+    nodes.push({
+      id,
+      cluster,
+      ...(await startBroker({ id, sessions }, { clock, federate: () => cluster.asFederation() })),
+    });
   }
   await eventually(() => {
     for (const { cluster } of nodes) expect(cluster.reachable()).toHaveLength(ids.length - 1);
@@ -147,11 +153,12 @@ describe('a client that connects to another broker', () => {
   });
 
   it('waits no longer than the deadline for a broker that does not answer, and gets what is here', async () => {
-    const { nodes, network } = await startMesh(['a', 'b'], { claimTimeoutMs: 100, transferTimeoutMs: 300 });
+    const clock = new SteppedClock();
+    const { nodes, network } = await startMesh(['a', 'b'], { claimTimeoutMs: 100, transferTimeoutMs: 300 }, clock);
+    // The first login runs scrypt, in real time.
+    await connect(at(nodes, 1).port);
     network.faults = { delayMsMax: 1, loss: 1, duplication: 0 };
-    const startedMs = performance.now();
-    const client = await connect(at(nodes, 1).port, KEPT);
-    expect(performance.now() - startedMs).toBeLessThan(2_000);
+    const client = await clock.within(2_000, () => connect(at(nodes, 1).port, KEPT));
     await client.mqtt.subscribeAsync(TOPIC, { qos: 1 });
     await publish(at(nodes, 1).port, ['here']);
     await eventually(() => expect(client.payloads()).toEqual(['here']));

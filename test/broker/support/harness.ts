@@ -184,7 +184,6 @@ export async function connect(port: number, options: IClientOptions = {}): Promi
     clientId,
     ...OPERATOR,
     reconnectPeriod: 0,
-    connectTimeout: 5_000,
     ...options,
   });
   cleanup(() => client.endAsync(true));

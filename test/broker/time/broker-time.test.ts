@@ -5,6 +5,7 @@ import { BrokerTime } from '../../../broker/time/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { UdpAnswers } from '../../../gateway/clock/devices/index.ts';
+import { expectSameTime } from '../../support/clock-reading.ts';
 import { eventually } from '../../support/eventually.ts';
 
 const SITE_KEY = 'a site key of some length';
@@ -35,11 +36,15 @@ it('a broker has the machine’s wall time until it is synchronised, and the mes
   const log = pino({ level: 'silent' });
   time = new BrokerTime(config, { clock: systemClock, random: seededRandom(1), log });
   const { clock } = time;
-  expect(Math.abs(clock.wallMs() - systemClock.wallMs())).toBeLessThan(1_000);
+  expectSameTime(() => clock.wallMs(), Date.now);
   expect(clock.uncertaintyMs()).toBe(Number.POSITIVE_INFINITY);
   time.start();
   await eventually(() => expect(clock.isSynchronised).toBe(true));
-  expect(Math.abs(clock.wallMs() - MESH_MS - systemClock.monotonicMs())).toBeLessThan(clock.uncertaintyMs() + 1);
+  expectSameTime(
+    () => clock.wallMs(),
+    () => MESH_MS + systemClock.monotonicMs(),
+    clock.uncertaintyMs() + 1,
+  );
   time.stop();
   time.stop();
   const beforeMs = clock.wallMs();

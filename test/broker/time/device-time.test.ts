@@ -5,6 +5,7 @@ import { MqttTime } from '../../../core/mesh-clock/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { meshTopic, shardOf, shardTopic } from '../../../core/wire/index.ts';
+import { expectSameTime } from '../../support/clock-reading.ts';
 import { eventually } from '../../support/eventually.ts';
 import { MqttTimeServer } from '../../support/mqtt-time-server.ts';
 import { cleanup, connect, credentials, SITE, SITE_KEY, startBroker, startChain } from '../support/harness.ts';
@@ -48,8 +49,11 @@ describe('a device that asks for the time', () => {
     cleanup(() => time.clock.stop());
     link.start();
     await eventually(() => expect(time.clock.isSynchronised).toBe(true));
-    const { ms, uncertaintyMs } = time.clock.now();
-    expect(Math.abs(ms - MESH_MS - systemClock.monotonicMs())).toBeLessThan(uncertaintyMs + 1);
+    expectSameTime(
+      () => time.clock.now().ms,
+      () => MESH_MS + systemClock.monotonicMs(),
+      time.clock.uncertaintyMs() + 1,
+    );
     expect(time.clock.counts).toMatchObject({ malformed: 0, unasked: 0, replayed: 0, impossible: 0 });
   });
 

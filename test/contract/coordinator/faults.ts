@@ -22,16 +22,21 @@ export function faultsContract(bench: Bench): void {
 
     test('a store that is silent is COORDINATION_TIMEOUT in time, and works when it is back', async () => {
       const goOn = await bench.cluster.hang();
-      const startMs = performance.now();
-      const codes = bench.settle(
-        Promise.all([
-          bench.code(bench.store.put(bench.key('a'), '1', { timeoutMs: 300 })),
-          bench.code(bench.store.get(bench.key('a'), { timeoutMs: 300 })),
-          bench.code(bench.store.grantLease(1_000, { timeoutMs: 300 })),
-        ]),
-      );
-      expect(await codes).toEqual(['COORDINATION_TIMEOUT', 'COORDINATION_TIMEOUT', 'COORDINATION_TIMEOUT']);
-      expect(performance.now() - startMs).toBeLessThan(3_000);
+      // Starts first, so it would also end first if the others ignored their timeouts.
+      const aborter = new AbortController();
+      const withDefaultTimeout = bench.code(bench.store.get(bench.key('a'), { signal: aborter.signal }));
+      const codes = Promise.all([
+        bench.code(bench.store.put(bench.key('a'), '1', { timeoutMs: 300 })),
+        bench.code(bench.store.get(bench.key('a'), { timeoutMs: 300 })),
+        bench.code(bench.store.grantLease(1_000, { timeoutMs: 300 })),
+      ]);
+      expect(await bench.settle(Promise.race([codes, withDefaultTimeout]))).toEqual([
+        'COORDINATION_TIMEOUT',
+        'COORDINATION_TIMEOUT',
+        'COORDINATION_TIMEOUT',
+      ]);
+      aborter.abort();
+      await withDefaultTimeout;
       await goOn();
       await bench.settle(bench.store.put(bench.key('b'), '1'));
       expect((await bench.settle(bench.store.get(bench.key('b'))))?.value).toBe('1');

@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
   Authenticator,
@@ -116,17 +117,14 @@ describe('how often one may try', () => {
     expect(outcomesOf(await page())).toEqual({ known: 30 });
   });
 
-  it('takes as long for a name that nobody has', async () => {
-    const { login } = setUp();
-    const times = { operator: [] as number[], nobody: [] as number[] };
-    for (let guess = 0; guess < 5; guess++) {
-      for (const name of ['operator', 'nobody'] as const) {
-        const startMs = performance.now();
-        await login(name, `guess ${guess}`);
-        times[name].push(performance.now() - startMs);
-      }
-    }
-    // The fastest of each has the least of what else the machine does. Without the computation the factor is above 100.
-    expect(Math.min(...times.nobody)).toBeGreaterThan(Math.min(...times.operator) / 3);
-  });
+  it.each(['operator', 'nobody'])(
+    'runs scrypt once for a wrong password of %s, so timing reveals no names',
+    async (name) => {
+      const { login } = setUp();
+      const started: string[] = [];
+      const hook = createHook({ init: (_, type) => void started.push(type) }).enable();
+      expect(await login(name, 'guess').finally(() => hook.disable())).toEqual(WRONG);
+      expect(started.filter((type) => type === 'SCRYPTREQUEST')).toHaveLength(1);
+    },
+  );
 });

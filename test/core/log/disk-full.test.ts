@@ -121,7 +121,7 @@ describe('a disk in trouble', () => {
 const mountPoint = await mkdtemp(join(tmpdir(), 'lattice-tmpfs-'));
 const mounting = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', mountPoint], { encoding: 'utf8' });
 const isMounted = mounting.status === 0;
-const reason = isMounted ? '' : ` (skipped, tmpfs cannot be mounted: ${(mounting.stderr ?? 'no mount').trim()})`;
+const reason = isMounted ? '' : ' (needs permission to mount a tmpfs: run as root)';
 
 afterAll(async () => {
   if (isMounted) spawnSync('umount', ['-l', mountPoint]);

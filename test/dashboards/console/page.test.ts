@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type BrokerHealth, deadLetter, meshTopic } from '../../../core/wire/index.ts';
 import { clockStatus, meshClocks, unsynchronised } from '../../support/clocks.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -23,7 +23,6 @@ const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 const DEVICES = 26;
 
 describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
-  vi.setConfig({ testTimeout: 20_000, hookTimeout: 60_000 });
   const fleet = fleetOf(DEVICES);
   let influxd: Influxd;
   let brokers: [TestBroker, TestBroker];

@@ -277,7 +277,7 @@ exec sleep 60
 
   const loop = spawnSync('losetup', ['--find'], { env, encoding: 'utf8' }).stdout?.trim() ?? '';
   const hasLoop = process.getuid?.() === 0 && loop !== '' && statSync(loop, { throwIfNoEntry: false }) !== undefined;
-  it.skipIf(!hasLoop)('may be a real block device (skipped where no loop device can be had)', async () => {
+  it.skipIf(!hasLoop)('may be a real block device (needs root and a free loop device)', async () => {
     writeFileSync(at('disk'), Buffer.alloc(50 * 1024 * 1024));
     const device = execFileSync('losetup', ['--find', '--show', at('disk')], { env, encoding: 'utf8' }).trim();
     try {

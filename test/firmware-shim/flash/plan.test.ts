@@ -82,7 +82,7 @@ it('what cloud-init reads is YAML with the names as they are', () => {
 
 // Not among the peers that are installed by themselves: it would take a machine over at its next start.
 const hasCloudInit = spawnSync('cloud-init', ['--version']).status === 0;
-it.skipIf(!hasCloudInit)("cloud-init's own check takes it (skipped without the program cloud-init)", () => {
+it.skipIf(!hasCloudInit)("cloud-init's own check takes it (needs cloud-init)", () => {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-cloud-'));
   writeFileSync(join(folder, 'user-data'), plan('cloud-init').texts['user-data'] as string);
   const args = ['schema', '--config-file', join(folder, 'user-data')];

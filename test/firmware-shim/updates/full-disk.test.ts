@@ -34,8 +34,7 @@ it('returns from a release that ends at once though the disk is full', async () 
     folder: new ReleaseFolder({ directory, fs: { ...nodeSlotFs, write }, onDamaged: expect.fail }),
     ...{ args: [], trialMsMax: 8_000, clock: systemClock, onFault: () => {} },
   });
-  const late = delay(systemClock, 15_000).then(() => 'it is started for ever');
-  expect(await Promise.race([launched, late])).toBeUndefined();
+  await expect(launched).resolves.toBeUndefined();
 }, 30_000);
 
 it('does not take a release for well because the program is well that runs in its place', async () => {

@@ -55,7 +55,7 @@ async function expectClosed(gateway: Buffered, store: PointStore, taken: number)
 const mountPoint = await mkdtemp(join(tmpdir(), 'lattice-bounds-tmpfs-'));
 const mounting = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', mountPoint], { encoding: 'utf8' });
 const isMounted = mounting.status === 0;
-const reason = isMounted ? '' : ` (skipped, tmpfs cannot be mounted: ${(mounting.stderr ?? 'no mount').trim()})`;
+const reason = isMounted ? '' : ' (needs permission to mount a tmpfs: run as root)';
 
 afterAll(async () => {
   if (isMounted) spawnSync('umount', ['-l', mountPoint]);

@@ -99,7 +99,7 @@ describe('lattice lock', () => {
       // It goes on trying: the others would have to wait for an hour.
       expect(await Promise.race([holder.ended, delay(systemClock, 2_000)])).toBeUndefined();
       holder.kill('SIGTERM');
-      expect(await Promise.race([holder.ended, delay(systemClock, 15_000)])).toBe(3);
+      expect(await holder.ended).toBe(3);
     } finally {
       goOn();
     }

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
 import type { ClockService } from '../../../gateway/clock/index.ts';
+import { expectSameTime } from '../../support/clock-reading.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ClockSite } from './site-of-clocks.ts';
 
 const NAMES = ['g1', 'g2', 'g3'];
-const PATIENCE_MS = 20_000;
 
 let site: ClockSite;
 beforeEach(async () => {
@@ -22,7 +22,7 @@ const services = (): ClockService[] => [...site.clocks.values()].map(({ service 
 async function synchronised(kind: 'relative' | 'absolute' = 'relative'): Promise<void> {
   await eventually(() => {
     for (const service of services()) expect(service.status().kind).toBe(kind);
-  }, PATIENCE_MS);
+  });
 }
 
 async function measuredBy(path: string): Promise<void> {
@@ -30,7 +30,7 @@ async function measuredBy(path: string): Promise<void> {
     const { members } = (site.clocks.get('g1') as { service: ClockService }).service.status();
     expect(members.map((member) => member.path)).toEqual([path, path]);
     expect(members.every(({ verdict }) => verdict === 'accepted')).toBe(true);
-  }, PATIENCE_MS);
+  });
 }
 
 describe('the clocks of a site', () => {
@@ -42,15 +42,19 @@ describe('the clocks of a site', () => {
     await synchronised();
     await measuredBy('udp');
     // They share one monotonic clock, so they can be compared to the microsecond; a busy machine measures worse.
-    await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5), PATIENCE_MS);
-    expect(site.clocks.get('g2')?.service.wallMs()).toBeCloseTo(systemClock.wallMs() + 4, -2);
+    await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5));
+    expectSameTime(
+      () => site.clocks.get('g2')?.service.wallMs() ?? Number.NaN,
+      () => Date.now() + 4,
+      50,
+    );
     const before = site.clocks.get('g3')?.service.meshAt(systemClock.monotonicMs()).ms ?? 0;
     await site.remove('g1');
     site.lead('g2');
-    await eventually(() => expect(site.clocks.get('g3')?.service.status().master).toBe('g2'), PATIENCE_MS);
+    await eventually(() => expect(site.clocks.get('g3')?.service.status().master).toBe('g2'));
     expect(site.clocks.get('g3')?.service.status().steps).toBe(1);
     expect(site.clocks.get('g3')?.service.meshAt(systemClock.monotonicMs()).ms).toBeGreaterThan(before);
-    await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5), PATIENCE_MS);
+    await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5));
   });
 
   it('go on where they would be when the machine has slept', async () => {
@@ -63,7 +67,7 @@ describe('the clocks of a site', () => {
     const aheadMs = (service: ClockService): number => service.wallMs() - systemClock.wallMs();
     await eventually(() => {
       for (const service of services()) expect(Math.abs(aheadMs(service) - sleptMs)).toBeLessThan(1_000);
-    }, PATIENCE_MS);
+    });
   });
 
   it('agree through the brokers alone', async () => {
@@ -71,7 +75,7 @@ describe('the clocks of a site', () => {
     site.lead('g1');
     await synchronised();
     await measuredBy('mqtt');
-    expect(site.spreadMs()).toBeLessThan(5);
+    await eventually(() => expect(site.spreadMs()).toBeLessThan(5));
     // Messages and probes come on one topic, and neither is taken for a bad one of the other kind.
     for (const service of services()) expect(service.status().refused['malformed']).toBe(0);
   });
@@ -98,7 +102,7 @@ describe('the clocks of a site', () => {
       const time = { reference: { kind: 'ntp', servers, burstSpacingMs: 250 }, uncertaintyMsMax: 1_000 };
       const follower = await outside.add('o1', { time });
       outside.lead('o1');
-      await eventually(() => expect(follower.status().kind).toBe('absolute'), PATIENCE_MS);
+      await eventually(() => expect(follower.status().kind).toBe('absolute'));
       const atMs = systemClock.monotonicMs();
       const { ms, uncertaintyMs } = follower.meshAt(atMs);
       expect(Math.abs(ms - reference.meshAt(atMs).ms)).toBeLessThanOrEqual(uncertaintyMs);
@@ -118,8 +122,8 @@ describe('the clocks of a site', () => {
     expect(() => first.set('reference')).toThrow(expect.objectContaining({ code: 'TIME_NO_REFERENCE' }));
     first.set(ms);
     await eventually(() => {
-      for (const service of services()) expect(Math.abs(service.wallMs() - ms)).toBeLessThan(PATIENCE_MS);
-    }, PATIENCE_MS);
+      for (const service of services()) expect(Math.abs(service.wallMs() - ms)).toBeLessThan(60_000);
+    });
   });
 
   it('keep their frequency on disk, and begin without it when the file is damaged', async () => {
@@ -130,7 +134,7 @@ describe('the clocks of a site', () => {
       await writeFile(path, '{"version":1,"frequen');
       const service = await lonely.add('g1');
       lonely.lead('g1');
-      await eventually(() => expect(service.status().kind).toBe('relative'), PATIENCE_MS);
+      await eventually(() => expect(service.status().kind).toBe('relative'));
       await lonely.remove('g1');
       expect(JSON.parse(await readFile(path, 'utf8'))).toEqual({ version: 1, frequencyPpm: 0, isSettled: false });
     } finally {
@@ -149,12 +153,12 @@ describe('the clocks of a site', () => {
       }
       await eventually(() => {
         expect(site.clocks.get('g1')?.service.status().refused['malformed']).toBeGreaterThan(0);
-      }, PATIENCE_MS);
+      });
       const { port } = socket.address();
       await eventually(() => {
         const told = site.logged.filter((line) => line.includes('CLOCK_MESSAGE_REFUSED'));
         expect(told.some((line) => line.includes('malformed') && line.includes(`:${port}`))).toBe(true);
-      }, PATIENCE_MS);
+      });
       await measuredBy('udp');
     } finally {
       socket.close();

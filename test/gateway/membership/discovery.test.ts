@@ -107,7 +107,7 @@ describe('multicast DNS', () => {
   }
 
   it('lets gateways of a site find each other, whatever the length of their names', async ({ skip }) => {
-    if (!isPossible) skip('no multicast');
+    if (!isPossible) skip('needs a network interface with multicast');
     const long = 'gateway.of.a.name.that.is.longer.than.a.label.of.dns.may.be.1234';
     const seen = Promise.withResolvers<{ name: string; address: string }>();
     const others: string[] = [];
@@ -119,7 +119,7 @@ describe('multicast DNS', () => {
   });
 
   it('stops safely twice', async ({ skip }) => {
-    if (!isPossible) skip('no multicast');
+    if (!isPossible) skip('needs a network interface with multicast');
     const it = discovery('a', () => {});
     await Promise.all([it.stop(), it.stop()]);
   });

@@ -306,11 +306,9 @@ describe('the HTTP API of the embedded store', () => {
   test('nor does a question within questions about what is not there', async () => {
     const db = await newDatabase();
     let q = 'SELECT x FROM m';
-    for (let depth = 0; depth < 15; depth++) q = `SELECT x + x + x AS x FROM (${q})`;
-    const beganMs = performance.now();
+    // Resolving each reference separately would take 4^18 steps, and never finish.
+    for (let depth = 0; depth < 18; depth++) q = `SELECT x + x + x + x AS x FROM (${q})`;
     expect(JSON.parse((await ask(server.url, { q, db })).text).results).toEqual([{ statement_id: 0 }]);
-    // It took three times as long for each one more.
-    expect(performance.now() - beganMs).toBeLessThan(5_000);
   });
 
   test('deletes a range of time, in every policy, and series that have nothing left', async () => {

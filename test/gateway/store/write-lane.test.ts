@@ -107,7 +107,7 @@ it('lets go of a connection as soon as its sender does, and not before the last 
   for (const request of ['', write('m v=1 1')]) {
     // It says that nothing more comes, and waits for the other side to say the same.
     const socket = connect({ port: Number(port), host: hostname, allowHalfOpen: true });
-    const ended = once(socket, 'end', { signal: AbortSignal.timeout(10_000) });
+    const ended = once(socket, 'end');
     let answer = '';
     socket.on('data', (chunk: Buffer) => {
       answer += chunk.toString();

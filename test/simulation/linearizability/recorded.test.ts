@@ -1,16 +1,16 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { CONFORMANCE, describeRecorded } from '../../support/datadriven.ts';
 import { checkHistory, explainHistory, kvModel, registerModel } from './index.ts';
 import { kvHistory, registerHistory } from './recorded.ts';
 
 /** Recorded from real stores by others; kept beside the project, not in it. */
-const FOLDER = new URL('../../../../shared/conformance/linearizability/', import.meta.url);
-const isThere = existsSync(FOLDER);
-if (!isThere) console.warn(`SKIPPED: 75 recorded histories, since there is no ${FOLDER.pathname}`);
+const FOLDER = join(CONFORMANCE, 'linearizability');
 
-const read = (path: string): string => readFileSync(new URL(path, FOLDER), 'utf8');
+const read = (path: string): string => readFileSync(join(FOLDER, path), 'utf8');
 
-describe.skipIf(!isThere)('the verdicts of recorded histories', () => {
+describeRecorded('the verdicts of recorded histories', 'linearizability', () => {
   it('of one register of etcd: 69 of 69', () => {
     const verdicts = read('etcd-register/verdicts.tsv').trimEnd().split('\n');
     const wrong = verdicts
@@ -23,7 +23,7 @@ describe.skipIf(!isThere)('the verdicts of recorded histories', () => {
   });
 
   it('of keys that are appended to: 6 of 6', () => {
-    const files = readdirSync(new URL('kv/', FOLDER));
+    const files = readdirSync(join(FOLDER, 'kv'));
     const wrong = files.filter((file) => {
       const expected = file.endsWith('-ok.txt') ? 'linearizable' : 'not-linearizable';
       return checkHistory(kvModel, kvHistory(read(`kv/${file}`))) !== expected;

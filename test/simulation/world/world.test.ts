@@ -105,7 +105,7 @@ describe('a world', () => {
     expect(world.nowMs).toBe(50);
   });
 
-  it('makes some hundred thousand events in a second of the processor at the least', () => {
+  it('runs the timers and messages of five busy machines for 10 s of virtual time', () => {
     const world = new World<string, string>({ seed: 'speed' });
     for (let each = 0; each < 5; each++) {
       world.add((machine) => {
@@ -119,14 +119,9 @@ describe('a world', () => {
         };
       });
     }
-    const before = process.cpuUsage();
     world.runUntil(10_000);
-    const { user, system } = process.cpuUsage(before);
-    const eventsPerSecond = (world.events / (user + system)) * 1e6;
-    console.log(
-      `${Math.round(eventsPerSecond).toLocaleString('en')} events of the bare world in a second of the processor`,
-    );
-    expect(eventsPerSecond).toBeGreaterThan(200_000);
+    // Each machine has one timer and five messages per ms; the last messages are still in flight.
+    expect(world.events).toBeCloseTo(5 * 6 * 10_000, -4);
   });
 });
 

@@ -101,7 +101,7 @@ describe('the cover of local filters', () => {
     expect([...coverOf(...filters).filters].sort()).toEqual(expected.sort());
   });
 
-  it('stays quick with 50,000 filters', () => {
+  it('adds, covers and removes 50,000 filters', () => {
     const seed = 'cover';
     const random = seededRandom(seed);
     const filters = Array.from({ length: 50_000 }, (_, at) => {
@@ -109,19 +109,13 @@ describe('the cover of local filters', () => {
       return [`${device}/state`, `${device}/#`, `mesh/v1/+/device-${at}/cmd`][random.below(3)] as string;
     });
     const cover = new FilterCover();
-    const usEach = (act: (filter: string) => void): string => {
-      const beginNs = process.hrtime.bigint();
-      for (const each of filters) act(each);
-      return (Number(process.hrtime.bigint() - beginNs) / 1_000 / filters.length).toFixed(1);
-    };
-    const addUs = usEach((each) => cover.add(each));
+    for (const each of filters) cover.add(each);
     expect(cover.filters.size).toBe(50_000);
     cover.add('mesh/v1/#');
     expect([...cover.filters]).toEqual(['mesh/v1/#']);
     cover.remove('mesh/v1/#');
     expect(cover.filters.size).toBe(50_000);
-    const removeUs = usEach((each) => cover.remove(each));
+    for (const each of filters) cover.remove(each);
     expect(cover.filters.size).toBe(0);
-    console.log(`50,000 filters (seed ${seed}): add ${addUs} us, remove ${removeUs} us each`);
   });
 });

@@ -13,6 +13,7 @@ import {
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { UdpAnswers } from '../../../../gateway/clock/devices/index.ts';
+import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 const SITE_KEY = 'a site key of some length';
@@ -117,12 +118,15 @@ describe('UdpTime', () => {
   it('follows a gateway to within what it says', async () => {
     const { clock } = client([answers.port]);
     expect(clock.uncertaintyMs()).toBe(Number.POSITIVE_INFINITY);
-    expect(Math.abs(clock.wallMs() - systemClock.wallMs())).toBeLessThan(1_000);
+    expectSameTime(() => clock.wallMs(), Date.now);
     await eventually(() => expect(clock.isSynchronised).toBe(true));
-    const { ms, uncertaintyMs, kind } = clock.now();
-    expect(Math.abs(ms - MESH_MS - systemClock.monotonicMs())).toBeLessThan(uncertaintyMs + 1);
-    expect(uncertaintyMs).toBeLessThan(50);
-    expect(kind).toBe('absolute');
+    expectSameTime(
+      () => clock.now().ms,
+      () => MESH_MS + systemClock.monotonicMs(),
+      clock.uncertaintyMs() + 1,
+    );
+    await eventually(() => expect(clock.uncertaintyMs()).toBeLessThan(50));
+    expect(clock.now().kind).toBe('absolute');
     expect(clock.serverId).toBe('gateway-1');
   });
 
@@ -154,7 +158,11 @@ describe('UdpTime', () => {
     const { clock } = client([(liar.address() as AddressInfo).port]);
     await eventually(() => expect(clock.counts.replayed).toBeGreaterThan(8));
     expect(clock.counts.malformed).toBeGreaterThan(8);
-    expect(Math.abs(clock.wallMs() - MESH_MS - systemClock.monotonicMs())).toBeLessThan(1_000);
+    expectSameTime(
+      () => clock.wallMs(),
+      () => MESH_MS + systemClock.monotonicMs(),
+      1_000,
+    );
     liar.close();
     onward.close();
   });

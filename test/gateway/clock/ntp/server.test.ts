@@ -5,6 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
 import { ASSOCIATION_DEFAULTS, Association, type MeshReading, NtpServer } from '../../../../gateway/clock/ntp/index.ts';
 import { readWallClock } from '../../../../gateway/clock/reference/wall-clock.ts';
+import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { chronydOffsetMs, ntpdig } from './ntp-clients.ts';
 
@@ -24,9 +25,9 @@ const ahead = (monotonicMs: number): MeshReading => ({
   uncertaintyMs: 1,
 });
 
-/** A busy machine may delay one way of an exchange more than the other. */
-function expectPlanted(offsetMs: number): void {
-  expect(Math.abs(offsetMs - AHEAD_MS)).toBeLessThan(25);
+/** Measures again if a busy machine delayed one direction of the exchange more than the other. */
+async function expectPlanted(offsetMs: () => Promise<number>): Promise<void> {
+  await eventually(async () => expect(Math.abs((await offsetMs()) - AHEAD_MS)).toBeLessThan(25));
 }
 
 async function serve(meshAt: (monotonicMs: number) => MeshReading, port = 0, host = '127.0.0.1'): Promise<NtpServer> {
@@ -80,7 +81,7 @@ describe('the NTP server', () => {
 describeWithPeers('the NTP server, asked by chronyd', ['chronyd'], () => {
   it('is accepted, and shows the offset that was planted', async () => {
     const server = await serve(ahead);
-    expectPlanted(await chronydOffsetMs(server.address.port));
+    await expectPlanted(() => chronydOffsetMs(server.address.port));
     expect(server.counters).toMatchObject({ sendFailed: 0, socketErrors: 0, kissedRate: 0 });
     expect(server.counters.answered).toBeGreaterThanOrEqual(3);
   });
@@ -97,7 +98,7 @@ describeWithPeers('the NTP server, asked by ntpdig', ['ntpdig'], () => {
     const server = await serve(ahead);
     const answer = await ntpdig(server.address.port);
     expect(answer).toMatchObject({ stratum: 10, leap: 'no-leap' });
-    expectPlanted(answer.offset * 1_000);
+    await expectPlanted(async () => (await ntpdig(server.address.port)).offset * 1_000);
   });
 
   it('is not followed while there is no mesh time', async () => {

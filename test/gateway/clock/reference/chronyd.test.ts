@@ -60,7 +60,7 @@ describeWithPeers('our client with chronyd as a server', ['chronyd'], () => {
       rejected: {},
       servers: [{ status: 'selected', refid: '127.127.1.1' }],
     });
-    expect(samples.at(-1)?.uncertaintyMs).toBeLessThan(50);
+    await eventually(() => expect(samples.at(-1)?.uncertaintyMs).toBeLessThan(50));
   });
 });
 
@@ -69,15 +69,13 @@ describeWithPeers('our client with three chronyds, of which one lies', ['chronyd
     const [first, liar, second] = await Promise.all([chronyd(), chronyd({ fakeTime }), chronyd()]);
     const reference = ntpReference(first, liar, second);
     const samples = await begin(reference);
-    // A busy machine may let a chronyd wait for longer than the burst takes.
     await eventually(() => expect(samples.length, JSON.stringify(reference.state())).toBeGreaterThanOrEqual(4), 25_000);
     await eventually(() => expect(reference.state().servers.map(({ reach }) => reach)).not.toContain(0), 25_000);
     for (const sample of samples) expectWallTime(sample);
     const { servers } = reference.state();
     expect(servers.map(({ status }) => status)).toEqual(['selected', 'falseticker', 'selected']);
     const expectedMs = fakeTime === '+2s' ? 2_000 : -3_600_000;
-    expect(servers[1]?.offsetMs).toBeGreaterThan(expectedMs - 50);
-    expect(servers[1]?.offsetMs).toBeLessThan(expectedMs + 50);
+    await eventually(() => expect(reference.state().servers[1]?.offsetMs).toBeCloseTo(expectedMs, -2));
   });
 });
 

@@ -246,7 +246,7 @@ describe('several NTP servers', () => {
     await sampled(6);
     for (const sample of samples) expect(errorMs(sample)).toBeLessThanOrEqual(sample.uncertaintyMs);
     expect(server(liar.port)?.status).toBe('falseticker');
-    expect(Math.abs((server(liar.port)?.offsetMs ?? 0) - 250)).toBeLessThan(25);
+    await eventually(() => expect(Math.abs((server(liar.port)?.offsetMs ?? 0) - 250)).toBeLessThan(25));
     for (const { port } of honest) expect(server(port)).toMatchObject({ status: 'selected' });
     expect(samples.at(-1)?.source).not.toContain(String(liar.port));
     expect(warnings).toMatchObject([

@@ -147,7 +147,7 @@ test('a gateway that counts on from a backup, with nobody there to tell it, coun
   count(again).add(5);
   await durable(again);
   again.setPeers(['b'], ['b']);
-  await expect.poll(() => again.counters.renamed, { timeout: 5_000 }).toBe(1);
+  await expect.poll(() => again.counters.renamed).toBe(1);
   count(again).add(100);
   await b.reach(again.version(), 5_000);
   await again.reach(b.version(), 5_000);

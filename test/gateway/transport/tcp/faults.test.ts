@@ -6,6 +6,7 @@ import type { TcpTransport } from '../../../../gateway/transport/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FaultProxy } from '../../../support/fault-proxy.ts';
 import { freePort } from '../../../support/free-port.ts';
+import { SteppedClock } from '../../../support/stepped-clock.ts';
 import { Gateways } from '../gateways.ts';
 
 const A = { site: 'home', name: 'a' };
@@ -37,8 +38,8 @@ async function connected(limits: Parameters<Gateways['open']>[1] = {}): Promise<
 }
 
 describe('a transport among faults', () => {
-  it('knows within milliseconds that a process was killed, and connects to the next one', async () => {
-    const a = await gateways.open(A);
+  it('detects a killed process without waiting for a timeout, and connects to the next one', async () => {
+    const a = await gateways.open(A, { limits: { silenceTimeoutMs: 3_600_000 } });
     const start = async (port: number): Promise<{ child: ChildProcess; port: number }> => {
       const child = fork(fileURLToPath(new URL('gateway-process.ts', import.meta.url)), [
         String(a.address.port),
@@ -51,13 +52,10 @@ describe('a transport among faults', () => {
     const { child, port } = await start(0);
     a.setPeer({ ...B, host: '127.0.0.1', port });
     await eventually(() => expect(a.isUp('b')).toBe(true));
-    const down = Promise.withResolvers<{ refused: boolean; atMs: number }>();
-    a.onPeerDown((_, { refused }) => down.resolve({ refused, atMs: performance.now() }));
-    const killedAtMs = performance.now();
+    const down = Promise.withResolvers<boolean>();
+    a.onPeerDown((_, { refused }) => down.resolve(refused));
     child.kill('SIGKILL');
-    const { refused, atMs } = await down.promise;
-    expect(refused).toBe(true);
-    expect(atMs - killedAtMs).toBeLessThan(1_000);
+    expect(await down.promise).toBe(true);
     await start(port);
     await eventually(() => expect(a.isUp('b')).toBe(true));
   });
@@ -74,7 +72,10 @@ describe('a transport among faults', () => {
   });
 
   it('notices a line that is dead though nobody closed it, and comes back when it lives', async () => {
-    const { a, proxy } = await connected({ limits: { pingIntervalMs: 20, silenceTimeoutMs: 200 } });
+    const { a, proxy } = await connected({
+      clock: new SteppedClock(),
+      limits: { pingIntervalMs: 20, silenceTimeoutMs: 200 },
+    });
     const downs: boolean[] = [];
     a.onPeerDown((_, { refused }) => downs.push(refused));
     proxy.silence('fromTarget');
@@ -87,7 +88,10 @@ describe('a transport among faults', () => {
   it.each([1, 100])(
     'does not take a slow line for a dead one while a megabyte comes over it, in frames: %i',
     async (frames) => {
-      const { a, b, proxy } = await connected({ limits: { pingIntervalMs: 20, silenceTimeoutMs: 200 } });
+      const { a, b, proxy } = await connected({
+        clock: new SteppedClock(),
+        limits: { pingIntervalMs: 20, silenceTimeoutMs: 200 },
+      });
       let heard = 0;
       b.onFrame('x', () => heard++);
       proxy.impair({ bytesPerSecondMax: 1_000_000 });

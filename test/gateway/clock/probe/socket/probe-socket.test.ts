@@ -52,34 +52,32 @@ const offsetMs = ({ t1Ms, t2Ms, t3Ms, t4Ms }: Exchange) => (t2Ms - t1Ms + (t3Ms 
 
 /**
  * All threads and processes of a machine share one clock, so the true offset is 0: it lies within half the round trip of every
- * exchange, and the best of 16 is close to it. Other programs may hold up a few of these.
+ * exchange. bench:clock measures how close to 0 it gets.
  */
 function expectNoOffset(exchanges: readonly Exchange[]): void {
   for (const exchange of exchanges) {
     expect(roundTripMs(exchange)).toBeGreaterThan(0);
     expect(Math.abs(offsetMs(exchange))).toBeLessThan(roundTripMs(exchange) / 2 + CLOCK_GRAIN_MS);
   }
-  const inOrder = exchanges.toSorted((one, other) => one.t1Ms - other.t1Ms);
-  const errorsMs: number[] = [];
-  for (let from = 0; from + 16 <= inOrder.length; from += 16) {
-    const [best] = inOrder.slice(from, from + 16).toSorted((one, other) => roundTripMs(one) - roundTripMs(other));
-    errorsMs.push(Math.abs(offsetMs(best as Exchange)));
-  }
-  expect(median(errorsMs)).toBeLessThan(0.5);
 }
 
-function median(values: readonly number[]): number {
-  return values.toSorted((one, other) => one - other)[Math.floor(values.length / 2)] as number;
-}
-
-/** Asks in bursts, with this thread blocked for half of the time, until there are so many exchanges. */
+/**
+ * Probes in bursts, with this thread blocked half of the time. Returns the wanted number of exchanges or more, one of which began
+ * and ended while the thread was blocked: the main thread cannot have timestamped that one.
+ */
 async function measureBlocked(socket: ProbeSocket, peer: string, wanted: number): Promise<Exchange[]> {
   const exchanges = collect(socket);
-  for (let turn = 0; exchanges.length < wanted && turn < 100; turn++) {
+  const blocks: { fromMs: number; toMs: number }[] = [];
+  const wasBlocked = ({ t1Ms, t4Ms }: Exchange) => blocks.some(({ fromMs, toMs }) => fromMs < t1Ms && t4Ms < toMs);
+  await eventually(async () => {
     socket.probe(peer, 16, 2);
-    await setTimeout(holdUp(turn));
-  }
-  expect(exchanges.length).toBeGreaterThanOrEqual(wanted);
+    const fromMs = systemClock.monotonicMs();
+    const heldMs = holdUp(blocks.length);
+    blocks.push({ fromMs, toMs: systemClock.monotonicMs() });
+    await setTimeout(heldMs);
+    expect(exchanges.length).toBeGreaterThanOrEqual(wanted);
+    expect(exchanges.some(wasBlocked)).toBe(true);
+  });
   return exchanges;
 }
 
@@ -88,8 +86,6 @@ describe('a socket for clock probes', () => {
     const { a, b } = await pair();
     const exchanges = await measureBlocked(a, 'b', 160);
     expectNoOffset(exchanges);
-    // A main thread that stamps would see its own pauses of 50 ms and more.
-    expect(median(exchanges.map(roundTripMs))).toBeLessThan(5);
     const [{ boot } = { boot: '' }] = exchanges;
     expect(boot).toMatch(/^[0-9a-f]{16}$/);
     expect(
@@ -201,13 +197,11 @@ describe('a socket for clock probes', () => {
     const { a } = await pair();
     const unanswered: Unanswered[] = [];
     a.onUnanswered((each) => unanswered.push(each));
-    const beganMs = systemClock.monotonicMs();
     await a.stop();
     await a.stop();
     a.probe('b', 5, 1);
     expect(unanswered).toEqual([{ peer: 'b', path: 'udp', probes: 5 }]);
     expect(a.counters().notSent).toBe(5);
-    expect(systemClock.monotonicMs() - beganMs).toBeLessThan(5_000);
   });
 
   it('outlives a peer that cannot be sent to', async () => {

@@ -1,13 +1,17 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { parseQuery, type Statement } from '../../../../../gateway/store/embedded/influxql/index.ts';
 import { splitTime } from '../../../../../gateway/store/embedded/influxql/plan/index.ts';
 
-test('a condition that names thousands of devices does not hold up the store', () => {
+test('a condition that names thousands of devices is not traversed again for each of them', () => {
   const devices = Array.from({ length: 5_000 }, (_, at) => `device = 'sensor-${at}'`);
   const [statement] = parseQuery(`SELECT v FROM m WHERE time > 0 AND (${devices.join(' OR ')})`);
-  const beganMs = performance.now();
-  const { fromNs, rest } = splitTime((statement as Extract<Statement, { type: 'select' }>).where, 0n);
-  // It took ten seconds and more.
-  expect(performance.now() - beganMs).toBeLessThan(2_000);
+  const { where } = statement as Extract<Statement, { type: 'select' }>;
+  let deepest = where?.type === 'binary' ? where.right : undefined;
+  while (deepest?.type === 'binary') deepest = deepest.left;
+  expect(deepest).toMatchObject({ type: 'ref', name: 'device' });
+  const visit = vi.fn(() => 'ref');
+  Object.defineProperty(deepest, 'type', { get: visit });
+  const { fromNs, rest } = splitTime(where, 0n);
+  expect(visit.mock.calls.length).toBeLessThan(50);
   expect([fromNs, rest?.type]).toEqual([1n, 'binary']);
 });
