@@ -40,7 +40,7 @@ describe('SIGKILL', () => {
     const topics = Array.from({ length: 8 }, (_, index) => `mesh/v1/home/d${index}/state`);
     const publishers = await Promise.all(topics.map(() => connect(broker.port)));
     const publishing = topics.map((topic, index) => publishUntilGone(publishers[index] as TestClient, topic, 20));
-    await eventually(() => expect(connected.received.length).toBeGreaterThan(1_000), 20_000);
+    await eventually(() => expect(connected.received.length).toBeGreaterThan(1_000));
     await broker.end('SIGKILL');
     const acknowledged = await Promise.all(publishing);
     expect(acknowledged.reduce((sum, each) => sum + each.size, 0)).toBeGreaterThan(500);
@@ -53,7 +53,7 @@ describe('SIGKILL', () => {
     const marker = await connect(broker.port);
     await marker.mqtt.publishAsync('mesh/v1/home/end/state', 'end', { qos: 1 });
     for (const client of [back, again]) {
-      await eventually(() => expect(client.payloads('mesh/v1/home/end/state')).toEqual(['end']), 20_000);
+      await eventually(() => expect(client.payloads('mesh/v1/home/end/state')).toEqual(['end']));
     }
     for (const [index, topic] of topics.entries()) {
       const wanted = [...(acknowledged[index] as Set<number>)];
@@ -66,7 +66,7 @@ describe('SIGKILL', () => {
       const afterCrash = firstArrivals(again.received, topic);
       expect(afterCrash).toEqual(afterCrash.toSorted((a, b) => a - b));
     }
-  }, 40_000);
+  });
 
   it('fires the wills of connections that died with the broker', async () => {
     const folder = await newFolder();
@@ -99,7 +99,7 @@ describe('SIGKILL', () => {
     await eventually(() => expect(subscriber.payloads('mesh/v1/home/d1/state')).toContain('end'));
     await eventually(() => expect(subscriber.payloads('mesh/v1/home/d1/state').length).toBeGreaterThan(200));
     expect(subscriber.payloads('mesh/v1/home/d1/state').toSorted()).toEqual([...numbers, 'end'].toSorted());
-  }, 20_000);
+  });
 });
 
 describe('a restart in order', () => {

@@ -69,9 +69,9 @@ describe('a gateway that does not keep up', () => {
   it('is waited for no longer when it stands still, and again as soon as it goes on', async () => {
     const { gateway, publisher } = await publishAll();
     await work(gateway, 0, 60);
-    await eventually(() => expect(publisher.pubacks.length).toBeGreaterThan(300), 20_000);
+    await eventually(() => expect(publisher.pubacks.length).toBeGreaterThan(300));
     await work(gateway, 60, 120);
-    await eventually(() => expect(publisher.pubacks).toHaveLength(COUNT), 20_000);
+    await eventually(() => expect(publisher.pubacks).toHaveLength(COUNT));
   });
 
   it('ends no connection of those who wait: their pings are answered', async () => {

@@ -57,7 +57,7 @@ describe('acknowledged is durable', () => {
     // Nor does the broker's own health, for whoever listens.
     const heard = (): number => subscriber.received.filter(({ topic }) => topic.endsWith('/health')).length;
     const before = heard();
-    await eventually(() => expect(heard()).toBeGreaterThan(before), 15_000);
+    await eventually(() => expect(heard()).toBeGreaterThan(before));
     journal.failWith = undefined;
     await publishing;
     await eventually(() => expect(subscriber.payloads(TOPIC)).toContain('kept by the client'));

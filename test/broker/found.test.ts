@@ -52,7 +52,7 @@ describe('a stream between two brokers goes on', () => {
     await publisher.mqtt.publishAsync(stateOf('d1'), 'to all', { qos: 1 });
     await publisher.mqtt.publishAsync(stateOf('d2'), 'after', { qos: 1 });
     await eventually(() => expect(watch.payloads()).toEqual(['before', 'to all', 'after']));
-  }, 60_000);
+  });
 
   it('when one of them takes larger packets than the other', async () => {
     const { a, b } = await pair({ limits: { packetBytesMax: 1_024 * 1_024 } });
@@ -61,8 +61,8 @@ describe('a stream between two brokers goes on', () => {
     const publisher = await connect(a.port);
     await publisher.mqtt.publishAsync(stateOf('d1'), Buffer.alloc(1_024 * 1_024 - 60), { qos: 1 });
     await publisher.mqtt.publishAsync(stateOf('d2'), 'after', { qos: 1 });
-    await eventually(() => expect(watch.payloads(stateOf('d2'))).toEqual(['after']), 10_000);
-  }, 30_000);
+    await eventually(() => expect(watch.payloads(stateOf('d2'))).toEqual(['after']));
+  });
 
   it('with messages that are to be retained where no more can be', async () => {
     const { a, b } = await pair({}, { limits: { retainedMessagesMax: 3 } });
@@ -72,7 +72,7 @@ describe('a stream between two brokers goes on', () => {
     const names = ['d0', 'd1', 'd2', 'd3', 'd4', 'd5'];
     for (const name of names) await publisher.mqtt.publishAsync(stateOf(name), name, { qos: 1, retain: true });
     await eventually(() => expect(watch.payloads()).toEqual(names));
-  }, 30_000);
+  });
 });
 
 describe('an account that may only read', () => {
@@ -119,7 +119,7 @@ describe('the will of a client whose broker was killed', () => {
     const watch = await connect(back.port);
     await watch.mqtt.subscribeAsync(topic, { qos: 1 });
     await eventually(() => expect(watch.payloads().at(-1)).toBe('online again'));
-  }, 60_000);
+  });
 
   it('reaches shared subscriptions, and keeps no broker with a full disk from starting', async () => {
     const folder = await newFolder();
@@ -140,5 +140,5 @@ describe('the will of a client whose broker was killed', () => {
     const back = await startProcess(folder);
     const again = await connect(back.port, member);
     await eventually(() => expect(again.payloads()).toEqual(['offline']));
-  }, 60_000);
+  });
 });

@@ -76,7 +76,7 @@ describe('what a client may not do to the others', () => {
     await publisher.mqtt.publishAsync(TOPIC, 'end', { qos: 1 });
     await eventually(() => expect(healthy.payloads().at(-1)).toBe('end'));
     expect(healthy.received).toHaveLength(sent + 1);
-  }, 20_000);
+  });
 
   it('waits for a subscriber that reads slowly, and acknowledges what it has read', async () => {
     const { port, codes } = await startBroker({ limits: { drainTimeoutMs: 100 } }, { clock: new SteppedClock() });
@@ -102,9 +102,9 @@ describe('what a client may not do to the others', () => {
     const publisher = await connect(port);
     const payload = Buffer.alloc(20_000);
     await Promise.all(Array.from({ length: 600 }, () => publisher.mqtt.publishAsync(TOPIC, payload, { qos: 1 })));
-    await eventually(() => expect(codes().includes('CLIENT_SLOW') || seen.length === 602).toBe(true), 20_000);
+    await eventually(() => expect(codes().includes('CLIENT_SLOW') || seen.length === 602).toBe(true));
     expect(codes()).not.toContain('CLIENT_SLOW');
-  }, 30_000);
+  });
 
   itOfOneBroker('refuses MQTT 5 with return code 1, and connections above the bound', async () => {
     const { port, codes } = await startBroker({ limits: { connectionsMax: 2 } });
@@ -170,13 +170,13 @@ describe('the queue of a session that is away', () => {
     expect(codes()).toContain('SESSION_QUEUE_FULL');
     const watcher = await connect(port);
     await watcher.mqtt.subscribeAsync('mesh/v1/home/b1/health');
-    await eventually(() => expect(JSON.parse(watcher.payloads().at(-1) ?? '{}').droppedTotal).toBe(900), 8_000);
+    await eventually(() => expect(JSON.parse(watcher.payloads().at(-1) ?? '{}').droppedTotal).toBe(900));
     const health = JSON.parse(watcher.payloads().at(-1) as string) as Record<string, number>;
     expect(health['queued']).toBe(100);
     const back = await connect(port, { clientId: 'kept', clean: false });
     await eventually(() => expect(back.received).toHaveLength(100));
     expect(back.payloads()).toEqual(Array.from({ length: 100 }, (_, index) => String(900 + index)));
-  }, 15_000);
+  });
 });
 
 describe('a journal that is not as it was written', () => {

@@ -60,6 +60,6 @@ describe('what a broker gives up for another', () => {
       const gaps = watcher.payloads('mesh/v1/home/hub/linkgap').map((text) => linkGapSchema.parse(JSON.parse(text)));
       expect(gaps.reduce((sum, { count }) => sum + count, 0)).toBe(5);
       expect(gaps[0]).toMatchObject({ node: 'hub', to: 'leaf', cause: 'volatile' });
-    }, 12_000);
-  }, 25_000);
+    });
+  });
 });

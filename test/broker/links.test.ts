@@ -57,6 +57,6 @@ describe('two brokers', () => {
     const again = await startBroker({ id: 'b', links }, {}, b.dataDir);
     const back = await connect(again.port, { clientId: 'kept', clean: false });
     const numbers = Array.from({ length: 50 }, (_, index) => String(index));
-    await eventually(() => expect(back.payloads('mesh/v1/home/d1/state')).toEqual(numbers), 15_000);
-  }, 30_000);
+    await eventually(() => expect(back.payloads('mesh/v1/home/d1/state')).toEqual(numbers));
+  });
 });

@@ -358,9 +358,9 @@ describe('a session that is in use', () => {
     const watcher = await connect(port);
     journal.release();
     await watcher.mqtt.subscribeAsync('mesh/v1/home/b1/health');
-    await eventually(() => expect(watcher.received.length).toBeGreaterThan(1), 8_000);
+    await eventually(() => expect(watcher.received.length).toBeGreaterThan(1));
     expect(JSON.parse(watcher.payloads().at(-1) as string).connections).toBe(1);
-  }, 15_000);
+  });
 });
 
 describe('the bound of kept sessions', () => {

@@ -40,13 +40,13 @@ describe('what a broker tells of itself under $SYS', () => {
       expect(linkStateSchema.parse(lastOf(atHub, '$SYS/lattice/links/leaf'))).toMatchObject({ state: 'up' });
       expect(streamStateSchema.parse(lastOf(atHub, '$SYS/lattice/streams/leaf'))).toMatchObject({ path: ['leaf'] });
       expect(linkStateSchema.parse(lastOf(atLeaf, '$SYS/lattice/links/hub'))).toMatchObject({ state: 'up' });
-    }, 12_000);
+    });
     // What came over the link shows that it carried something meanwhile.
     await eventually(() => expect(atHub.payloads('mesh/v1/home/leaf/health').length).toBeGreaterThan(0));
     const nodes = atHub.payloads('$SYS/lattice/broker').map((text) => (JSON.parse(text) as { node: string }).node);
     expect(new Set(nodes)).toEqual(new Set(['hub']));
     expect(atHub.payloads('$SYS/lattice/links/hub')).toEqual([]);
-  }, 20_000);
+  });
 
   it('is none of the business of a device', async () => {
     const { port } = await startBroker();

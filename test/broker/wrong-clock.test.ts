@@ -105,7 +105,7 @@ describe('a broker whose clock is an hour ahead', () => {
     for (const broker of [right, wrong]) {
       await eventually(async () => expect(await retainedAt(broker)).toMatchObject({ [BOTH]: 'last of all' }));
     }
-  }, 30_000);
+  });
 
   it('comes to the same as they when it is put right while it is away, and keeps it so', async () => {
     const { clock, right, wrong, startWrong } = await startPair(HOUR_MS);
@@ -129,7 +129,7 @@ describe('a broker whose clock is an hour ahead', () => {
       expect(moved).toHaveLength(start === 0 ? 1 : 0);
       await again.stop();
     }
-  }, 30_000);
+  });
 
   it('is believed by one that does not know the time any better', async () => {
     const { right, wrong } = await startPair(HOUR_MS, 2 * HOUR_MS);
@@ -156,7 +156,7 @@ describe('a broker whose clock is an hour ahead', () => {
     const closed = new Promise<void>((resolve) => client.mqtt.once('close', resolve));
     await connect(wrong.port, kept);
     await closed;
-  }, 30_000);
+  });
 
   it('keeps nothing from a client that was there while the others were away', async () => {
     const { right, startRight, wrong } = await startPair(HOUR_MS);
@@ -172,7 +172,7 @@ describe('a broker whose clock is an hour ahead', () => {
     await eventually(() => expect(again.broker.reachable()).toEqual(['b1']));
     const moved = await connect(again.port, kept);
     await eventually(() => expect(moved.payloads()).toEqual(['waits']));
-  }, 30_000);
+  });
 });
 
 describe('a broker whose clock is an hour behind', () => {
@@ -191,5 +191,5 @@ describe('a broker whose clock is an hour behind', () => {
     await eventually(async () => {
       expect(await retainedAt(wrong)).toEqual({ [BOTH]: 'from the present', [HERE]: 'only there' });
     });
-  }, 30_000);
+  });
 });

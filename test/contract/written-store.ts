@@ -35,7 +35,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
   };
   const allOf = (code: string): string[] => Array.from({ length: isAsked ? 3 : 2 }, () => code);
 
-  test('finds out what becomes of a point that comes again', { timeout: 15_000 }, async () => {
+  test('finds out what becomes of a point that comes again', async () => {
     const store = open({});
     expect(await store.probe()).toBe(rewrites);
     if (isAsked) expect(await store.query('SHOW MEASUREMENTS WITH MEASUREMENT =~ /probe/')).toEqual([]);

@@ -48,5 +48,5 @@ describe.skipIf(!isMounted)(`a card that is full${reason}`, () => {
     const before = broker.readings().size;
     await start();
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(before));
-  }, 40_000);
+  });
 });

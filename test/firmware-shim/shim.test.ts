@@ -351,5 +351,5 @@ describeWithPeers('a shim process', ['mosquitto_sub'], () => {
     });
     expect(await shim.end('SIGTERM')).toBe(0);
     await eventually(() => expect(subscriber.lines.at(-1)).toBe(`mesh/v1/home/${DEVICE}/availability offline`));
-  }, 30_000);
+  });
 });

@@ -31,4 +31,4 @@ it('ends in order though it is told so twice, as a release on trial is: by syste
   expect(await ended).toBe(0);
   await sysfs.remove();
   await rm(folder, { recursive: true });
-}, 30_000);
+});

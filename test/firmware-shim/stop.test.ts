@@ -48,4 +48,4 @@ it('what waits in memory is on the disk in time when it is stopped, though a the
   await broker.kill();
   await sysfs.remove();
   await rm(dataDir, { recursive: true });
-}, 30_000);
+});

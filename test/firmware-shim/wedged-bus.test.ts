@@ -28,4 +28,4 @@ it('thermometers on a bus that is wedged hold up nothing else, however many ther
   }
   expect(await reading).toMatchObject({ cpu_temperature: 48.312, pressure: expect.any(Number), load1: 0.52 });
   await sysfs.remove();
-}, 60_000);
+});

@@ -25,7 +25,7 @@ let mesh: TestMesh;
 
 beforeAll(async () => {
   mesh = await TestMesh.start('--devices', '5');
-}, 60_000);
+});
 
 afterAll(() => mesh?.destroy());
 
@@ -35,32 +35,31 @@ describe('SIGKILL while readings flow', () => {
   beforeAll(async () => {
     fleet = startFleet();
     await flows(0);
-  }, 60_000);
+  });
 
   it.each(['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3', 'store', 'sim', 'shim'])(
     'of %s: it is started again, and readings are stored as before',
     async (name) => {
       const pid = await pidOf(name);
       process.kill(pid, 'SIGKILL');
-      await eventually(async () => expect([0, pid]).not.toContain(await pidOf(name)), 15_000);
+      await eventually(async () => expect([0, pid]).not.toContain(await pidOf(name)));
       // Of two gateways that are away at once nobody promises anything.
-      await eventually(allShardsAreBack, 30_000);
-      await flows(await eventually(countOf, 20_000));
+      await eventually(allShardsAreBack);
+      await flows(await eventually(countOf));
     },
-    90_000,
   );
 
   it('has lost none of the readings that were acknowledged, and stored none twice', async () => {
     const { sent, acknowledged, dropped } = await fleet.end();
     expect(dropped).toBe(0);
     expect(acknowledged).toBe(sent);
-    await eventually(async () => expect(await countOf()).toBe(sent), 30_000);
+    await eventually(async () => expect(await countOf()).toBe(sent));
     await eventually(async () => {
       const { account } = await status();
       expect(account).toMatchObject({ missing: 0, lost: 0, rejected: 0, dropped: 0 });
       expect(account.sent).toBe(account.stored + account.buffered);
-    }, 30_000);
-  }, 90_000);
+    });
+  });
 });
 
 describe('a store that is away', () => {
@@ -69,7 +68,7 @@ describe('a store that is away', () => {
     const storePid = (await pidOf('store')) || pid;
     process.kill(storePid, 'SIGSTOP');
     try {
-      await eventually(async () => expect((await status()).account.buffered).toBeGreaterThan(50), 30_000);
+      await eventually(async () => expect((await status()).account.buffered).toBeGreaterThan(50));
       const { code, stdout } = await lattice('doctor', '--json', '--timeout-s', '2', '--data', mesh.dataDir);
       expect(JSON.parse(stdout).paths.map(({ hop }: { hop: string }) => hop)).toEqual(Array(6).fill('store'));
       expect(code).toBe(1);
@@ -80,8 +79,8 @@ describe('a store that is away', () => {
       const { account } = await status();
       expect(account.missing).toBe(0);
       expect(account.buffered).toBeLessThan(50);
-    }, 40_000);
-  }, 120_000);
+    });
+  });
 });
 
 describe('the doctor', () => {
@@ -98,7 +97,7 @@ describe('the doctor', () => {
     } finally {
       process.kill(pid, 'SIGCONT');
     }
-  }, 60_000);
+  });
 });
 
 describe('Ctrl-C', () => {
@@ -116,13 +115,13 @@ describe('Ctrl-C', () => {
     const after = await status();
     expect(after.account.stored).toBeGreaterThanOrEqual(before.account.stored);
     expect(after.storeCount).toBeGreaterThanOrEqual(before.storeCount);
-  }, 60_000);
+  });
 
   it('is not needed when the parent is killed: no child outlives it', async () => {
     const pids = await Promise.all(['broker-1', 'gateway-1', 'store', 'sim', 'shim', 'console'].map(pidOf));
     process.kill(mesh.pid, 'SIGKILL');
-    await eventually(() => expect(pids.filter(isRunning)).toEqual([]), 8_000);
-  }, 20_000);
+    await eventually(() => expect(pids.filter(isRunning)).toEqual([]));
+  });
 });
 
 interface Status {
@@ -159,7 +158,7 @@ function startFleet(): Fleet {
 
 /** Resolves when a second's readings more than so many are stored. */
 async function flows(stored: number): Promise<void> {
-  await eventually(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S), 30_000);
+  await eventually(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S));
 }
 
 /** Each gateway has its part again, and goes by the same map. */

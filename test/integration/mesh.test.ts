@@ -19,7 +19,7 @@ let mesh: TestMesh;
 
 beforeAll(async () => {
   mesh = await TestMesh.start();
-}, 60_000);
+});
 
 afterAll(() => mesh?.destroy());
 
@@ -66,7 +66,7 @@ describe('lattice up', () => {
       expect(devices.filter((device) => device.startsWith('sim-')).length).toBe(20);
       expect(devices.filter((device) => device.startsWith('mote-')).length).toBe(4);
       expect(devices).toContain('this-machine');
-    }, 20_000);
+    });
   });
 
   it('closes the account, and the store counts the same', async () => {
@@ -79,7 +79,7 @@ describe('lattice up', () => {
         status.brokers.map((broker: { links: { state: string }[] }) => broker.links.map(({ state }) => state)),
       ).toEqual([['up'], ['up']]);
       expect(code).toBe(0);
-    }, 20_000);
+    });
   });
 
   it('answers questions about the whole fleet, the same at every gateway', async () => {
@@ -91,7 +91,7 @@ describe('lattice up', () => {
       // Of 25 devices two may look like one.
       expect(Math.abs(rows[0].value - 25)).toBeLessThanOrEqual(1);
       expect(sources.map(({ isAway }: { isAway: boolean }) => isAway)).toEqual([false, false, false]);
-    }, 20_000);
+    });
     const { username, password, gateways } = mesh.endpoints;
     const headers = { authorization: basicAuthHeader(username, password) };
     const question = encodeURIComponent('p95(temperature) by gateway last 10m');
@@ -119,13 +119,13 @@ describe('lattice up', () => {
       const { code, stdout } = await lattice('time', '--data', mesh.dataDir);
       expect(stdout).toMatch(/Mesh time {2}.*, relative \(gateway-\d is the master/);
       expect(code).toBe(0);
-    }, 20_000);
+    });
     await eventually(async () => {
       const topic = 'mesh/v1/home/this-machine/state';
       const { stdout } = await lattice('sub', topic, '--count', '1', '--json', '--data', mesh.dataDir);
       expect(stdout).toContain('"tq');
       expect(stdout.replaceAll('\\', '')).toContain('"tq":"sync"');
-    }, 20_000);
+    });
   });
 
   it('shows what its leader does by the clock, and does it at once when told to', async () => {
@@ -134,7 +134,7 @@ describe('lattice up', () => {
       const { code, stdout, stderr } = await lattice('jobs', 'run', 'rollups', '--json', '--data', mesh.dataDir);
       expect(code, stderr).toBe(0);
       return JSON.parse(stdout);
-    }, 20_000);
+    });
     expect(last).toMatchObject({ outcome: 'succeeded', detail: expect.stringMatching(/^\d+ points of a minute/) });
     const { leader, jobs } = JSON.parse((await lattice('jobs', '--json', '--data', mesh.dataDir)).stdout);
     const rollups = jobs.find(({ name }: { name: string }) => name === 'rollups');
@@ -151,7 +151,7 @@ describe('lattice up', () => {
       expect(state.reported).toMatchObject({ intervalMs: 1500, refused: [{ setting: 'colour' }] });
       expect(state.delta).toEqual({ colour: 'red' });
     });
-  }, 20_000);
+  });
 
   it('tells a taken port by its number and the option', async () => {
     const { code, stderr } = await lattice(
@@ -189,7 +189,7 @@ describeWithPeers('the time of the mesh, asked by chronyd', ['chronyd'], () => {
     try {
       await once(createInterface({ input: server.stdout }), 'line');
       // All clocks of this machine are one, so it finds nothing to correct.
-      await eventually(async () => expect(Math.abs(await chronydOffsetMs(port))).toBeLessThan(20), 25_000);
+      await eventually(async () => expect(Math.abs(await chronydOffsetMs(port))).toBeLessThan(20));
     } finally {
       server.kill();
     }
@@ -351,7 +351,7 @@ describe('the Grafana dashboards', () => {
       });
       expect(results.length).toBeGreaterThan(10);
       expect(results.filter(({ values, panel }) => values === 0 && !OF_FAULTS.includes(panel))).toEqual([]);
-    }, 20_000);
+    });
   });
 });
 

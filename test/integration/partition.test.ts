@@ -20,32 +20,32 @@ beforeAll(async () => {
   cutFile = join(mesh.dataDir, 'cut.json');
   mesh.env = cuttable(cutFile);
   await mesh.up('--no-demo');
-}, 60_000);
+});
 
 afterAll(() => mesh?.destroy());
 
 it('a partition of one gateway against two costs no reading and stores none twice, and afterwards all have the same state', async () => {
   const fleet = runFleet(mesh, 'parted', 14);
-  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(200), 20_000);
+  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(200));
   const ownedBefore = ownedIn(await view('gateway-1'));
   expect(ownedBefore.length).toBeGreaterThan(5);
   const mend = cutOff(mesh, cutFile, CUT_OFF);
-  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]), 10_000);
+  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
   const [before, storedBefore] = [await statusOf(CUT_OFF), await countOf(mesh, 'parted')];
-  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100), 10_000);
+  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
   const during = await statusOf(CUT_OFF);
   // It knows of nothing, and goes on.
   expect(ownedIn(await view(CUT_OFF))).toEqual(ownedBefore);
   expect(during.written?.stored).toBeGreaterThan(before.written?.stored ?? 0);
   expect(during.agreement?.leader).toBeUndefined();
   mend();
-  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore), 20_000);
+  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore));
   await expectClosedAccount(mesh, 'parted', await fleet);
   await eventually(async () => {
     const [first, ...others] = await Promise.all(mesh.endpoints.gateways.map(({ id }) => sharedBy(id)));
     for (const other of others) expect(other).toEqual(first);
   });
-}, 90_000);
+});
 
 const ownedIn = ({ shards }: ShardsView): number[] =>
   shards.flatMap(({ shard, owner }) => (owner === CUT_OFF ? [shard] : []));

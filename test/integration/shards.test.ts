@@ -21,14 +21,14 @@ let mesh: TestMesh;
 
 beforeAll(async () => {
   mesh = await TestMesh.start('--devices', '5');
-}, 60_000);
+});
 
 afterAll(() => mesh?.destroy());
 
 describe('shards that move', () => {
   it('do so while readings flow, and each is stored once, whatever becomes of the gateways', async () => {
     const fleet = runFleet(mesh, 'moved', 26);
-    await eventually(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200), 20_000);
+    await eventually(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200));
     await ownerDies();
     const joiner = await join4();
     try {
@@ -39,7 +39,7 @@ describe('shards that move', () => {
     } finally {
       joiner.kill('SIGKILL');
     }
-  }, 90_000);
+  });
 
   it('are shown by `lattice shards`, and weighed by it', async () => {
     const weighed = await lattice('shards', 'weight', 'gateway-1', '0', '--data', mesh.dataDir, '--json');
@@ -54,7 +54,7 @@ describe('shards that move', () => {
       /COORDINATION_REJECTED/,
     );
     expect((await lattice('shards', '--data', mesh.dataDir)).stdout).toMatch(/^gateway-1 +0 +0 /m);
-  }, 30_000);
+  });
 });
 
 /** SIGKILL: the stand-bys take over at once, with what the owner had not stored. Then it may be started again. */
@@ -117,7 +117,7 @@ async function view(gateway: number): Promise<ShardsView> {
 
 /** Once the first gateway goes by such a map. */
 async function viewThat(fits: (view: ShardsView) => void): Promise<ShardsView> {
-  await eventually(async () => fits(await view(0)), 20_000);
+  await eventually(async () => fits(await view(0)));
   return view(0);
 }
 

@@ -14,7 +14,7 @@ let mesh: TestMesh;
 
 beforeAll(async () => {
   mesh = await TestMesh.start('--stores', '3', '--brokers', '1', '--gateways', '1', '--devices', '10');
-}, 60_000);
+});
 afterAll(() => mesh?.destroy());
 
 const authorization = (): string => basicAuthHeader(mesh.endpoints.username, mesh.endpoints.password);
@@ -30,7 +30,7 @@ async function countOf(measurement: string, own?: number): Promise<number> {
 }
 
 it('readings are spread, and history that is written to any of them', async () => {
-  await eventually(async () => expect(await countOf('reading')).toBeGreaterThan(100), 30_000);
+  await eventually(async () => expect(await countOf('reading')).toBeGreaterThan(100));
   const startS = Math.floor(Date.now() / 1_000) - 3 * DAY_S;
   const lines = Array.from({ length: HISTORY }, (_, n) => `history,device=d${n % 50} seq=${n}i ${startS + n}`).join(
     '\n',
@@ -51,18 +51,18 @@ it('one loses its disk: questions are answered in full, and it is repaired from 
   expect(await countOf('history')).toBe(HISTORY);
   rmSync(join(mesh.dataDir, 'store-2'), { recursive: true });
   process.kill(pid, 'SIGKILL');
-  await eventually(async () => expect(await countOf('history', 1)).toBe(0), 20_000);
+  await eventually(async () => expect(await countOf('history', 1)).toBe(0));
   await eventually(async () => {
     // Refused while it runs by its schedule, which does as well.
     await lattice('jobs', 'run', 'repair', '--data', mesh.dataDir);
     expect(await countOf('history', 1)).toBe(before);
-  }, 40_000);
+  });
   expect(await countOf('history')).toBe(HISTORY);
   const status = await lattice('status', '--data', mesh.dataDir);
   expect(status.stdout).toMatch(
     /Repair {3}embedded store(-3)?\/lattice → embedded store-2\/lattice: \d+ of \d+ windows differed/,
   );
-}, 90_000);
+});
 
 it('the account closes', async () => {
   await eventually(async () => {
@@ -75,5 +75,5 @@ it('the account closes', async () => {
       rejected: 0,
       storeLacks: 0,
     });
-  }, 30_000);
-}, 40_000);
+  });
+});

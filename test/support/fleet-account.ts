@@ -37,7 +37,7 @@ export async function countOf(mesh: TestMesh, prefix: string): Promise<number> {
 export async function expectClosedAccount(mesh: TestMesh, prefix: string, outcome: FleetOutcome): Promise<void> {
   const { sent, acknowledged, dropped } = outcome;
   expect([acknowledged, dropped]).toEqual([sent, 0]);
-  await eventually(async () => expect(await countOf(mesh, prefix)).toBe(sent), 20_000);
+  await eventually(async () => expect(await countOf(mesh, prefix)).toBe(sent));
   await eventually(async () => {
     const { stdout, stderr } = await lattice('status', '--json', '--data', mesh.dataDir);
     if (stdout === '') throw new Error(stderr);
@@ -46,5 +46,5 @@ export async function expectClosedAccount(mesh: TestMesh, prefix: string, outcom
     // All but what is on its way this moment.
     expect(account.sent).toBe(account.stored + account.buffered);
     expect([storeLacks, closed]).toEqual([0, true]);
-  }, 30_000);
+  });
 }

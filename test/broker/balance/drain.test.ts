@@ -19,7 +19,7 @@ const countAt = (devices: readonly Device[], url: string): number =>
 async function listOfAll(port: number, count: number): Promise<TestClient> {
   const client = await connect(port, credentials('device', 'watcher'));
   await client.mqtt.subscribeAsync(BROKERS_TOPIC);
-  await eventually(() => expect(lastList(client)).toHaveLength(count), 15_000);
+  await eventually(() => expect(lastList(client)).toHaveLength(count));
   return client;
 }
 
@@ -87,7 +87,7 @@ describe('three brokers and thirty devices that stream', () => {
 
     expect(await command(operator, 'b1', 'undrain')).toMatchObject({ isDraining: false });
     await connect(b1.port, credentials('device', 'late'));
-  }, 60_000);
+  });
 
   it('one is killed: its devices fail over, and what it acknowledged comes when it is back', async () => {
     const parts = (await meshParts(IDS)) as [object, object, object];
@@ -116,8 +116,8 @@ describe('three brokers and thirty devices that stream', () => {
       for (const { id, sent } of devices) {
         expect(new Set(seqs.get(id))).toEqual(new Set(Array.from({ length: sent }, (_, index) => index + 1)));
       }
-    }, 20_000);
-  }, 60_000);
+    });
+  });
 });
 
 describe('a broker that drains', () => {
@@ -126,10 +126,10 @@ describe('a broker that drains', () => {
     const stranger = await connect(port, credentials('device', 'stranger'));
     const operator = await connect(port);
     expect(await command(operator, 'b1', 'drain')).toMatchObject({ clientsLeft: 1 });
-    await eventually(() => expect(stranger.mqtt.connected).toBe(false), 8_000);
+    await eventually(() => expect(stranger.mqtt.connected).toBe(false));
     expect(await command(operator, 'b1', 'drain')).toMatchObject({ clientsLeft: 0 });
     expect(codes()).toContain('BROKER_DRAINING');
-  }, 20_000);
+  });
 
   it('goes on draining after a restart, until that is undone', async () => {
     let { port, stop, dataDir } = await startBroker();
@@ -168,7 +168,7 @@ describe('a broker that drains', () => {
     expect(await command(operator, 'b1', 'undrain')).toMatchObject({ isDraining: false });
     expect(b1.codes()).not.toContain('BROKER_DRAINING');
     expect(gateway.mqtt.connected).toBe(true);
-  }, 30_000);
+  });
 });
 
 it('the list comes on subscribing and on change, at most once a second, and says who serves it', async () => {

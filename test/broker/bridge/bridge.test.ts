@@ -190,14 +190,14 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto'], () => {
     await Promise.all(publishing);
     await mosquitto.run();
     await Promise.all(back);
-    await eventually(() => expect(missing(there.payloads(TOPIC))).toEqual([]), 20_000);
-    await eventually(() => expect(missing(here.payloads('mesh/v1/home/in/state'))).toEqual([]), 20_000);
+    await eventually(() => expect(missing(there.payloads(TOPIC))).toEqual([]));
+    await eventually(() => expect(missing(here.payloads('mesh/v1/home/in/state'))).toEqual([]));
     await eventually(() => expect(stateOf(ours)).toMatchObject({ state: 'up', queued: 0 }));
     // Each line of the log is a change.
     const told = ours.log.filter(({ code }) => code === 'BRIDGE_DOWN').map((line) => line['reason']);
     expect(told.length).toBeGreaterThan(0);
     expect(told.filter((reason, at) => reason === told[at - 1])).toEqual([]);
-  }, 40_000);
+  });
 
   it('loses none of 2,000 messages of QoS 1 in either direction when this broker is killed', async () => {
     const mosquitto = await Mosquitto.start();
@@ -226,12 +226,12 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto'], () => {
     await eventually(() => {
       const seen = new Set(there.payloads(TOPIC));
       expect(acknowledged.filter((number) => !seen.has(number))).toEqual([]);
-    }, 20_000);
+    });
     await eventually(() => {
       const came = [...here.payloads('mesh/v1/home/in/state'), ...again.payloads('mesh/v1/home/in/state')];
       expect(missing(came)).toEqual([]);
-    }, 20_000);
-  }, 40_000);
+    });
+  });
 
   it('says clearly that the password is wrong, once, and never the password; takes a new one from its file', async () => {
     const folder = await newFolder();

@@ -45,7 +45,7 @@ async function quiet(...brokers: TestBroker[]): Promise<number> {
       last = now;
       expect(isQuiet).toBe(true);
     },
-    20_000,
+    undefined,
     500,
   );
   return last;
@@ -120,21 +120,16 @@ describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
         for (const name of names) expect(Math.min(...copies(client, name))).toBeGreaterThanOrEqual(1);
       }
     },
-    60_000,
   );
 
-  it.each(DIALECTS)(
-    'ends the circle of two bridges of one broker to one Mosquitto: $name',
-    async ({ options }) => {
-      const mosquitto = await Mosquitto.start();
-      const ours = await startBroker({ bridges: [bridge('m1', mosquitto, options), bridge('m2', mosquitto, options)] });
-      await allUp(ours);
-      const clients = await Promise.all([ours.port, mosquitto.port].map(subscriber));
-      const before = await quiet(ours);
-      await Promise.all(clients.map((client, at) => publish(client, ['a', 'm'][at] as string, 1)));
-      const crossed = (await quiet(ours)) - before;
-      expect(crossed).toBeLessThan(2 * COUNT * 80);
-    },
-    60_000,
-  );
+  it.each(DIALECTS)('ends the circle of two bridges of one broker to one Mosquitto: $name', async ({ options }) => {
+    const mosquitto = await Mosquitto.start();
+    const ours = await startBroker({ bridges: [bridge('m1', mosquitto, options), bridge('m2', mosquitto, options)] });
+    await allUp(ours);
+    const clients = await Promise.all([ours.port, mosquitto.port].map(subscriber));
+    const before = await quiet(ours);
+    await Promise.all(clients.map((client, at) => publish(client, ['a', 'm'][at] as string, 1)));
+    const crossed = (await quiet(ours)) - before;
+    expect(crossed).toBeLessThan(2 * COUNT * 80);
+  });
 });

@@ -47,7 +47,7 @@ export class Mosquitto {
   async run(): Promise<void> {
     const environment = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/local/sbin:/usr/sbin` };
     this.#child = spawn('mosquitto', ['-c', this.#configFile], { stdio: 'ignore', env: environment });
-    await eventually(() => answers(this.port), 5_000);
+    await eventually(() => answers(this.port));
   }
 
   /** Ends it in order: what it acknowledged is on its disk. */

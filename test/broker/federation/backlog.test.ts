@@ -137,16 +137,16 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     await subscriber.subscribe(TOPIC, 1);
     const { growthBytes } = await pileUp(pair);
     expect(growthBytes).toBeLessThan(GROWTH_BYTES_MAX);
-    await eventually(() => expect(subscriber.delivered.length).toBeGreaterThan(MESSAGES / 10), 30_000, 5);
+    await eventually(() => expect(subscriber.delivered.length).toBeGreaterThan(MESSAGES / 10), undefined, 5);
     await pair.a.end('SIGKILL');
     expect(subscriber.delivered.length).toBeLessThan(MESSAGES);
     await pair.restartA();
-    await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1), 60_000);
+    await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1));
     // What the sender had sent and knew nothing of any more came again.
     const arrivals = [...new Set(numbersOf(subscriber))];
     expect(arrivals.length).toBe(MESSAGES);
     expect(arrivals.every((number, index) => number === index)).toBe(true);
-  }, 120_000);
+  });
 
   it('take no more of the disk than the bound says; what it took is counted, and the rest arrives once, in order', async () => {
     const bytesMax = 24 * MIB;
@@ -159,7 +159,7 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     expect(growthBytes).toBeLessThan(GROWTH_BYTES_MAX);
     // Beside the journal there is a checkpoint, and for a moment the next one.
     expect(diskBytesMax).toBeLessThan(1.25 * bytesMax);
-    await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1), 60_000);
+    await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1));
     const numbers = numbersOf(subscriber);
     expect(numbers.length).toBeLessThan(MESSAGES);
     expect(numbers.every((number, index) => index === 0 || number > (numbers[index - 1] as number))).toBe(true);
@@ -169,11 +169,11 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
       const health = brokerHealthSchema.parse(JSON.parse(watcher.payloads().at(-1) as string));
       const counts = [...health.links, ...health.streams].map(({ droppedBy }) => droppedBy['journal-bound'] ?? 0);
       expect(counts.reduce((sum, count) => sum + count, 0)).toBeGreaterThan(0);
-    }, 15_000);
+    });
     await eventually(() => {
       const told = gaps.payloads().map((text) => linkGapSchema.parse(JSON.parse(text)));
       const lost = told.filter(({ to, cause }) => to === 'b' && cause === 'journal-bound');
       expect(lost.reduce((sum, { count }) => sum + count, 0)).toBeGreaterThan(0);
-    }, 15_000);
-  }, 120_000);
+    });
+  });
 });

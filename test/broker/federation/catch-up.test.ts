@@ -22,7 +22,7 @@ describe('caughtUp', () => {
     release?.();
     expect(await caughtUp).toBe(true);
     expect(a?.payloads('t').sort()).toEqual(['of b', 'of c']);
-  }, 20_000);
+  });
 
   it('says true at once, as good as, of a broker that wants nothing', async () => {
     const mesh = await Mesh.start(bench, { edges: TRIANGLE });
@@ -36,7 +36,7 @@ describe('caughtUp', () => {
     mesh.proxy('b', 'c').stall();
     expect(await mesh.federation('b').caughtUp('a', 10_000)).toBe(true);
     expect(mesh.federation('b').reachable()).toEqual(['a']);
-  }, 20_000);
+  });
 
   it('says false of a broker that nobody has heard of, and when it is stopped', async () => {
     const mesh = await Mesh.start(bench, { edges: TRIANGLE });

@@ -62,7 +62,6 @@ describe('a link that breaks', () => {
       expect(a.payloads()).toEqual(toA);
       expect(a.duplicates + b.duplicates).toBe(0);
     },
-    20_000,
   );
 
   it.each(['toTarget', 'fromTarget'] as const)(

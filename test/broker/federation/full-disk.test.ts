@@ -19,5 +19,5 @@ describe('a broker whose disk is full for long', () => {
     b.rejections = 0;
     await drained(fa);
     expect(b.payloads('t')).toHaveLength(50);
-  }, 15_000);
+  });
 });

@@ -179,6 +179,6 @@ it(`the interest that a neighbour holds is that of the sessions, after each of $
       expect(driven.federation.reachable()).toEqual(['n']);
       expect(await driven.federation.interestSettled(5_000)).toBe(true);
       expect(heldBy(neighbour), `seed ${seed}, sequence ${sequence}: ${driven.steps.join('; ')}`).toEqual(expected);
-    }, 5_000);
+    });
   }
-}, 120_000);
+});

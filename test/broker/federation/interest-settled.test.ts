@@ -25,7 +25,7 @@ describe('interestSettled', () => {
       expect(await mesh.federation(subscriber.brokerId).interestSettled(5_000)).toBe(true);
       // Nothing keeps a QoS 0 message until somebody wants it.
       await publisher.publish(topic, 'x', { qos: 0 });
-      await eventually(() => expect(subscriber.payloads(topic)).toEqual(['x']), 2_000, 5);
+      await eventually(() => expect(subscriber.payloads(topic)).toEqual(['x']), undefined, 5);
     };
     try {
       for (let i = 0; i < ROUNDS; i += 5) {
@@ -37,7 +37,7 @@ describe('interestSettled', () => {
     } catch (error) {
       throw new Error(`LATTICE_TEST_SEED=${seed}`, { cause: error });
     }
-  }, 60_000);
+  });
 
   it('says false in time when a broker that counts as reachable does not answer, and true when it is known to be gone', async () => {
     const mesh = await Mesh.start(bench, {

@@ -113,7 +113,7 @@ export async function drained(...federations: LinkFederation[]): Promise<void> {
           throw new Error(`${backlogMessages} messages of ${federation.brokerId} wait for ${to}`);
       }
     }
-  }, 20_000);
+  });
 }
 
 /** Resolves once everybody routes by what the clients of these brokers have subscribed to. */

@@ -15,5 +15,5 @@ describe('a slow line', () => {
     await drained(fa);
     expect(b.payloads('t')).toHaveLength(1);
     expect(proxy.connections).toBe(before);
-  }, 9_000);
+  });
 });

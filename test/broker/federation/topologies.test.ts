@@ -58,7 +58,6 @@ describe(`${MESSAGES} messages`, () => {
       expect(crossings(mesh)).toBeGreaterThanOrEqual(MESSAGES * (ids.length - 1));
       expect(crossings(mesh)).toBeLessThan(1.2 * MESSAGES * (ids.length - 1));
     },
-    30_000,
   );
 
   it.each(TOPOLOGIES)('of QoS 0 cross $name: one copy each, in order, and nothing is stored', async ({ edges }) => {

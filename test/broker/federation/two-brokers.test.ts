@@ -50,7 +50,7 @@ class Stream {
 
   async more(count: number): Promise<void> {
     const goal = this.acknowledged.size + count;
-    await eventually(() => expect(this.acknowledged.size).toBeGreaterThan(goal), 20_000);
+    await eventually(() => expect(this.acknowledged.size).toBeGreaterThan(goal));
   }
 }
 
@@ -77,7 +77,7 @@ describe('two real brokers', () => {
     await stream.more(200);
     b = await startProcess(folderB, partsB);
     const second = await connect(b.port, kept);
-    await eventually(() => expect(second.payloads(topic).length).toBeGreaterThan(100), 20_000);
+    await eventually(() => expect(second.payloads(topic).length).toBeGreaterThan(100));
     await a.end('SIGKILL');
     await publishing;
     a = await startProcess(folderA, partsA);
@@ -87,7 +87,7 @@ describe('two real brokers', () => {
     stream.stop();
     await again;
     await publisher.mqtt.publishAsync('mesh/v1/home/end/state', 'end', { qos: 1 });
-    await eventually(() => expect(second.payloads('mesh/v1/home/end/state')).toEqual(['end']), 20_000);
+    await eventually(() => expect(second.payloads('mesh/v1/home/end/state')).toEqual(['end']));
 
     const arrivals = [...new Set([...first.payloads(topic), ...second.payloads(topic)].map(Number))];
     const lost = [...stream.acknowledged].filter((number) => !arrivals.includes(number));
@@ -95,7 +95,7 @@ describe('two real brokers', () => {
     expect(arrivals).toEqual(arrivals.toSorted((x, y) => x - y));
     // Over one connection that stayed, nothing came twice: the link itself doubles nothing.
     expect(new Set(second.payloads(topic)).size).toBe(second.payloads(topic).length);
-  }, 60_000);
+  });
 
   it('lose nothing when a link falls silent and the sender is killed in the middle of the replay', async () => {
     const [partsA, partsB] = await linkParts();
@@ -114,16 +114,16 @@ describe('two real brokers', () => {
     await reader.mqtt.subscribeAsync(topic, { qos: 1 });
     const stream = new Stream(topic);
     const publishing = stream.run(await connect(a.port));
-    await eventually(() => expect(reader.payloads().length).toBeGreaterThan(100), 20_000);
+    await eventually(() => expect(reader.payloads().length).toBeGreaterThan(100));
     proxy.stall();
     await stream.more(4_000);
     // The links of both ends find the silence by themselves; then the way is free again, and narrow.
-    await eventually(() => expect(b.log.some(({ code }) => code === 'LINK_DOWN')).toBe(true), 10_000);
+    await eventually(() => expect(b.log.some(({ code }) => code === 'LINK_DOWN')).toBe(true));
     const before = reader.payloads().length;
     proxy.mend();
     proxy.impair({ bytesPerSecondMax: 20_000 });
     proxy.reset();
-    await eventually(() => expect(reader.payloads().length).toBeGreaterThan(before), 20_000, 2);
+    await eventually(() => expect(reader.payloads().length).toBeGreaterThan(before), undefined, 2);
     await a.end('SIGKILL');
     await publishing;
     const killedAt = reader.payloads().length;
@@ -132,13 +132,13 @@ describe('two real brokers', () => {
     a = await startProcess(folderA, partsA);
     const publisher = await connect(a.port);
     await publisher.mqtt.publishAsync(topic, 'end', { qos: 1 });
-    await eventually(() => expect(reader.payloads().at(-1)).toBe('end'), 20_000);
+    await eventually(() => expect(reader.payloads().at(-1)).toBe('end'));
     const arrivals = reader.payloads().slice(0, -1).map(Number);
     const arrived = new Set(arrivals);
     console.log(`killed after ${killedAt} of ${stream.acknowledged.size} acknowledged; ${arrived.size} arrived`);
     expect([...stream.acknowledged].filter((number) => !arrived.has(number))).toEqual([]);
     expect(arrivals).toEqual([...arrived].sort((x, y) => x - y));
-  }, 60_000);
+  });
 
   it('serve a shard at one broker with what devices publish at the other, and take a retained deletion along', async () => {
     const [partsA, partsB] = await linkParts();

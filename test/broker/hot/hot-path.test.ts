@@ -153,7 +153,7 @@ describe('a disk that does not keep up', () => {
     expect(publisher.pubacks).toEqual([]);
     journal.release();
     const all = Array.from({ length: 400 }, (_, index) => index + 1);
-    await eventually(() => expect(publisher.pubacks).toEqual(all), 20_000);
+    await eventually(() => expect(publisher.pubacks).toEqual(all));
   });
 });
 
@@ -171,7 +171,7 @@ describe('a publisher that waits for the disk', () => {
       dup: false,
     } as const;
     publisher.send(...all.map((messageId) => ({ ...retained, messageId })));
-    await eventually(() => expect(publisher.pubacks).toEqual(all), 20_000);
+    await eventually(() => expect(publisher.pubacks).toEqual(all));
   });
 });
 

@@ -109,5 +109,5 @@ describe.each([true, false])('publishes of every kind, interleaved and cut anywh
     );
     const records = (await journal?.read(0, 64 * 1_024 * 1_024)) ?? [];
     expect(records.some(({ payload }) => payload[0] === 2)).toBe(hotPath);
-  }, 60_000);
+  });
 });

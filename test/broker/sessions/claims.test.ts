@@ -263,7 +263,7 @@ describe('claims', () => {
         await run(clock, 30_000, 50);
         expect(survivors('x'), `seed ${seed}: ${outcomes.join(', ')}`).toHaveLength(1);
       }
-    }, 60_000);
+    });
 
     it('never leave two in a mesh of four, and a client that was put out comes in again: 300 seeds', async () => {
       const ids = ['a', 'b', 'c', 'd'];
@@ -282,7 +282,7 @@ describe('claims', () => {
         await run(clock, 30_000, 50);
         expect(survivors('x'), `seed ${seed}: ${outcomes.join(', ')}`).toEqual([again]);
       }
-    }, 60_000);
+    });
   });
 
   it('leaves exactly one of simultaneous connects alive: 1,000 seeds of delay, loss, reorder and partitions', async () => {
@@ -308,5 +308,5 @@ describe('claims', () => {
       await run(clock, 30_000, 50);
       expect(survivors('x'), `seed ${seed}: ${outcomes.join(', ')}`).toHaveLength(1);
     }
-  }, 60_000);
+  });
 });

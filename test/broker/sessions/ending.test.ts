@@ -48,7 +48,7 @@ describe('a kept session that is being ended', () => {
     await eventually(() => expect(back.payloads()).toEqual(['while it was away']));
     await publisher.mqtt.publishAsync(TOPIC, 'now', { qos: 1 });
     await eventually(() => expect(back.payloads()).toEqual(['while it was away', 'now']));
-  }, 20_000);
+  });
 });
 
 describe('a kept session that has moved', () => {
@@ -79,5 +79,5 @@ describe('a kept session that has moved', () => {
     await eventually(() => expect(b1.broker.reachable()).toEqual(['b2']));
     await connect(b1.port, KEPT);
     expect(await over.promise).toBe('b2');
-  }, 10_000);
+  });
 });

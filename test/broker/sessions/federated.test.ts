@@ -30,13 +30,12 @@ describe('a client that moves about a mesh of three brokers', () => {
         const client = await connect(portOf(brokers, move), KEPT);
         expect(client.sessionPresent).toBe(true);
         await publishing;
-        await eventually(() => expect([...payloads, ...client.payloads()].at(-1)).toBe(`${published - 1}`), 15_000);
+        await eventually(() => expect([...payloads, ...client.payloads()].at(-1)).toBe(`${published - 1}`));
         await client.mqtt.endAsync();
         payloads.push(...client.payloads());
       }
       expect(payloads).toEqual(numbers(published));
     },
-    60_000,
   );
 
   it('is in one place when it connects everywhere at once', async () => {
@@ -47,7 +46,7 @@ describe('a client that moves about a mesh of three brokers', () => {
       const clients = settled.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
       await eventually(() => expect(clients.filter(({ mqtt }) => mqtt.connected)).toHaveLength(1));
     }
-  }, 30_000);
+  });
 });
 
 describe('a shared subscription across three brokers', () => {
@@ -82,7 +81,6 @@ describe('a shared subscription across three brokers', () => {
       await publishAll(publisher, ['200', '201', '202'], qos);
       await eventually(() => expect(local.payloads()).toEqual(['200', '201', '202']));
     },
-    30_000,
   );
 
   it('gives what the members of a broker had not acknowledged to those of another when they die', async () => {
@@ -100,7 +98,7 @@ describe('a shared subscription across three brokers', () => {
     dying.mqtt.stream.destroy();
     await eventually(() => expect(all([other])).toEqual(numbers(100)));
     await eventually(() => expect(all([plain])).toEqual(numbers(100)));
-  }, 30_000);
+  });
 
   it('keeps messages for a member who is away at another broker when nobody else is there', async () => {
     const brokers = await startLinked(['a', 'b', 'c']);
@@ -113,5 +111,5 @@ describe('a shared subscription across three brokers', () => {
     // It comes back at a third broker.
     const back = await connect(portOf(brokers, 2), options);
     await eventually(() => expect(all([back])).toEqual(numbers(20)));
-  }, 30_000);
+  });
 });

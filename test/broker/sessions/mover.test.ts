@@ -334,7 +334,7 @@ describe('a session that moves', () => {
       expect(numbers(models.b.session), `seed ${seed}`).toEqual(upTo(count));
       expect(models.a.session === undefined, `seed ${seed}`).toBe(true);
     }
-  }, 60_000);
+  });
 
   it('loses nothing that comes meanwhile to questions that arrive again, and late: 300 seeds', async () => {
     for (let seed = 0; seed < 300; seed++) {
@@ -362,7 +362,7 @@ describe('a session that moves', () => {
         `seed ${seed}`,
       ).toEqual(upTo(count));
     }
-  }, 60_000);
+  });
 });
 
 describe('deliveries as bytes', () => {

@@ -93,7 +93,7 @@ describe('a client that connects to another broker', () => {
     await publish(at(nodes, 0).port, sent);
     const second = await connect(at(nodes, 1).port, KEPT);
     expect(second.sessionPresent).toBe(true);
-    await eventually(() => expect(second.payloads()).toEqual(sent), 10_000);
+    await eventually(() => expect(second.payloads()).toEqual(sent));
     await publish(at(nodes, 1).port, ['here']);
     await eventually(() => expect(second.payloads().at(-1)).toBe('here'));
     await second.mqtt.endAsync();
@@ -149,7 +149,7 @@ describe('a client that connects to another broker', () => {
     }
     network.faults = { delayMsMax: 2, loss: 0, duplication: 0 };
     const last = await connect(at(nodes, 0).port, KEPT);
-    await eventually(() => expect(new Set([...got, ...last.payloads()]).size).toBe(sent.length), 10_000);
+    await eventually(() => expect(new Set([...got, ...last.payloads()]).size).toBe(sent.length));
   });
 
   it('waits no longer than the deadline for a broker that does not answer, and gets what is here', async () => {

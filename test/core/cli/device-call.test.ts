@@ -63,5 +63,5 @@ describe('lattice device call', () => {
     expect(late).toMatchObject({ code: 3, stderr: expect.stringMatching(/^DEVICE_CALL_LATE: deaf, call [\w-]+:/) });
     await deaf.mqtt.publishAsync('mesh/v1/home/deaf/availability', 'offline', { qos: 1, retain: true });
     expect((await call(OPERATOR, 'deaf', 'ping')).stderr).toMatch(/^DEVICE_OFFLINE/);
-  }, 60_000);
+  });
 });

@@ -26,4 +26,4 @@ it('ends also when a gateway is silent that has no shard by hashing, as gateway-
   await rm(data, { recursive: true });
   expect(code).toBe(1);
   expect(JSON.parse(stdout).paths).toHaveLength(16);
-}, 60_000);
+});

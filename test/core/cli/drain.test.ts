@@ -34,7 +34,7 @@ describe('lattice drain', () => {
     const undone = await lattice('drain', 'b1', '--undo', '--json', '--data', data);
     expect(JSON.parse(undone.stdout)).toEqual({ broker: 'b1', isDraining: false, clientsLeft: 0 });
     await connect(port, credentials('device', 'd1'));
-  }, 30_000);
+  });
 
   it('names the brokers that there are when it does not know one, with exit code 2', async () => {
     const { data } = await setUp();

@@ -19,4 +19,4 @@ it('knows a broker for alive whose mesh time is behind the wall clock, as after 
   );
   expect(brokersDown).toEqual([]);
   expect(brokers.map(({ id }) => id)).toEqual(['b1']);
-}, 30_000);
+});

@@ -38,4 +38,4 @@ it('starts no devices behind the stop of a mesh that was still starting', async 
   // Time enough for a process to say that it has started.
   await sleep(5_000);
   expect(readFileSync(notesPath, 'utf8')).not.toMatch(/start (sim|shim)/);
-}, 60_000);
+});

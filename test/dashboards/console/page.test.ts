@@ -80,7 +80,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     });
     page.on('pageerror', (error) => consoleErrors.push(String(error)));
     page.on('request', (request) => requestedHosts.add(new URL(request.url()).host));
-  }, 60_000);
+  });
 
   afterAll(async () => {
     clearInterval(feeding);

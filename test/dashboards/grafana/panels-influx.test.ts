@@ -14,7 +14,7 @@ describeWithPeers('dashboards over InfluxDB', ['influxd'], () => {
   beforeAll(async () => {
     influxd = await startInfluxd();
     store = new InfluxStore(storeTargetSchema.parse({ driver: 'influx', url: influxd.url }), { clock: systemClock });
-  }, 30_000);
+  });
 
   afterAll(async () => {
     await store?.close();

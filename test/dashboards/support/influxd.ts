@@ -45,7 +45,7 @@ bind-address = "127.0.0.1:${rpcPort}"
   };
   const createDatabase = (): Promise<void> =>
     post(`/query?${new URLSearchParams({ q: `CREATE DATABASE "${database}"` })}`, '');
-  await eventually(createDatabase, 15_000, 100);
+  await eventually(createDatabase, undefined, 100);
   return {
     url,
     database,

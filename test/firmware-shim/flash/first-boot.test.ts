@@ -92,7 +92,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     expect(readFileSync(watchdog, 'utf8')).toContain('RuntimeWatchdogSec=');
     expect(readdirSync(at('boot')).sort()).toEqual(['cmdline.txt', 'config.txt', 'meta-data', 'user-data']);
     expect(spawnSync('grep', ['-rlE', `${PSK}|secret-word`, at('boot')]).status).toBe(1);
-  }, 120_000);
+  });
 
   /** Runs the shim as the service does, on a machine whose clock begins in 1970. Its folders are the service manager's to make. */
   function startShim(): { output: string[]; end: (signal: 'SIGTERM' | 'SIGKILL') => Promise<number | null> } {
@@ -135,7 +135,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     expect(states()).toEqual([]);
     const knownMs = meshNow();
     time = await MqttTimeServer.start(broker.url, meshAt);
-    await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5), 60_000);
+    await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5));
     expect(states()[0]).toMatchObject({ temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 });
     const stamps = states().map(({ ts }) => ts as number);
     expect(stamps).toEqual(stamps.toSorted((one, other) => one - other));
@@ -147,11 +147,8 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
 
   it('says that a sensor is unavailable when it is pulled out', async () => {
     await sysfs.unplug('sys/bus/iio/devices/iio:device0');
-    await eventually(
-      () => expect(states().at(-1)).toMatchObject({ temperature: null, cpu_temperature: 48.312 }),
-      20_000,
-    );
-  }, 30_000);
+    await eventually(() => expect(states().at(-1)).toMatchObject({ temperature: null, cpu_temperature: 48.312 }));
+  });
 
   it(
     `loses nothing that it said ok to, killed while the broker is away for ${OUTAGE_S} s`,
@@ -163,7 +160,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
       let written = 0;
       const program = setInterval(() => client.write(`reading x=${written++}\n`), Math.max(5, OUTAGE_S));
       await new Promise((resolve) => setTimeout(resolve, OUTAGE_S * 500));
-      await eventually(() => expect(client.answers.length).toBeGreaterThan(20), 20_000);
+      await eventually(() => expect(client.answers.length).toBeGreaterThan(20));
       await running.end('SIGKILL');
       clearInterval(program);
       client.close();

@@ -137,7 +137,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
       await file.close();
     }
     expect(await verifyCard(image)).toBeUndefined();
-  }, 120_000);
+  });
 
   it('whose writer was killed does not boot, and says so', async () => {
     // An xz that stops for ever in the middle, the second time it is to unpack: then it is for the card.
@@ -164,7 +164,7 @@ exec sleep 60
     expect(String(error)).toContain('kitchen, from pi.img.xz');
     expect(exitCodeOf(error)).toBe(5);
     expect(spawnSync('sfdisk', ['--dump', at('cut.img')], { env }).status).not.toBe(0);
-  }, 120_000);
+  });
 
   it('is shown by a dry run without its secrets, and no file is written over without a yes', async () => {
     const shown = await outputOf(() => flash(image, at('dry.img'), options({ dryRun: true })));
@@ -236,7 +236,7 @@ exec sleep 60
       'garden',
       'cellar',
     ]);
-  }, 120_000);
+  });
 
   it('comes from an image that is packed or not, with the digest that it should have', async () => {
     const plain = at('plain.img');

@@ -35,7 +35,7 @@ it('returns from a release that ends at once though the disk is full', async () 
     ...{ args: [], trialMsMax: 8_000, clock: systemClock, onFault: () => {} },
   });
   await expect(launched).resolves.toBeUndefined();
-}, 30_000);
+});
 
 it('does not take a release for well because the program is well that runs in its place', async () => {
   const config = shimConfigSchema.parse({ dataDir, updates: { keys: ['0'.repeat(64)], stayMs: 100 } });

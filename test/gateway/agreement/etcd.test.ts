@@ -29,7 +29,7 @@ describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
     expect(Math.max(...[...tokens.values()].map((each) => each ?? 0))).toBeGreaterThan(token);
     await other.stop();
     await etcd.stop();
-  }, 60_000);
+  });
 
   it('find each other by nothing but the address of etcd, and again when one comes back at another port', async () => {
     const etcd = await startEtcd();
@@ -52,15 +52,15 @@ describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
       const heard = gateway.membership.members().find(({ name }) => name === other);
       expect(heard).toMatchObject({ state: 'alive', heardAgoMs: expect.any(Number) });
     };
-    await eventually(() => sees(first, 'g2'), 20_000);
-    await eventually(() => sees(second, 'g1'), 20_000);
+    await eventually(() => sees(first, 'g2'));
+    await eventually(() => sees(second, 'g1'));
     await stop(second);
-    await eventually(() => expect([...first.membership.dead()]).toEqual(['g2']), 20_000);
+    await eventually(() => expect([...first.membership.dead()]).toEqual(['g2']));
     const again = await start('g2');
-    await eventually(() => sees(first, 'g2'), 20_000);
+    await eventually(() => sees(first, 'g2'));
     expect([...first.membership.dead()]).toEqual([]);
     await stop(again);
     await stop(first);
     await etcd.stop();
-  }, 90_000);
+  });
 });

@@ -38,7 +38,7 @@ afterEach(async () => {
 /** Again, when it was asked of the leader that has just been taken out. */
 const add = (name: Name): Promise<unknown> => {
   const change = { change: 'add', name, address: `127.0.0.1:${ports[name]}`, role: 'voter' } as const;
-  return eventually(() => gateways.g1.changeMembers([change], 1_000), 10_000);
+  return eventually(() => gateways.g1.changeMembers([change], 1_000));
 };
 
 it('a gateway is taken out by another, says that it waits, and takes part again once it is added', async () => {
@@ -78,4 +78,4 @@ it('one whose disk was emptied says so, and takes part again once it was taken o
   });
   await lost();
   await replace();
-}, 60_000);
+});

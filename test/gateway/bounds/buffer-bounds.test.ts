@@ -41,7 +41,7 @@ async function send({ intake, care }: Buffered, fromSeq: number, toSeq: number, 
 
 async function expectClosed(gateway: Buffered, store: PointStore, taken: number): Promise<void> {
   store.isUp = true;
-  await eventually(() => expect(gateway.replicator.position).toBe(gateway.log.nextPosition), 20_000);
+  await eventually(() => expect(gateway.replicator.position).toBe(gateway.log.nextPosition));
   const { sent, stored, buffered, dropped, missing, lost } = gateway.account();
   expect({ sent, buffered, missing, lost }).toEqual({ sent: taken, buffered: 0, missing: 0, lost: 0 });
   expect([store.readings.length, store.declared], 'the store has them, or a gap that says so').toEqual([
@@ -84,7 +84,7 @@ describe('a buffer at its bound', () => {
     expect(store.readings).toContain('d0/4000');
     expect(store.readings).not.toContain('d0/1');
     await gateway.stop();
-  }, 60_000);
+  });
 
   it('thins out the oldest, and keeps all of the time', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, atBound: 'thin' }, store);
@@ -97,7 +97,7 @@ describe('a buffer at its bound', () => {
       expect(seqs.length).toBeLessThan(4_000);
     }
     await gateway.stop();
-  }, 60_000);
+  });
 
   it('gives up what is too old, and counts what has no number', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, ageMsMax: 1e8 - 150 }, store);
@@ -106,14 +106,14 @@ describe('a buffer at its bound', () => {
     await expectClosed(gateway, store, taken);
     expect(gateway.account().dropped).toBeGreaterThan(0);
     await gateway.stop();
-  }, 60_000);
+  });
 
   it('holds nothing for too old by a clock that may be wrong, as after a start', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, ageMsMax: 1e8 - 150 }, store, () => false);
     const taken = await send(gateway, 1, 400);
     expect(gateway.account()).toMatchObject({ sent: taken, buffered: taken, dropped: 0 });
     await gateway.stop();
-  }, 60_000);
+  });
 });
 
 describe.skipIf(!isMounted)(`a real disk of 2 MiB that fills up${reason}`, () => {
@@ -129,14 +129,13 @@ describe.skipIf(!isMounted)(`a real disk of 2 MiB that fills up${reason}`, () =>
       if (atBound === 'reject') {
         expect(taken).toBeLessThan(5_000 * DEVICES);
         store.isUp = true;
-        await eventually(() => expect(store.readings.length).toBe(taken), 20_000);
+        await eventually(() => expect(store.readings.length).toBe(taken));
       } else {
         expect(taken).toBe(5_000 * DEVICES);
         await expectClosed(gateway, store, taken);
       }
       await gateway.stop();
     },
-    60_000,
   );
 
   it('lets go of what is stored when somebody else has filled it', async () => {

@@ -30,4 +30,4 @@ test('the ledger is read from another gateway while the first ones are dead or s
   const gateways = [`http://127.0.0.1:${await freePort()}`, await gateway(), await gateway('the ledger\n')];
   expect(await auditList({ data: 'none', json: true, gateway: gateways })).toBe(0);
   expect(write).toHaveBeenCalledWith('the ledger\n');
-}, 20_000);
+});

@@ -34,7 +34,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-test('a roll-out over two sites of real gateways, from the command line', { timeout: 60_000 }, async () => {
+test('a roll-out over two sites of real gateways, from the command line', async () => {
   const ports = { north: await freePort(), south: await freePort() };
   const dead = await freePort();
   const accounts = [{ username: 'operator', passwordHash: await hashPassword('right'), role: 'operator' }];

@@ -29,14 +29,14 @@ it('locks a device out and lets it in again, and the ledger tells of both', asyn
   const { stdout } = await site.run('audit list');
   expect(stdout).toMatch(new RegExp(`operator +device\\.lock-out .*"issuedSince":${issuedSince}`));
   expect(stdout).toMatch(/operator +device\.let-in .*"device":"kitchen"/);
-}, 60_000);
+});
 
 it('enters a drain, and what became of it', async () => {
   expect((await site.run('drain b9')).code).toBe(2);
   const { stdout } = await site.run('audit list');
   expect(stdout).toMatch(/broker\.drain +\{"broker":"b9"\}/);
   expect(stdout).toMatch(/broker\.drain\.failed .*USAGE/);
-}, 60_000);
+});
 
 it('locks a device out also while no gateway answers, and says that the ledger may lack it', async () => {
   for (const { name } of site.gateways.raft.all) await site.gateways.kill(name);
@@ -46,4 +46,4 @@ it('locks a device out also while no gateway answers, and says that the ledger m
     stderr: expect.stringMatching(/^The ledger may lack this \(device\.lock-out\)/),
   });
   expect(accessTold().at(-1)).toBe('{"issuedSince":7}');
-}, 60_000);
+});

@@ -30,11 +30,11 @@ describe('lattice lock', () => {
     const second = await site.run('lock backup', '--', 'sh', '-c', 'echo $LATTICE_LOCK_NAME $LATTICE_FENCING_TOKEN');
     const token = (text: string) => Number(text.split(' ')[1]);
     expect(token(second.stdout)).toBeGreaterThan(token(first.stdout));
-  }, 60_000);
+  });
 
   it('keeps its lock when the leader dies, and others out', async () => {
     const holder = site.begin('lock shared', '--', 'sh', '-c', 'echo held; sleep 8; echo done');
-    await eventually(() => expect(holder.stdout).toBe('held\n'), 15_000);
+    await eventually(() => expect(holder.stdout).toBe('held\n'));
     const killed = await site.killLeader();
     const other = await site.run('lock shared --timeout-s 2', '--', 'echo', 'never');
     expect(other.stderr).toMatch(/^LOCK_TIMEOUT: /);
@@ -47,7 +47,7 @@ describe('lattice lock', () => {
       stdout: 'next\n',
     });
     await site.gateways.startAgain(killed);
-  }, 60_000);
+  });
 
   it('ends the command when the lock is lost, and says so', async () => {
     const holder = site.begin(
@@ -57,23 +57,23 @@ describe('lattice lock', () => {
       '-c',
       'trap "echo told; exit 0" TERM; echo held; while :; do sleep 0.1; done',
     );
-    await eventually(() => expect(holder.stdout).toBe('held\n'), 15_000);
+    await eventually(() => expect(holder.stdout).toBe('held\n'));
     const { coordinator } = await site.gateways.raft.leader();
     await coordinator.delete({ prefix: lockPrefix('lost') });
     expect(await holder.ended).toBe(5);
     expect(holder.stdout).toBe('held\ntold\n');
     expect(holder.stderr).toMatch(/^LOCK_LOST: /m);
-  }, 60_000);
+  });
 
   it('ends what the command has started too, and gives the lock on afterwards', async () => {
     const work = 'trap "" TERM; i=0; while [ $i -lt 20 ]; do i=$((i+1)); sleep 0.1; done; echo ended';
     const holder = site.begin('lock group', '--', 'sh', '-c', `sh -c '${work}' & echo held; wait; echo after`);
-    await eventually(() => expect(holder.stdout).toBe('held\n'), 15_000);
+    await eventually(() => expect(holder.stdout).toBe('held\n'));
     holder.kill('SIGTERM');
     expect(await holder.ended).toBe(143);
     expect(holder.stdout).toBe('held\nended\n');
     expect(await keysOf('group')).toEqual([]);
-  }, 60_000);
+  });
 
   it('passes an interrupt on, and releases', async () => {
     const holder = site.begin(
@@ -83,16 +83,16 @@ describe('lattice lock', () => {
       '-c',
       'trap "exit 9" INT; echo held; while :; do sleep 0.1; done',
     );
-    await eventually(() => expect(holder.stdout).toBe('held\n'), 15_000);
+    await eventually(() => expect(holder.stdout).toBe('held\n'));
     holder.kill('SIGINT');
     expect(await holder.ended).toBe(9);
     expect(await keysOf('told')).toEqual([]);
-  }, 60_000);
+  });
 
   it('can be told to end when no gateway answers while it gives the lock back', async () => {
     const command = ['sh', '-c', 'trap "exit 3" TERM; echo held; while :; do sleep 0.1; done'];
     const holder = site.begin('lock cut --ttl-s 3600', '--', ...command);
-    await eventually(() => expect(holder.stdout).toBe('held\n'), 15_000);
+    await eventually(() => expect(holder.stdout).toBe('held\n'));
     const goOn = site.gateways.hang();
     try {
       holder.kill('SIGTERM');
@@ -103,12 +103,12 @@ describe('lattice lock', () => {
     } finally {
       goOn();
     }
-  }, 40_000);
+  });
 
   it('names a command that is not there', async () => {
     const { code, stderr } = await site.run('lock none', '--', '/no/such/command');
     expect(stderr).toContain('/no/such/command cannot be run');
     expect(code).toBe(2);
     expect(await keysOf('none')).toEqual([]);
-  }, 30_000);
+  });
 });

@@ -18,7 +18,7 @@ describe('lattice gateway and lattice audit', () => {
     expect(JSON.parse(added.stdout).members).toContainEqual(
       expect.objectContaining({ name: 'gateway-4', role: 'learner' }),
     );
-    await eventually(() => expect(raft.member('gateway-4').group.status?.leader).toBeDefined(), 15_000);
+    await eventually(() => expect(raft.member('gateway-4').group.status?.leader).toBeDefined());
     expect((await site.run('gateway promote gateway-4')).stdout).toContain('gateway-4 (voter)');
     const heir = ['gateway-1', 'gateway-2'].find((name) => raft.member(name).group.status?.leader !== name) as string;
     expect(await site.run(`gateway transfer ${heir}`)).toMatchObject({ code: 0, stdout: `${heir} leads.\n` });
@@ -37,7 +37,7 @@ describe('lattice gateway and lattice audit', () => {
       'gateway.remove',
     ];
     expect([...audit.stdout.matchAll(/(ledger|gateway)\.[a-z]+/g)].map(([act]) => act)).toEqual(acts);
-  }, 90_000);
+  });
 
   it('adds a voter once it follows, and one that cannot be reached as a learner, which is as easily removed', async () => {
     const { raft } = site.gateways;
@@ -54,7 +54,7 @@ describe('lattice gateway and lattice audit', () => {
     expect((await site.run('gateway promote gateway-6')).stderr).toContain('has not been heard at 127.0.0.1:9 yet');
     for (const name of ['gateway-6', 'gateway-5']) expect((await site.run(`gateway remove ${name}`)).code).toBe(0);
     await eventually(() => expect(raft.member('gateway-5').group.status).toBeUndefined());
-  }, 90_000);
+  });
 
   it('says why a change is refused, and enters that too', async () => {
     const { code, stderr } = await site.run('gateway promote gateway-1');
@@ -63,7 +63,7 @@ describe('lattice gateway and lattice audit', () => {
     const unknown = await site.run('gateway remove gateway-9');
     expect(unknown.stderr).toMatch(/^MEMBER_CHANGE_REFUSED: .*gateway-9/);
     expect((await site.run('audit list')).stdout).toMatch(/gateway\.remove\.failed .*MEMBER_CHANGE_REFUSED/);
-  }, 60_000);
+  });
 
   it('revokes who may sign, once, and says who may not any more', async () => {
     const revoked = await site.run('audit revoke operator');
@@ -74,7 +74,7 @@ describe('lattice gateway and lattice audit', () => {
     expect((await site.run('gateway transfer gateway-1')).stderr).toMatch(/^AUTHOR_REVOKED: /);
     await rm(join(site.data, 'operator.key'));
     expect((await site.run('audit revoke nobody')).stderr).toMatch(/^COORDINATION_REJECTED: nobody is no author/);
-  }, 60_000);
+  });
 
   it('verifies the ledger of the mesh and an exported one, and names the entry that was changed', async () => {
     expect((await site.run('audit verify')).stdout).toMatch(/^\d+ entries hold together/);
@@ -88,5 +88,5 @@ describe('lattice gateway and lattice audit', () => {
     const { code, stderr } = await site.run('audit verify', '--file', file);
     expect(stderr).toMatch(/^LEDGER_INVALID: Entry 3 is bad \(hash\)/);
     expect(code).toBe(1);
-  }, 60_000);
+  });
 });

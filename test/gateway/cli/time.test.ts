@@ -43,14 +43,14 @@ describe('lattice time set', () => {
     ]);
     const audit = await site.run('audit list');
     expect(audit.stdout).toMatch(/operator +time\.set +\{"to":"2030-01-31T13:00:00\+01:00"\}/);
-  }, 60_000);
+  });
 
   it('does nothing without --yes, and ends with 4', async () => {
     const { code, stderr } = await site.run('time set', '--to', 'wall');
     expect(stderr).toMatch(/^REFUSED_FOR_SAFETY: .*backwards.*--yes/);
     expect(code).toBe(4);
     expect(asked).toEqual([]);
-  }, 30_000);
+  });
 
   it('says what the master refuses', async () => {
     isReferenceHeard = false;
@@ -58,21 +58,21 @@ describe('lattice time set', () => {
     expect(stderr).toMatch(/^TIME_NO_REFERENCE: It has none\./);
     expect(code).toBe(1);
     expect((await site.run('audit list')).stdout).toMatch(/time\.set\.failed .*TIME_NO_REFERENCE/);
-  }, 60_000);
+  });
 
   it('ends with 3 while nobody is the master', async () => {
     master = undefined;
     const { code, stderr } = await site.run('time set --yes', '--to', 'wall');
     expect(stderr).toMatch(/^COORDINATION_UNAVAILABLE: No gateway that answers is the master/);
     expect(code).toBe(3);
-  }, 30_000);
+  });
 
   it('knows a command without a mesh: help with examples, and faults of usage', async () => {
     expect((await site.run('time set --help')).stdout).toContain('$ lattice time set --to reference --yes');
     const { code, stderr } = await site.run('time set --yes', '--to', 'noon');
     expect(stderr).toMatch(/^USAGE: "noon" is no time to set/);
     expect(code).toBe(2);
-  }, 30_000);
+  });
 });
 
 describe('what the time is set to', () => {

@@ -65,7 +65,7 @@ describe("a gateway's connection", () => {
     });
     expect(first.codes()).toContain('BROKER_DRAINING');
     await client.publish('mesh/v1/home/g1/deadletter', '{}', { qos: 1, retain: false });
-  }, 20_000);
+  });
 
   it('waits for a broker that is started again, and goes on there with its session', async () => {
     const { client, first, taken } = await setUp();
@@ -78,16 +78,16 @@ describe("a gateway's connection", () => {
     await publishAt(again, 'again');
     await eventually(() => expect(taken).toEqual(['again']));
     await eventually(() => expect(client.isUp).toBe(true));
-  }, 20_000);
+  });
 
   it('goes to another when its own stays away', async () => {
     const { client, first, second, taken } = await setUp();
     await first.stop();
     await eventually(() => expect(client.isUp).toBe(false));
-    await eventually(() => expect(client.isUp).toBe(true), 12_000);
+    await eventually(() => expect(client.isUp).toBe(true));
     await publishAt(second, 'elsewhere');
     await eventually(() => expect(taken).toEqual(['elsewhere']));
-  }, 20_000);
+  });
 
   it('changes its shards while it runs, and tells when it gets exactly those', async () => {
     const broker = await startBroker({ id: 'b1' });
@@ -124,7 +124,7 @@ describe("a gateway's connection", () => {
     client.setShards([shard], []);
     await eventually(() => expect(topics.filter((topic) => topic.endsWith('availability'))).toHaveLength(3));
     expect(topics.filter((topic) => topic.endsWith('state'))).toHaveLength(1);
-  }, 20_000);
+  });
 
   it('tells who publishes when the connection breaks under a message', async () => {
     const { client, first } = await setUp();

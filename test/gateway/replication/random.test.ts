@@ -62,9 +62,7 @@ class FaultyStore implements TimeSeriesStore {
   }
 }
 
-it(`gives every store everything and settles each reading once, whatever fails: ${SEEDS} seeds`, {
-  timeout: 60_000,
-}, async () => {
+it(`gives every store everything and settles each reading once, whatever fails: ${SEEDS} seeds`, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = seededRandom(seed);
     const clock = new VirtualClock(1_800_000_000_000);

@@ -40,7 +40,7 @@ it('halts at the sites that can be reached, and at the others when they are back
   runner.start();
   onTestFinished(() => runner.stop());
 
-  await eventually(() => expect(Object.fromEntries(desired)).toEqual({ 'north/pump': ['keep'] }), 3_000);
+  await eventually(() => expect(Object.fromEntries(desired)).toEqual({ 'north/pump': ['keep'] }));
   expect((await read()).progress.phase).toBe('halting');
   isSouthAway = false;
   await eventually(async () => expect((await read()).progress.phase).toBe('halted'));

@@ -10,7 +10,7 @@ it('brings a release to 200 devices in waves, although the leader is lost, and h
   await site.fleet(200, { ...GATE, faults: [{ version: 2, kind: 'crash' }] });
   await site.put(1);
   const { id } = await site.begin({ waves: [{ count: 2 }, { share: 0.25 }] });
-  await eventually(async () => expect((await site.rollout(id)).wave).toBeGreaterThanOrEqual(2), 60_000, 250);
+  await eventually(async () => expect((await site.rollout(id)).wave).toBeGreaterThanOrEqual(2), undefined, 250);
   await site.stop(await site.leader());
   const done = await site.ended(id);
   expect(done).toMatchObject({ phase: 'done', failures: [] });

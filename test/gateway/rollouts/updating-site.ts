@@ -73,7 +73,7 @@ export class UpdatingSite {
       const online = known.filter(({ availability }) => availability === 'online').length;
       if (online < devices) throw new Error(`${online} of ${devices} devices are known.`);
     };
-    await eventually(areKnown, 60_000, 500);
+    await eventually(areKnown, undefined, 500);
     return fleet;
   }
 

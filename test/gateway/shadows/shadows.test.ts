@@ -6,7 +6,7 @@ import { PartedSite } from './parted-site.ts';
 let site: PartedSite;
 beforeAll(async () => {
   site = await PartedSite.start();
-}, 30_000);
+});
 afterAll(() => site?.stop());
 
 const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
@@ -113,9 +113,7 @@ test('a device that is away hears of it when it is back', async () => {
   await eventually(() => expect(answers('back', 'shadow/update/delta')).toHaveLength(2));
 });
 
-test('what is written without a majority holds there, and is agreed on or a conflict afterwards', {
-  timeout: 60_000,
-}, async () => {
+test('what is written without a majority holds there, and is agreed on or a conflict afterwards', async () => {
   await desire('gateway-1', 'heater', { level: 1, mode: 'eco', plan: { day: 20, night: 16 } });
   await everywhere('heater', { version: 1 });
   site.part('gateway-1');
@@ -138,7 +136,7 @@ test('what is written without a majority holds there, and is agreed on or a conf
         mode: { agreed: 'off', written: [{ value: 'full', by: 'gateway-1', gateway: 'home/gateway-1' }] },
       });
     }
-  }, 20_000);
+  });
 
   await expect(site.shadows('gateway-3').settle('home', 'heater', 'level', 2, 'ann')).rejects.toMatchObject({
     code: 'SHADOW_INVALID',

@@ -83,7 +83,7 @@ it('a gateway with too much to do gives weight away until it can cope', async ()
   map.shards.forEach(({ owner }, shard) => {
     if (owner !== before.shards[shard]?.owner) expect(before.shards[shard]?.owner).toBe(WEAK.name);
   });
-}, 30_000);
+});
 
 it('a gateway measures how late its event loop is, and how much comes in', async () => {
   let messages = 0;

@@ -35,13 +35,13 @@ async function settled(at: MeshOfSites, sites: readonly string[] = at.names): Pr
     }
     const found = sites.map((site) => one(at, site).coordinator.get(`lattice/fleet/desired/${site}/pump`));
     return (await Promise.all(found)).map((each) => each?.value);
-  }, 30_000);
+  });
 }
 
 const outcomeOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => 'done', codeOf);
 
 describe.each(['two-phase', 'paxos'] as const)('changes over three sites of three gateways, by %s', (decision) => {
-  test('are made at all of them, and read at any gateway of any site', { timeout: 60_000 }, async () => {
+  test('are made at all of them, and read at any gateway of any site', async () => {
     const at = await start(['a', 'b', 'c'], decision);
     const rolledOut = await at.sitesOf('b', 'gateway-2').rollOut(changes(at.names, { mode: 'eco', level: 3 }));
     expect(rolledOut.pendingSites).toEqual([]);
@@ -61,9 +61,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     });
   });
 
-  test('stand in the ledger of each site once they are made, and over several before it, where they were asked for', {
-    timeout: 60_000,
-  }, async () => {
+  test('stand in the ledger of each site once they are made, and over several before it, where they were asked for', async () => {
     const at = await start(['a', 'b'], decision, { gateways: 1 });
     const entriesOf = async (site: string): Promise<unknown[]> => {
       const entries: unknown[] = [];
@@ -84,13 +82,13 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
       expect(a).toMatchObject([set('a', 'eco', 1, 'ann'), ofAll, set('a', 'full', 2, 'ben')]);
       expect(b).toMatchObject([set('b', 'full', 1, 'ben')]);
       expect([a[2], b[0]]).toMatchObject([isMade, isMade]);
-    }, 10_000);
+    });
     for (const site of at.names) {
       expect((await one(at, site).coordinator.range({ prefix: 'lattice/fleet/notes/' })).keyValues).toEqual([]);
     }
   });
 
-  test('are made at none when a comparison fails at one', { timeout: 60_000 }, async () => {
+  test('are made at none when a comparison fails at one', async () => {
     const at = await start(['a', 'b'], decision);
     const put = (site: string) => [{ op: 'put', key: `lattice/fleet/desired/${site}/pump`, value: '1' } as const];
     const compare = [{ key: 'lattice/fleet/desired/b/pump', target: 'version', op: '>', value: 0 } as const];
@@ -105,7 +103,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     expect(await settled(at)).toEqual([undefined, undefined]);
   });
 
-  test('that conflict are made one after the other', { timeout: 60_000 }, async () => {
+  test('that conflict are made one after the other', async () => {
     const at = await start(['a', 'b'], decision);
     const wishes = [1, 2, 3].flatMap((n) => at.names.map((site) => ({ site, gateway: `gateway-${n}` })));
     const outcomes = await Promise.all(
@@ -129,26 +127,22 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     ['a', decision === 'paxos' ? 'paxos' : 'decision'],
     ['a', 'done'],
     ['b', 'done'],
-  ])(
-    'leave nothing in doubt when the gateway that makes them dies after %s has %s',
-    { timeout: 60_000 },
-    async (site, record) => {
-      const at = await start(['a', 'b'], decision);
-      const dead = Promise.withResolvers<void>();
-      at.onWrite(site, 'gateway-2', `lattice/txn/${record}/`, () => void at.kill('a', 'gateway-1').then(dead.resolve));
-      const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
-      await dead.promise;
-      const values = await settled(at);
-      expect(new Set(values).size, `${outcome}: ${values.join(' and ')}`).toBe(1);
-      if (outcome === 'done') expect(values[0]).toBeDefined();
-      if (outcome === 'TRANSACTION_ABORTED') expect(values[0]).toBeUndefined();
-      // The other gateways go on.
-      await at.sitesOf('a', 'gateway-2').rollOut(changes(at.names, { mode: 'full' }));
-      expect((await at.sitesOf('b').desired('a', 'pump'))?.settings).toEqual({ mode: 'full' });
-    },
-  );
+  ])('leave nothing in doubt when the gateway that makes them dies after %s has %s', async (site, record) => {
+    const at = await start(['a', 'b'], decision);
+    const dead = Promise.withResolvers<void>();
+    at.onWrite(site, 'gateway-2', `lattice/txn/${record}/`, () => void at.kill('a', 'gateway-1').then(dead.resolve));
+    const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
+    await dead.promise;
+    const values = await settled(at);
+    expect(new Set(values).size, `${outcome}: ${values.join(' and ')}`).toBe(1);
+    if (outcome === 'done') expect(values[0]).toBeDefined();
+    if (outcome === 'TRANSACTION_ABORTED') expect(values[0]).toBeUndefined();
+    // The other gateways go on.
+    await at.sitesOf('a', 'gateway-2').rollOut(changes(at.names, { mode: 'full' }));
+    expect((await at.sitesOf('b').desired('a', 'pump'))?.settings).toEqual({ mode: 'full' });
+  });
 
-  test('are given up, coded, while a site has no majority, and leave no lock there', { timeout: 60_000 }, async () => {
+  test('are given up, coded, while a site has no majority, and leave no lock there', async () => {
     const at = await start(['a', 'b'], decision);
     await Promise.all([at.kill('b', 'gateway-1'), at.kill('b', 'gateway-2')]);
     const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
@@ -168,22 +162,18 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
 });
 
 describe("when the coordinator's whole site is gone", () => {
-  test.each(['prepared', 'paxos', 'done'])(
-    'paxos settles it among the others, after %s',
-    { timeout: 60_000 },
-    async (record) => {
-      const at = await start(['a', 'b', 'c'], 'paxos');
-      const dead = Promise.withResolvers<unknown>();
-      at.onWrite('a', 'gateway-2', `lattice/txn/${record}/`, () => dead.resolve(at.killSite('a')));
-      const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
-      await dead.promise;
-      const [b, c] = await settled(at, ['b', 'c']);
-      expect(b, outcome).toBe(c);
-      await at.sitesOf('b').rollOut(changes(['b', 'c'], { mode: 'full' }));
-    },
-  );
+  test.each(['prepared', 'paxos', 'done'])('paxos settles it among the others, after %s', async (record) => {
+    const at = await start(['a', 'b', 'c'], 'paxos');
+    const dead = Promise.withResolvers<unknown>();
+    at.onWrite('a', 'gateway-2', `lattice/txn/${record}/`, () => dead.resolve(at.killSite('a')));
+    const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
+    await dead.promise;
+    const [b, c] = await settled(at, ['b', 'c']);
+    expect(b, outcome).toBe(c);
+    await at.sitesOf('b').rollOut(changes(['b', 'c'], { mode: 'full' }));
+  });
 
-  test('two-phase waits for it, says so, and settles when it is back', { timeout: 90_000 }, async () => {
+  test('two-phase waits for it, says so, and settles when it is back', async () => {
     const at = await start(['a', 'b'], 'two-phase');
     const { coordinator } = at.group('a').member('gateway-1');
     const transaction = coordinator.transaction.bind(coordinator);

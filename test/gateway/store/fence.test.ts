@@ -118,7 +118,7 @@ describe('a store with fences', () => {
 });
 
 describe('an old leader that stood still', () => {
-  test('is refused when it goes on, also by a store that was killed in between', { timeout: 60_000 }, async () => {
+  test('is refused when it goes on, also by a store that was killed in between', async () => {
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     const configFile = join(folder.path, 'store.yaml');

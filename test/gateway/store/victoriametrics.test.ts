@@ -62,7 +62,7 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
       expect(found.timestamps).toHaveLength(100);
       expect(new Set(found.timestamps)).toEqual(new Set(points.map(({ timeNs }) => Number(timeNs / 1_000_000n))));
       expect(new Set(found.values).size).toBe(50);
-    }, 20_000);
+    });
   });
 
   it('is not asked', async () => {

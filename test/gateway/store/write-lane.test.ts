@@ -82,7 +82,7 @@ describe('a write has the same answer past the HTTP server', () => {
     expect(await answersTo([request, request], () => 1 + random.below(request.length))).toEqual([there, there]);
   });
 
-  it('whatever comes before and after on the connection', { timeout: 120_000 }, async () => {
+  it('whatever comes before and after on the connection', async () => {
     const random = seededRandom('mixed');
     const names = Object.keys(CASES);
     const requests = Array.from({ length: 12 }, () => CASES[names[random.below(names.length)] as string] as string);
@@ -123,7 +123,7 @@ it('keeps what was written', async () => {
   expect(JSON.parse(text).results[0].series[0].values[0][1]).toBe(5_000);
 });
 
-it('counts a wrong password once', { timeout: 120_000 }, async () => {
+it('counts a wrong password once', async () => {
   // Ten are allowed; one that was tried here and by the HTTP server would count twice.
   const wrong = (await startEmbedded({ database: 'db' })) as TestServer;
   const usual = server;

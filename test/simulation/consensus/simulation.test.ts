@@ -42,7 +42,7 @@ describe('a group of gateways that is simulated', () => {
     }
   });
 
-  it('has clients that wait for as long as far members with slow disks take', { timeout: 60_000 }, () => {
+  it('has clients that wait for as long as far members with slow disks take', () => {
     const far = { members: 7, farMembers: 7, wayMs: 150 };
     const slow = { slowDisks: 9, diskSlowness: 400, hasPace: false, faultsEndMs: 3_000 };
     for (const seed of [8_000_032, 8_000_113, 8_000_149, 8_000_191]) {

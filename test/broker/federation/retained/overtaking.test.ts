@@ -21,6 +21,6 @@ it('a comparison does not overtake the stream: each retained message that waited
   for (const text of ['1', '2', '3']) await writer.mqtt.publishAsync(topic, text, { qos: 1, retain: true });
   proxy.mend();
   proxy.impair({ bytesPerSecondMax: 1_500_000 });
-  await eventually(() => expect(reader.payloads(before)).toHaveLength(30), 20_000);
+  await eventually(() => expect(reader.payloads(before)).toHaveLength(30));
   await eventually(() => expect(reader.payloads(topic)).toEqual(['1', '2', '3']));
 });

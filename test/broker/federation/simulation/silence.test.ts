@@ -63,5 +63,5 @@ describe('ten minutes of silence on a link', () => {
     expect(mesh.node('a').backlogOf('b')).toBe(0);
     expect(peakBytes).toBeGreaterThan(0);
     expect(peakBytes).toBeLessThanOrEqual(BOUNDS.queueBytesMax);
-  }, 60_000);
+  });
 });

@@ -98,7 +98,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
       const { leastMs, mostMs } = tightest(await errorsOf(fast, honest));
       expect((leastMs + mostMs) / 2).toBeLessThan(CORRECTED_MS_MAX);
       expect((leastMs + mostMs) / 2).toBeGreaterThan(-CORRECTED_MS_MAX);
-    }, 20_000);
+    });
     expectNoFaults();
   });
 

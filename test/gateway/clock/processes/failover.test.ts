@@ -75,7 +75,7 @@ function expectAgreement(member: Member, master: Member, fromMs: number): void {
 /** Resolves when they have told what they showed at that moment of this machine's monotonic clock. */
 async function samplesUntil(members: readonly Member[], atMs: number): Promise<void> {
   const hasTold = ({ samples }: Member): boolean => (samples.at(-1)?.[0] ?? 0) >= atMs;
-  await eventually(() => expect(members.every(hasTold)).toBe(true), 20_000);
+  await eventually(() => expect(members.every(hasTold)).toBe(true));
 }
 
 /**

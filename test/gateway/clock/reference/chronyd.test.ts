@@ -69,8 +69,8 @@ describeWithPeers('our client with three chronyds, of which one lies', ['chronyd
     const [first, liar, second] = await Promise.all([chronyd(), chronyd({ fakeTime }), chronyd()]);
     const reference = ntpReference(first, liar, second);
     const samples = await begin(reference);
-    await eventually(() => expect(samples.length, JSON.stringify(reference.state())).toBeGreaterThanOrEqual(4), 25_000);
-    await eventually(() => expect(reference.state().servers.map(({ reach }) => reach)).not.toContain(0), 25_000);
+    await eventually(() => expect(samples.length, JSON.stringify(reference.state())).toBeGreaterThanOrEqual(4));
+    await eventually(() => expect(reference.state().servers.map(({ reach }) => reach)).not.toContain(0));
     for (const sample of samples) expectWallTime(sample);
     const { servers } = reference.state();
     expect(servers.map(({ status }) => status)).toEqual(['selected', 'falseticker', 'selected']);
@@ -95,7 +95,7 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
     const above = await chronyd({ localStratum: 3 });
     const reference = systemReference(await chronyd({ server: above }));
     const samples = await begin(reference);
-    await eventually(() => expect(samples.length).toBeGreaterThanOrEqual(2), 20_000);
+    await eventually(() => expect(samples.length).toBeGreaterThanOrEqual(2));
     for (const sample of samples) expectWallTime(sample);
     expect(samples[0]?.source).toBe('system: chrony 127.0.0.1');
     expect(reference.state()).toMatchObject({ kind: 'system', stratum: 4, servers: [] });
@@ -117,6 +117,6 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
     await gone.stop();
     const reference = systemReference(gone);
     await begin(reference);
-    await eventually(() => expect(reference.state().fault?.detail).toMatch(/^chronyc says: 506/), 15_000);
+    await eventually(() => expect(reference.state().fault?.detail).toMatch(/^chronyc says: 506/));
   });
 });

@@ -53,10 +53,10 @@ test('gateways whose disks have failed for a moment, all at once, go on by thems
   // Whoever was not written to yet is, by an election.
   await Promise.all(outside);
   for (const disk of disks) disk.works();
-  await eventually(() => leader.coordinator.put('a', '3'), 15_000);
+  await eventually(() => leader.coordinator.put('a', '3'));
   for (const member of site.all)
     await eventually(async () => expect((await member.coordinator.get('a'))?.value).toBe('3'));
-}, 40_000);
+});
 
 describe('five gateways in a partial partition', () => {
   test('where one reaches the leader alone keep their leader', async () => {

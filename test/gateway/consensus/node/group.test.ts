@@ -222,9 +222,9 @@ describe('the members', () => {
     await leader.kill();
     // The other three know it as who it was, which would be enough for it to begin.
     site.mend();
-    expect(await eventually(() => valueAt(cutOff[0] as SiteMember, 'acknowledged'), 15_000)).toBe('yes');
+    expect(await eventually(() => valueAt(cutOff[0] as SiteMember, 'acknowledged'))).toBe('yes');
     expect([seen, removed.group.status]).toEqual([[], undefined]);
-  }, 40_000);
+  });
 
   test('one that was removed while it was away is taken in as another, with the disk that it had', async () => {
     const leader = await start(3);

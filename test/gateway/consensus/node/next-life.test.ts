@@ -40,7 +40,7 @@ function follow({ coordinator }: SiteMember, fromRevision: number): string[] {
 }
 
 describe('a member whose disk has failed begins anew in the same process', () => {
-  test('and takes no answer to a read for its own that was asked before', { timeout: 20_000 }, async () => {
+  test('and takes no answer to a read for its own that was asked before', async () => {
     const leader = await start(3);
     const [follower] = othersThan(leader) as [SiteMember];
     await leader.coordinator.put('a', 'old');
@@ -73,7 +73,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     expect(await read).not.toBe('old');
   });
 
-  test("and its watches miss nothing of a leader's snapshot that it had just taken", { timeout: 30_000 }, async () => {
+  test("and its watches miss nothing of a leader's snapshot that it had just taken", async () => {
     const leader = await start(3);
     const [away, third] = othersThan(leader) as [SiteMember, SiteMember];
     const { revision } = await away.coordinator.put('w', 'before');
@@ -102,7 +102,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     expect(seen).toEqual(['meanwhile', 'after']);
   });
 
-  test('also when the disk was read-only, so that it could not give its folder back', { timeout: 20_000 }, async () => {
+  test('also when the disk was read-only, so that it could not give its folder back', async () => {
     const leader = await start(3);
     const [follower] = othersThan(leader) as [SiteMember];
     const outside = once(follower.group, 'outside');
@@ -118,9 +118,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     await eventually(() => expect(follower.group.status?.leader).toBeDefined());
   });
 
-  test('and does not begin the group once more, alone, when the disk comes back empty', {
-    timeout: 20_000,
-  }, async () => {
+  test('and does not begin the group once more, alone, when the disk comes back empty', async () => {
     const only = await start(1);
     for (let n = 0; n < 20; n++) await only.coordinator.put('a', String(n));
     const broken: unknown[] = [];

@@ -256,7 +256,7 @@ describe('a store whose files were damaged', () => {
     expect(numbersIn(contentsOf(engine)).size).toBe(200);
   });
 
-  test(`has what came before the place where its log was cut off (seed ${SEED})`, { timeout: 120_000 }, async () => {
+  test(`has what came before the place where its log was cut off (seed ${SEED})`, async () => {
     const random = seededRandom(SEED);
     const whole = join(folder.path, 'whole');
     engine = await openHere(whole);
@@ -277,7 +277,7 @@ describe('a store whose files were damaged', () => {
     }
   });
 
-  test(`has everything that was acknowledged before a power cut (seed ${SEED})`, { timeout: 120_000 }, async () => {
+  test(`has everything that was acknowledged before a power cut (seed ${SEED})`, async () => {
     const random = seededRandom(SEED);
     const fs = new PowerCutFs();
     engine = await openHere(join(folder.path, 'data'), { fs });

@@ -47,15 +47,13 @@ describe.each(['host', 'region'])(`three stores, placed by %s, LATTICE_TEST_SEED
     expect(Math.min(...counts)).toBeLessThan(all);
   });
 
-  test(`${STATEMENTS.length} statements written by hand have the same answers`, { timeout: 60_000 }, () =>
-    compare('written', STATEMENTS, group.urls[1] as string),
-  );
+  test(`${STATEMENTS.length} statements written by hand have the same answers`, () =>
+    compare('written', STATEMENTS, group.urls[1] as string));
 
-  test(`${STATEMENT_COUNT} generated statements have the same answers`, { timeout: 120_000 }, () =>
+  test(`${STATEMENT_COUNT} generated statements have the same answers`, () =>
     compare(
       'generated',
       generateStatements(seededRandom(SEED).fork('statements'), STATEMENT_COUNT),
       group.urls[2] as string,
-    ),
-  );
+    ));
 });

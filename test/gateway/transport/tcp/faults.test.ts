@@ -96,7 +96,7 @@ describe('a transport among faults', () => {
       b.onFrame('x', () => heard++);
       proxy.impair({ bytesPerSecondMax: 1_000_000 });
       for (let sent = 0; sent < frames; sent++) a.send('b', 'x', Buffer.alloc(1_000_000 / frames));
-      await eventually(() => expect(heard).toBe(frames), 5_000);
+      await eventually(() => expect(heard).toBe(frames));
       expect([a.counters().connectionsLost, b.counters().connectionsLost]).toEqual([0, 0]);
     },
   );
@@ -116,7 +116,7 @@ describe('a transport among faults', () => {
         }
         expect(proxy.resets).toBeGreaterThan(5);
       },
-      20_000,
+      undefined,
       5,
     );
     expect(numbers).toEqual([...new Set(numbers)].sort((one, other) => one - other));
