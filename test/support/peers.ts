@@ -12,6 +12,7 @@ const PEERS = {
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
   curl: 'curl',
+  openssl: 'openssl',
   chromium: 'chromium',
   chronyd: 'chrony',
   ntpdig: 'ntpsec-ntpdig',

@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
+import { describeWithPeers } from '../../support/peers.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, portOf } from './mesh.ts';
 
 const bench = newBench();
@@ -26,7 +27,7 @@ async function certificate() {
   return { certFile, keyFile, caFile: certFile };
 }
 
-describe('a link over', () => {
+describeWithPeers('a link over', ['openssl'], () => {
   it.each([
     ['TLS', { isTls: true }],
     ['WebSocket', { isWebSocket: true }],

@@ -11,6 +11,7 @@ import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
 import { configText, overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
 import { pskOf } from '../../../firmware-shim/flash/plan/wifi.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
+import { ARE_PEERS_REQUIRED } from '../../support/peers.ts';
 import { BOOT_FILES } from './pi-image.ts';
 
 /** Everything that has to be quoted somewhere. */
@@ -110,7 +111,11 @@ it('firstrun.sh hands the words over as they are', () => {
   expect(texts['cmdline.txt']).toContain(' systemd.run=/boot/firstrun.sh systemd.run_success_action=reboot ');
 });
 
-it('rpi-preseed.toml is TOML with the names as they are', () => {
+it('rpi-preseed.toml is TOML with the names as they are', ({ skip }) => {
+  skip(
+    !ARE_PEERS_REQUIRED && spawnSync('python3', ['-c', 'import tomllib']).status !== 0,
+    'needs Python 3.11 or newer',
+  );
   const { texts } = plan('rpi-preseed');
   const toml = texts['rpi-preseed.toml'] as string;
   const program = 'import json,sys,tomllib; print(json.dumps(tomllib.loads(sys.stdin.read())))';

@@ -6,6 +6,7 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { ASSOCIATION_DEFAULTS, Association, type MeshReading, NtpServer } from '../../../../gateway/clock/ntp/index.ts';
 import { readWallClock } from '../../../../gateway/clock/reference/wall-clock.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { skipWithoutIpv6 } from '../../../support/ipv6.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { chronydOffsetMs, ntpdig } from './ntp-clients.ts';
 
@@ -38,7 +39,8 @@ async function serve(meshAt: (monotonicMs: number) => MeshReading, port = 0, hos
 }
 
 describe('the NTP server', () => {
-  it.each(['127.0.0.1', '::1'])('answers our own client at %s', async (host) => {
+  it.for(['127.0.0.1', '::1'])('answers our own client at %s', async (host, context) => {
+    if (host === '::1') skipWithoutIpv6(context);
     const server = await serve(ahead, 0, host);
     const socket = createSocket(host === '::1' ? 'udp6' : 'udp4');
     try {

@@ -14,6 +14,7 @@ import {
 } from '../../../../gateway/clock/reference/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
+import { skipWithoutIpv6 } from '../../../support/ipv6.ts';
 import { FakeServer, TRUE_OFFSET_MS } from './fake-server.ts';
 
 const closers: (() => Promise<void>)[] = [];
@@ -84,7 +85,8 @@ describe('one NTP server', () => {
     expect(JSON.parse(JSON.stringify(state))).toEqual(state);
   });
 
-  it('may have a name, and an address of IPv6', async () => {
+  it('may have a name, and an address of IPv6', async (context) => {
+    skipWithoutIpv6(context);
     const { port } = await fakeServer({ host: '::1' });
     const asked: string[] = [];
     const resolve = async (host: string) => {

@@ -9,6 +9,7 @@ import { systemClock } from '../../../../../core/time/index.ts';
 import type { Exchange, ProbeLimits, ProbeSocket, Unanswered } from '../../../../../gateway/clock/probe/index.ts';
 import { encodeProbe, PACKET_BYTES, probeKey } from '../../../../../gateway/clock/probe/packet.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { skipWithoutIpv6 } from '../../../../support/ipv6.ts';
 import { KEY, probeOf } from '../packets.ts';
 import { holdUp } from './hold-up.ts';
 import { newSocket } from './sockets.ts';
@@ -215,7 +216,8 @@ describe('a socket for clock probes', () => {
     expect(a.restarts).toBe(0);
   });
 
-  it('reaches peers over IPv6 and, on such a socket, over IPv4', async () => {
+  it('reaches peers over IPv6 and, on such a socket, over IPv4', async (context) => {
+    skipWithoutIpv6(context);
     const a = openSocket('a', { listen: { host: '::', port: 0 } });
     const b = openSocket('b', { listen: { host: '::1', port: 0 } });
     const c = openSocket('c');
