@@ -8,14 +8,14 @@ process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${u
 const LONG = 'test/**/*.long.test.ts';
 const MESH = 'test/integration/**/*.test.ts';
 /** Mocks modules that another file may already have loaded. */
-const MOCKING = 'test/simulation/membership/planted-bugs*.test.ts';
+const MOCKING = 'test/simulation/membership/planted-bugs.long.test.ts';
 const BROKER = 'test/broker/*.test.ts';
 /** Whole meshes run one at a time, after everything else. */
 const SERIAL = { fileParallelism: false, sequence: { groupOrder: 1 } };
 
 /** `npm test` selects the projects named quick*, and `npm run test:long` those named long*. */
 const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
-  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH, MOCKING] },
+  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH] },
   { name: 'quick-mesh', include: [MESH], exclude: [LONG], ...SERIAL },
   { name: 'long', include: [LONG], exclude: [MESH, MOCKING] },
   { name: 'long-mocking', include: [MOCKING], isolate: true },
@@ -41,7 +41,7 @@ export default defineConfig({
     globalSetup: ['test/support/install-peers.ts'],
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
     // Timeouts only end a test that hangs; they leave room for a busy machine.
-    testTimeout: 120_000,
+    testTimeout: 180_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },
     // Many tests start real processes, which would starve each other on a small machine.
