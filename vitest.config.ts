@@ -36,18 +36,21 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'], ...SERIAL },
 ];
 
+const SHARED = {
+  globalSetup: ['test/support/install-peers.ts'],
+  // Timeouts only end a test that hangs; they leave room for a busy machine.
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
+  expect: { poll: { timeout: 60_000 } },
+  // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
+  isolate: false,
+};
+
 export default defineConfig({
   test: {
-    globalSetup: ['test/support/install-peers.ts'],
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
-    // Timeouts only end a test that hangs; they leave room for a busy machine.
-    testTimeout: 180_000,
-    hookTimeout: 120_000,
-    expect: { poll: { timeout: 60_000 } },
-    // Many tests start real processes, which would starve each other on a small machine.
+    // Many tests start real processes, which would starve each other on a small machine. Set on a project, it would override --maxWorkers.
     maxWorkers: 2,
-    // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
-    isolate: false,
-    projects: PROJECTS.map((test) => ({ extends: true, test })),
+    projects: PROJECTS.map((project) => ({ test: { ...SHARED, ...project } })),
   },
 });
