@@ -1,7 +1,7 @@
 import { ConnectGate, type DeviceLinkEvents, type Link } from '../core/device-link/index.ts';
 import type { LatticeError } from '../core/errors/index.ts';
 import { type Random, seededRandom, systemRandom } from '../core/random/index.ts';
-import { type Clock, delay, systemClock } from '../core/time/index.ts';
+import { type Clock, delay, systemClock, waitAtMost } from '../core/time/index.ts';
 import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
 import { subscriberCredentials } from './credentials.ts';
@@ -215,10 +215,8 @@ class RunningFleet implements Fleet {
   }
 
   async #leave(): Promise<void> {
-    const patience = new AbortController();
     const left = Promise.all(this.#devices.map(({ link }) => link.stop()));
-    await Promise.race([left, delay(this.#deps.clock, LEAVE_TIMEOUT_MS, patience.signal)]);
-    patience.abort();
+    await waitAtMost(this.#deps.clock, LEAVE_TIMEOUT_MS, left);
   }
 
   #mayProduce(): boolean {

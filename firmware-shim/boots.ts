@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { errnoOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
 import type { DurableLog } from '../core/log/index.ts';
-import type { Random } from '../core/random/index.ts';
+import { type Random, randomDigits } from '../core/random/index.ts';
 
 interface Boot {
   id: string;
@@ -116,10 +116,5 @@ async function readBoots(path: string): Promise<Boot[]> {
 
 /** An id that no other run or log has. */
 export function newBootId(random: Random): string {
-  const part = (): string =>
-    random
-      .below(2 ** 32)
-      .toString(36)
-      .padStart(7, '0');
-  return part() + part();
+  return randomDigits(random, 2, 36);
 }

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Identity } from '../../core/identity/index.ts';
 import type { Random } from '../../core/random/index.ts';
@@ -79,7 +80,7 @@ export class Balancer {
 
   /** Somebody published to this broker's command topic. The answer is published; nothing is thrown. */
   command(identity: Identity, payload: Buffer): void {
-    const command = commandOf(payload);
+    const command = tryParseJson(payload, brokerCommandSchema);
     const id = command?.id ?? '';
     if (command === undefined) {
       this.#refuse(identity, id, 'COMMAND_INVALID', 'This is no command.');
@@ -137,12 +138,4 @@ export class Balancer {
 
 function contentOf(list: BrokerList): string {
   return JSON.stringify(list.map((entry) => ({ ...entry, atMs: 0 })));
-}
-
-function commandOf(payload: Buffer) {
-  try {
-    return brokerCommandSchema.safeParse(JSON.parse(payload.toString('utf8'))).data;
-  } catch {
-    return undefined;
-  }
 }

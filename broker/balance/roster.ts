@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import {
   BROKERS_LISTED_MAX,
@@ -81,10 +82,6 @@ function entryOf({ node, urls, weight, isDraining, atMs }: BrokerHealth, isSelf:
 }
 
 function brokerHealthOf(topic: string, payload: Buffer): BrokerHealth | undefined {
-  try {
-    const health = brokerHealthSchema.safeParse(JSON.parse(payload.toString('utf8'))).data;
-    return health?.node === parseMeshTopic(topic)?.device ? health : undefined;
-  } catch {
-    return undefined;
-  }
+  const health = tryParseJson(payload, brokerHealthSchema);
+  return health?.node === parseMeshTopic(topic)?.device ? health : undefined;
 }

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { backoffMs, type Clock, delay } from '../../core/time/index.ts';
+import { backoffMs, type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import type { BridgeState } from '../../core/wire/index.ts';
 import type { BridgeConfig } from './config.ts';
 import { BridgeConnection } from './connection.ts';
@@ -93,9 +93,7 @@ export class Bridge {
     this.#outbox?.hold();
     const connection = this.#connection;
     if (connection !== undefined) {
-      const timeout = new AbortController();
-      await Promise.race([connection.disconnect(), delay(this.#options.clock, DISCONNECT_TIMEOUT_MS, timeout.signal)]);
-      timeout.abort();
+      await waitAtMost(this.#options.clock, DISCONNECT_TIMEOUT_MS, connection.disconnect());
       connection.cut();
     }
     if (this.#outbox !== undefined) this.#options.port.detach(this.#outbox);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 
 export interface CatchUpOptions {
@@ -79,12 +80,12 @@ export class CatchUp {
 
   /** Another broker wants to know when a third has caught up with this one. */
   onQuestion(from: string, body: Buffer): void {
-    const question = questionSchema.safeParse(parse(body)).data;
+    const question = questionSchema.safeParse(tryParseJson(body)).data;
     if (question !== undefined) this.#owe(from, question.id, question.node);
   }
 
   onAnswer(from: string, body: Buffer): void {
-    const answer = answerSchema.safeParse(parse(body)).data;
+    const answer = answerSchema.safeParse(tryParseJson(body)).data;
     if (answer !== undefined) this.#answered(from, answer.id);
   }
 
@@ -140,12 +141,4 @@ export class CatchUp {
 
 function keyOf(from: string, id: string): string {
   return `${from} ${id}`;
-}
-
-function parse(body: Buffer): unknown {
-  try {
-    return JSON.parse(body.toString('utf8'));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { FilterCover, type InterestFrame, OwnInterest } from './interest/index.ts';
 import type { FederationPort } from './port.ts';
@@ -67,7 +68,7 @@ export class InterestAnnouncer {
   }
 
   onApplied(from: string, body: Buffer): void {
-    const applied = appliedSchema.safeParse(parse(body));
+    const applied = appliedSchema.safeParse(tryParseJson(body));
     if (!applied.success || applied.data.boot !== this.#options.boot) return;
     this.#applied.set(from, Math.max(this.#applied.get(from) ?? 0, applied.data.version));
     this.#check();
@@ -118,13 +119,5 @@ export class InterestAnnouncer {
     if (!this.#waiters.delete(waiter)) return;
     waiter.timer.cancel();
     waiter.resolve(isSettled);
-  }
-}
-
-function parse(body: Buffer): unknown {
-  try {
-    return JSON.parse(body.toString('utf8'));
-  } catch {
-    return undefined;
   }
 }

@@ -1,3 +1,5 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+
 interface Node<V> {
   children: Map<string, Node<V>>;
   value: V | undefined;
@@ -20,17 +22,13 @@ export class FilterTree<V extends NonNullable<unknown>> {
 
   /** The value of a filter, which is made when it has none. */
   ensure(filter: string, make: () => V): V {
-    let node = this.#root;
-    for (const level of filter.split('/')) {
-      let child = node.children.get(level);
-      if (child === undefined) {
-        child = createNode();
-        node.children.set(level, child);
-      }
-      node = child;
-    }
+    const node = this.#reach(filter);
     node.value ??= make();
     return node.value;
+  }
+
+  set(filter: string, value: V): void {
+    this.#reach(filter).value = value;
   }
 
   /** A filter that is not there is left alone. */
@@ -127,10 +125,48 @@ export class FilterTree<V extends NonNullable<unknown>> {
     walk(this.#root, 0);
   }
 
+  /** The reverse of `match`, for a tree keyed by topics: the values of the topics that a filter matches. */
+  matchedBy(filter: string): Generator<V> {
+    return walkTopics(this.#root, filter.split('/'), 0);
+  }
+
+  #reach(filter: string): Node<V> {
+    let node = this.#root;
+    for (const level of filter.split('/')) node = getOrCreate(node.children, level, createNode<V>);
+    return node;
+  }
+
   #find(levels: readonly string[]): Node<V> | undefined {
     let node: Node<V> | undefined = this.#root;
     for (const level of levels) node = node?.children.get(level);
     return node;
+  }
+}
+
+function* walkTopics<T>(node: Node<T>, levels: string[], depth: number): Generator<T> {
+  const level = levels[depth];
+  if (level === undefined) {
+    if (node.value !== undefined) yield node.value;
+    return;
+  }
+  if (level === '#') {
+    yield* everything(node, depth);
+    return;
+  }
+  if (level === '+') {
+    for (const [name, child] of node.children) {
+      if (reachesWildcards(name, depth)) yield* walkTopics(child, levels, depth + 1);
+    }
+    return;
+  }
+  const child = node.children.get(level);
+  if (child !== undefined) yield* walkTopics(child, levels, depth + 1);
+}
+
+function* everything<T>(node: Node<T>, depth: number): Generator<T> {
+  if (node.value !== undefined) yield node.value;
+  for (const [name, child] of node.children) {
+    if (reachesWildcards(name, depth)) yield* everything(child, depth + 1);
   }
 }
 

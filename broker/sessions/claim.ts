@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 
 /** That a client has connected with a client id to the broker which says so. */
 export interface Claim {
@@ -64,12 +65,12 @@ const answers = z.array(
 
 /** Undefined for what is no list of claims. */
 export function decodeClaims(body: Uint8Array): ToldClaim[] | undefined {
-  return claims.safeParse(jsonOf(body)).data;
+  return claims.safeParse(tryParseJson(body)).data;
 }
 
 /** Undefined for what is no list of answers. */
 export function decodeAnswers(body: Uint8Array): Answer[] | undefined {
-  return answers.safeParse(jsonOf(body)).data;
+  return answers.safeParse(tryParseJson(body)).data;
 }
 
 /** Texts of JSON lists that fit datagrams: each has as many of the items as go into bytesMax, and at least one. */
@@ -91,12 +92,4 @@ export function encodeLists(items: readonly unknown[], bytesMax: number): Buffer
   }
   finish();
   return bodies;
-}
-
-function jsonOf(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8'));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 
 /**
  * How a session crosses: the broker where the client is now asks, page by page, and asks again until it is answered; so a
@@ -56,7 +57,7 @@ export function encodeMoveRequest(request: MoveRequest): Buffer {
 
 /** Undefined for what is no request. */
 export function decodeMoveRequest(body: Buffer): MoveRequest | undefined {
-  return requestSchema.safeParse(jsonOf(body)).data;
+  return requestSchema.safeParse(tryParseJson(body)).data;
 }
 
 /** Length of the header (u32, little-endian), the header as JSON, the page. */
@@ -72,14 +73,6 @@ export function decodeMoveAnswer(bytes: Buffer): MoveAnswer | undefined {
   if (bytes.length < 4) return undefined;
   const end = 4 + bytes.readUInt32LE(0);
   if (end > bytes.length) return undefined;
-  const header = headerSchema.safeParse(jsonOf(bytes.subarray(4, end))).data;
+  const header = headerSchema.safeParse(tryParseJson(bytes.subarray(4, end))).data;
   return header === undefined ? undefined : { ...header, body: bytes.subarray(end) };
-}
-
-function jsonOf(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString('utf8'));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, delay, type Timer } from '../../core/time/index.ts';
 import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema } from '../state/index.ts';
@@ -103,7 +104,7 @@ export class Taker {
   async #takeImage(): Promise<SessionImage> {
     const pages: Buffer[] = [];
     for await (const page of this.#pages('session', () => pages.splice(0))) pages.push(page);
-    const parsed = sessionImageSchema.safeParse(jsonOf(Buffer.concat(pages)));
+    const parsed = sessionImageSchema.safeParse(tryParseJson(Buffer.concat(pages)));
     if (parsed.success) return parsed.data;
     throw new LatticeError('LINK_PROTOCOL', `The session "${clientIdOf(this.#options.clientId)}" came with faults.`);
   }
@@ -174,13 +175,5 @@ export class Taker {
     if (this.#isReady) return;
     this.#isReady = true;
     this.#options.onReady();
-  }
-}
-
-function jsonOf(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString('utf8'));
-  } catch {
-    return undefined;
   }
 }

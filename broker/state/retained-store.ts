@@ -1,7 +1,7 @@
 import { SHARD_COUNT, shardOfTopic } from '../../core/wire/index.ts';
+import { FilterTree } from '../filters/index.ts';
 import { Deque } from './deque.ts';
 import type { Qos } from './message.ts';
-import { TopicTree } from './topic-tree.ts';
 
 /** A retained message with the stamp that decides between two. An empty payload is a tombstone. */
 export interface Retained {
@@ -38,7 +38,7 @@ export class RetainedStore {
   readonly #bounds: RetainedBounds;
   readonly #entries = new Map<string, Retained>();
   /** By shard, since gateways ask for one shard after the other; the last has what is in none. */
-  readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new TopicTree<Retained>());
+  readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
   readonly #tombstones = new Deque<Retained>();
   #liveCount = 0;
   #refused = 0;
@@ -153,13 +153,13 @@ export class RetainedStore {
   }
 
   *matching(filter: string): Generator<Retained> {
-    if (/[+#]/.test(filter)) for (const tree of this.#live) yield* tree.match(filter);
-    else yield* this.#treeOf(filter).match(filter);
+    if (/[+#]/.test(filter)) for (const tree of this.#live) yield* tree.matchedBy(filter);
+    else yield* this.#treeOf(filter).matchedBy(filter);
   }
 
   /** Those of the devices of one shard, 0 to 63. */
   matchingIn(shard: number, filter: string): Generator<Retained> {
-    return (this.#live[shard] as TopicTree<Retained>).match(filter);
+    return (this.#live[shard] as FilterTree<Retained>).matchedBy(filter);
   }
 
   /** All of them, tombstones included. */
@@ -171,8 +171,8 @@ export class RetainedStore {
     for (const listener of this.#listeners) listener(gone, come);
   }
 
-  #treeOf(topic: string): TopicTree<Retained> {
-    return this.#live[shardOfTopic(topic) ?? SHARD_COUNT] as TopicTree<Retained>;
+  #treeOf(topic: string): FilterTree<Retained> {
+    return this.#live[shardOfTopic(topic) ?? SHARD_COUNT] as FilterTree<Retained>;
   }
 
   #bury(tombstone: Retained): void {

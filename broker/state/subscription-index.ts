@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../core/collections/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../core/wire/index.ts';
 import { FilterTrie } from './filter-trie.ts';
 import type { Qos } from './message.ts';
@@ -121,11 +122,7 @@ export class SubscriptionIndex<S> {
   #place(filter: string): { trie: FilterTrie<S>; filter: string; shard?: number | '+' } {
     const sharded = parseShardFilter(filter);
     if (sharded === undefined) return { trie: this.#plain, filter };
-    let trie = this.#shards.get(sharded.shard);
-    if (trie === undefined) {
-      trie = new FilterTrie<S>();
-      this.#shards.set(sharded.shard, trie);
-    }
+    const trie = getOrCreate(this.#shards, sharded.shard, () => new FilterTrie<S>());
     return { trie, filter: sharded.filter, shard: sharded.shard };
   }
 }

@@ -3,4 +3,4 @@ export { ByteReader } from './byte-reader.ts';
 export { type ByteEntry, ByteTable, isKey } from './byte-table.ts';
 export { ByteWriter } from './byte-writer.ts';
 export { FrameCutter } from './frame-cutter.ts';
-export { tryParseJson } from './json.ts';
+export { decodeJson, tryParseJson } from './json.ts';

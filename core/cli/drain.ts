@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
+import { tryParseJson } from '../bytes/index.ts';
 import { EXIT, LatticeError } from '../errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../mesh/index.ts';
 import { type Clock, delay, systemClock } from '../time/index.ts';
@@ -67,7 +68,7 @@ class BrokerRemote {
     this.#commandTopic = commandTopic;
     this.#lost = connectionLost(client);
     client.on('message', (_topic, payload) => {
-      const reply = parseReply(payload.toString());
+      const reply = tryParseJson(payload.toString(), brokerReplySchema);
       if (reply !== undefined) this.#answer(reply);
     });
   }
@@ -101,14 +102,6 @@ class BrokerRemote {
     } finally {
       ended.abort();
     }
-  }
-}
-
-function parseReply(text: string): BrokerReply | undefined {
-  try {
-    return brokerReplySchema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { tryParseJson } from '../bytes/index.ts';
 import { EXIT, LatticeError, messageOf } from '../errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../mesh/index.ts';
 import type { Series } from '../store-client/index.ts';
@@ -130,11 +131,7 @@ async function brokerHealth(
 
 /** Undefined for what is no health: anybody with the right to may have published it. */
 function parseHealth(text: string): Health | undefined {
-  try {
-    return healthSchema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(text, healthSchema);
 }
 
 /** Readings with a number of their own; each is one point, however often it was written. */

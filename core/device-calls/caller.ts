@@ -1,3 +1,4 @@
+import { tryParseJson } from '../bytes/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../errors/index.ts';
 import { type Clock, delay, repeat } from '../time/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../wire/index.ts';
@@ -30,7 +31,7 @@ export class DeviceCaller {
   heard(kind: TopicKind, payload: string): void {
     if (kind === 'availability') this.#available.resolve(payload === 'online');
     if (kind !== 'reply') return;
-    const reply = replyIn(payload);
+    const reply = tryParseJson(payload, deviceReplySchema);
     if (reply !== undefined && reply.id === this.#id) this.#answered.resolve(reply);
   }
 
@@ -64,14 +65,6 @@ export class DeviceCaller {
     const isOnline = await Promise.race([this.#available.promise, silence]);
     if (isOnline === undefined) throw new LatticeError('DEVICE_UNKNOWN', 'The mesh does not know whether it is there.');
     if (!isOnline) throw new LatticeError('DEVICE_OFFLINE', 'It said so itself, or its broker lost it.');
-  }
-}
-
-function replyIn(payload: string): DeviceReply | undefined {
-  try {
-    return deviceReplySchema.safeParse(JSON.parse(payload)).data;
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,5 +1,6 @@
+import { tryParseJson } from '../bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../errors/index.ts';
-import { type Clock, delay } from '../time/index.ts';
+import { type Clock, waitAtMost } from '../time/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceCommandSchema } from '../wire/index.ts';
 import type { Method } from './method.ts';
 import type { CallRecords } from './records.ts';
@@ -37,7 +38,7 @@ export class CallDesk {
 
   /** Takes what came in under `cmd`. What is no call is left alone, since nobody could tell whose answer it is. Never rejects. */
   async take(payload: Uint8Array): Promise<void> {
-    const call = callIn(payload);
+    const call = tryParseJson(payload, deviceCommandSchema);
     // Who asks again while it is being done hears the one answer.
     if (call === undefined || this.#underWay.has(call.id)) return;
     if (this.#underWay.size >= UNDER_WAY_MAX) {
@@ -61,9 +62,7 @@ export class CallDesk {
       reply: refusal(call.id, error),
       afterwards: undefined,
     }));
-    const patience = new AbortController();
-    await Promise.race([answer(reply), delay(clock, ANSWER_TIMEOUT_MS, patience.signal)]);
-    patience.abort();
+    await waitAtMost(clock, ANSWER_TIMEOUT_MS, answer(reply));
     // Whoever asked has its answer: there is nobody left to tell.
     await afterwards?.().catch(() => {});
   }
@@ -98,14 +97,6 @@ export class CallDesk {
     const lateMs = (this.#options.nowMs() ?? Number.NEGATIVE_INFINITY) - (notAfter ?? Number.POSITIVE_INFINITY);
     if (!(lateMs > 0)) return;
     throw new LatticeError('DEVICE_CALL_LATE', `By the device's clock it came ${Math.ceil(lateMs)} ms too late.`);
-  }
-}
-
-function callIn(payload: Uint8Array): DeviceCommand | undefined {
-  try {
-    return deviceCommandSchema.safeParse(JSON.parse(Buffer.from(payload).toString('utf8'))).data;
-  } catch {
-    return undefined;
   }
 }
 

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import { connect, type IClientOptions, MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import type { Random } from '../random/index.ts';
-import { type Clock, delay, type Timer } from '../time/index.ts';
+import { type Clock, type Timer, waitAtMost } from '../time/index.ts';
 import { BROKERS_TOPIC, type DeviceMeta, meshTopic, type TopicKind } from '../wire/index.ts';
 import { connectError, isTurnedAway } from './connect-error.ts';
 import type { ConnectGate } from './connect-gate.ts';
@@ -126,12 +126,10 @@ export class DeviceLink implements Link {
   async stop(): Promise<void> {
     if (this.#stopping.signal.aborted) return this.#running;
     if (this.isUp) {
-      const timeout = new AbortController();
       const said = new Promise<void>((resolve) => {
         this.publish('availability', 'offline', { qos: 1, retain: true }, resolve);
       });
-      await Promise.race([said, delay(this.#options.clock, OFFLINE_TIMEOUT_MS, timeout.signal)]);
-      timeout.abort();
+      await waitAtMost(this.#options.clock, OFFLINE_TIMEOUT_MS, said);
     }
     this.#stopping.abort();
     this.#roaming.stop();

@@ -1,2 +1,2 @@
-export { type MetricsPage, metricsPage } from './metrics-page.ts';
+export { addCounter, addGauge, type MetricsPage, metricsPage } from './metrics-page.ts';
 export { letReadersIn } from './readers.ts';

@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Registry } from 'prom-client';
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 
 /** A page for Prometheus. */
 export interface MetricsPage {
@@ -22,4 +22,12 @@ export function metricsPage(fill: (registry: Registry) => void | Promise<void>):
       return pages.join('\n');
     },
   };
+}
+
+export function addCounter(registry: Registry, name: string, help: string, labelNames: string[] = []): Counter {
+  return new Counter({ name, help, labelNames, registers: [registry] });
+}
+
+export function addGauge(registry: Registry, name: string, help: string, labelNames: string[] = []): Gauge {
+  return new Gauge({ name, help, labelNames, registers: [registry] });
 }

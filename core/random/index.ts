@@ -1,1 +1,1 @@
-export { type Random, seededRandom, systemRandom } from './random.ts';
+export { type Random, randomDigits, seededRandom, systemRandom } from './random.ts';

@@ -76,3 +76,9 @@ class SeededRandom implements Random {
 export function systemRandom(): Random {
   return seededRandom(randomBytes(16).toString('hex'));
 }
+
+/** Text for an identifier: `draws` random numbers below `limit`, each in the radix and padded to the same width. */
+export function randomDigits(random: Random, draws: number, radix: number, limit = 2 ** 32): string {
+  const width = (limit - 1).toString(radix).length;
+  return Array.from({ length: draws }, () => random.below(limit).toString(radix).padStart(width, '0')).join('');
+}

@@ -54,3 +54,21 @@ export function repeat(clock: Clock, intervalMs: number, callback: () => void | 
     },
   };
 }
+
+/** Waits for the work, but no longer than timeoutMs, and leaves no timer behind. Rejects when the work does in that time. */
+export async function waitAtMost(clock: Clock, timeoutMs: number, work: unknown): Promise<void> {
+  const over = new AbortController();
+  try {
+    await Promise.race([work, delay(clock, timeoutMs, over.signal)]);
+  } finally {
+    over.abort();
+  }
+}
+
+/** Resolves once the signal has aborted. */
+export function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener('abort', () => resolve(), { once: true });
+  });
+}

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../bytes/index.ts';
 import { brokerUrlSchema } from './broker-url.ts';
 import { isMeshName } from './topics.ts';
 
@@ -43,17 +44,9 @@ export function parseBrokerList(payload: Uint8Array): BrokerList | undefined {
   const text = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('utf8');
   const before = known.get(text);
   if (before !== undefined) return before;
-  const list = parsed(text);
+  const list = tryParseJson(text, brokerListSchema);
   if (list === undefined) return undefined;
   if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value as string);
   known.set(text, list);
   return list;
-}
-
-function parsed(text: string): BrokerList | undefined {
-  try {
-    return brokerListSchema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
 }

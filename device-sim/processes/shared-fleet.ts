@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { LatticeError } from '../../core/errors/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { systemClock, waitAtMost } from '../../core/time/index.ts';
 import type { Fleet, FleetDeps } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
 import { FleetStats, type StatsSnapshot, type Summary } from '../summary/index.ts';
@@ -127,9 +127,7 @@ class PartProcess {
     this.#isStopping = true;
     const exited = once(this.#child, 'exit');
     this.say({ type: 'stop' });
-    const patience = new AbortController();
-    await Promise.race([exited, delay(systemClock, STOP_TIMEOUT_MS, patience.signal)]);
-    patience.abort();
+    await waitAtMost(systemClock, STOP_TIMEOUT_MS, exited);
     this.kill();
   }
 

@@ -1,35 +1,27 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge } from '../../core/http/index.ts';
 import type { Summary } from './fleet-stats.ts';
 import type { Percentiles } from './latencies.ts';
 
 /** What a fleet tells Prometheus while it runs. */
 export function fillMetrics(registry: Registry, summary: Summary): void {
-  const registers = [registry];
   const { devices, connected, reconnects, received } = summary;
-  const gauge = new Gauge({ name: 'lattice_sim_devices', help: 'Simulated devices', labelNames: ['state'], registers });
+  const gauge = addGauge(registry, 'lattice_sim_devices', 'Simulated devices', ['state']);
   gauge.set({ state: 'up' }, connected);
   gauge.set({ state: 'down' }, devices - connected);
-  new Counter({ name: 'lattice_sim_reconnects_total', help: 'Connections made again', registers }).inc(reconnects);
+  addCounter(registry, 'lattice_sim_reconnects_total', 'Connections made again').inc(reconnects);
   const { sent, acknowledged, unconfirmed, dropped } = summary;
-  const readings = new Counter({
-    ...{ name: 'lattice_sim_readings_total', help: 'Readings, by what became of them', registers },
-    labelNames: ['fate'],
-  });
+  const readings = addCounter(registry, 'lattice_sim_readings_total', 'Readings, by what became of them', ['fate']);
   for (const [fate, count] of Object.entries({ sent, acknowledged, unconfirmed, dropped }))
     readings.inc({ fate }, count);
-  const waiting = new Gauge({
-    ...{ name: 'lattice_sim_readings', help: 'Readings, by what they wait for', registers },
-    labelNames: ['state'],
-  });
+  const waiting = addGauge(registry, 'lattice_sim_readings', 'Readings, by what they wait for', ['state']);
   waiting.set({ state: 'outstanding' }, summary.outstanding);
-  const latency = new Gauge({
-    ...{
-      name: 'lattice_sim_latency_seconds',
-      help: 'From the device to the broker and back, or to a subscriber',
-      registers,
-    },
-    labelNames: ['way', 'quantile'],
-  });
+  const latency = addGauge(
+    registry,
+    'lattice_sim_latency_seconds',
+    'From the device to the broker and back, or to a subscriber',
+    ['way', 'quantile'],
+  );
   const tell = (way: string, { p50, p95, p99 }: Percentiles): void => {
     for (const [quantile, ms] of Object.entries({ 0.5: p50, 0.95: p95, 0.99: p99 }))
       latency.set({ way, quantile }, ms / 1_000);

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { delay } from '../../core/time/index.ts';
+import { aborted, delay } from '../../core/time/index.ts';
 import type { AgreementStatus } from '../../core/wire/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
@@ -107,7 +107,7 @@ export class EtcdAgreement implements Agreement {
         try {
           const leadership = await election.campaign(session, name, { signal });
           this.#leadership.set(leadership.fencingToken);
-          await ended(leadership.lost, signal);
+          await aborted(AbortSignal.any([leadership.lost, signal]));
         } finally {
           this.#leadership.set(undefined);
           await session.close();
@@ -119,12 +119,4 @@ export class EtcdAgreement implements Agreement {
       }
     }
   }
-}
-
-function ended(...signals: AbortSignal[]): Promise<void> {
-  const any = AbortSignal.any(signals);
-  return new Promise((resolve) => {
-    if (any.aborted) resolve();
-    else any.addEventListener('abort', () => resolve(), { once: true });
-  });
 }

@@ -1,4 +1,5 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge } from '../../core/http/index.ts';
 import { type Alert, meshTopic, type StampedReading } from '../../core/wire/index.ts';
 import type { AnomaliesConfig } from './config.ts';
 import { Detector } from './detector.ts';
@@ -36,13 +37,12 @@ export class Alerts {
   fillMetrics(registry: Registry): void {
     if (this.#detector === undefined) return;
     const { alerts, devices, unwatched } = this.#detector;
-    const count = (name: string, help: string, value: number): void =>
-      new Counter({ name, help, registers: [registry] }).inc(value);
+    const count = (name: string, help: string, value: number): void => addCounter(registry, name, help).inc(value);
     count('lattice_alerts_total', 'Alerts that this gateway has raised', alerts);
     count('lattice_alerts_unsaid_total', 'Messages of alerts that found no broker', this.#unsaid);
     count('lattice_alerts_unwatched_readings_total', 'Readings of devices beyond anomalies.devicesMax', unwatched);
     const help = 'Devices whose readings are watched';
-    new Gauge({ name: 'lattice_alerts_devices', help, registers: [registry] }).set(devices);
+    addGauge(registry, 'lattice_alerts_devices', help).set(devices);
   }
 
   #publish(site: string, device: string, alert: Alert): void {

@@ -1,4 +1,5 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge } from '../../core/http/index.ts';
 import { type MembershipStatus, memberStateSchema } from '../../core/wire/index.ts';
 
 const HELP: Record<string, string> = {
@@ -23,16 +24,12 @@ const HELP: Record<string, string> = {
 
 /** Puts into a registry which gateways seem to be there, and what it took to know. */
 export function fillMembershipMetrics(registry: Registry, membership: MembershipStatus): void {
-  const registers = [registry];
   const gauge = (name: string, help: string, value: number): void => {
-    new Gauge({ name: `lattice_membership_${name}`, help, registers }).set(value);
+    addGauge(registry, `lattice_membership_${name}`, help).set(value);
   };
-  const members = new Gauge({
-    name: 'lattice_membership_members',
-    help: 'Gateways that are agreed on, by how they seem',
-    labelNames: ['state'],
-    registers,
-  });
+  const members = addGauge(registry, 'lattice_membership_members', 'Gateways that are agreed on, by how they seem', [
+    'state',
+  ]);
   for (const state of memberStateSchema.options) {
     members.set({ state }, membership.members.filter((member) => member.state === state).length);
   }
@@ -42,13 +39,8 @@ export function fillMembershipMetrics(registry: Registry, membership: Membership
   gauge('queued_updates', 'Updates that wait to be passed on', membership.counters['queued'] ?? 0);
   for (const [key, help] of Object.entries(HELP)) {
     const name = `lattice_membership_${key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}_total`;
-    new Counter({ name, help, registers }).inc(membership.counters[key] ?? 0);
+    addCounter(registry, name, help).inc(membership.counters[key] ?? 0);
   }
-  const refused = new Counter({
-    name: 'lattice_membership_refused_total',
-    help: 'Packets that were refused',
-    labelNames: ['reason'],
-    registers,
-  });
+  const refused = addCounter(registry, 'lattice_membership_refused_total', 'Packets that were refused', ['reason']);
   for (const [reason, count] of Object.entries(membership.refused)) refused.inc({ reason }, count);
 }

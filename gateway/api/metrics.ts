@@ -1,4 +1,5 @@
-import { Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addGauge } from '../../core/http/index.ts';
 import type { GatewayStatus, ShardsStatus } from '../../core/wire/index.ts';
 import { fillMembershipMetrics } from './membership-metrics.ts';
 import { fillStateMetrics } from './state-metrics.ts';
@@ -8,7 +9,7 @@ import { fillTimeMetrics } from './time-metrics.ts';
 /** Puts one status of a gateway into a registry. */
 export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   const gauge = (name: string, help: string, value: (status: GatewayStatus) => number): void => {
-    new Gauge({ name: `lattice_gateway_${name}`, help, registers: [registry] }).set(value(status));
+    addGauge(registry, `lattice_gateway_${name}`, help).set(value(status));
   };
   gauge('readings_sent', 'Readings that devices have numbered', ({ account }) => account.sent);
   gauge('readings_stored', 'Readings that the store has', ({ account }) => account.stored);

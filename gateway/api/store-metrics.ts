@@ -1,11 +1,11 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge } from '../../core/http/index.ts';
 import type { GatewayStatus } from '../../core/wire/index.ts';
 
 /** What a gateway knows of each store that it copies to. */
 export function fillStoreMetrics(registry: Registry, stores: NonNullable<GatewayStatus['stores']>): void {
   const gauge = (name: string, help: string, value: (store: (typeof stores)[number]) => number): void => {
-    const registers = [registry];
-    const each = new Gauge({ name: `lattice_gateway_store_${name}`, help, labelNames: ['store'], registers });
+    const each = addGauge(registry, `lattice_gateway_store_${name}`, help, ['store']);
     for (const store of stores) each.set({ store: store.name }, value(store));
   };
   gauge('target_up', '1 when this store took the last write', ({ isUp }) => Number(isUp));
@@ -20,13 +20,7 @@ export function fillStoreMetrics(registry: Registry, stores: NonNullable<Gateway
 /** What the leader has copied from one store to another. */
 export function fillRepairMetrics(registry: Registry, repairs: NonNullable<GatewayStatus['repairs']>): void {
   const counter = (name: string, help: string, value: (repair: (typeof repairs)[number]) => number): void => {
-    const registers = [registry];
-    const each = new Counter({
-      name: `lattice_gateway_repair_${name}_total`,
-      help,
-      labelNames: ['from', 'to'],
-      registers,
-    });
+    const each = addCounter(registry, `lattice_gateway_repair_${name}_total`, help, ['from', 'to']);
     for (const one of repairs) each.inc({ from: one.from, to: one.to }, value(one));
   };
   counter('windows_compared', 'Windows of time and device that two stores were asked for', ({ compared }) => compared);

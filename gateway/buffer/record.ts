@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { asBuffer } from '../../core/bytes/index.ts';
+import { asBuffer, tryParseJson } from '../../core/bytes/index.ts';
 import {
   type Gap,
   gapSchema,
@@ -67,7 +67,7 @@ export function decodeRecord(bytes: Uint8Array): BufferRecord {
   } catch {
     return { type: 'unreadable', bytes };
   }
-  const value = parseStored(bytes);
+  const value = tryParseJson(bytes, stored);
   if (value === undefined) return { type: 'unreadable', bytes };
   if ('r' in value) {
     const [site, device, boot, seq, tsMs, timeQuality, tieBreak] = value.r;
@@ -89,15 +89,6 @@ export function decodeRecord(bytes: Uint8Array): BufferRecord {
   }
   if ('l' in value) return { type: 'linkgap', site: value.l, gap: value.linkGap };
   return { type: 'health', site: value.h, health: value.health };
-}
-
-function parseStored(bytes: Uint8Array): z.output<typeof stored> | undefined {
-  try {
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
-    return stored.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
 }
 
 function toStored(record: Readable): z.input<typeof stored> {

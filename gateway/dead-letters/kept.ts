@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { type DurableLog, openLog } from '../../core/log/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { IntervalSet } from '../account/index.ts';
@@ -117,17 +118,9 @@ async function* entriesOf(log: DurableLog, from: number): AsyncGenerator<Entry> 
   let position = from;
   for (;;) {
     const records = await log.read(position, READ_BYTES);
-    for (const { position: id, payload } of records) yield { id, entry: entryIn(payload) };
+    for (const { position: id, payload } of records) yield { id, entry: tryParseJson(payload, entrySchema) };
     const last = records.at(-1);
     if (last === undefined) return;
     position = last.position + 1;
-  }
-}
-
-function entryIn(payload: Uint8Array): z.output<typeof entrySchema> | undefined {
-  try {
-    return entrySchema.safeParse(JSON.parse(Buffer.from(payload).toString('utf8'))).data;
-  } catch {
-    return undefined;
   }
 }

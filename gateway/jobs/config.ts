@@ -11,5 +11,3 @@ export const jobsConfigSchema = z.strictObject({
   rollups: schedule.default('* * * * *').describe('Computes minute and hour rollups in the embedded store.'),
   'store-usage': schedule.default('0 * * * *').describe('Records store usage in the measurement lattice_store.'),
 });
-
-export type JobsConfig = z.output<typeof jobsConfigSchema>;

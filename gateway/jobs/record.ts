@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import type { CallOptions, Coordinator, KeyValue } from '../coordination/index.ts';
 
 const JOBS_PREFIX = 'lattice/jobs/';
@@ -28,11 +29,7 @@ export type JobRecord = z.infer<typeof jobRecordSchema>;
 /** Undefined when there is none, or none that this version can read. */
 export function jobRecordIn(found: KeyValue | undefined): JobRecord | undefined {
   if (found === undefined) return undefined;
-  try {
-    return jobRecordSchema.safeParse(JSON.parse(found.value)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(found.value, jobRecordSchema);
 }
 
 /** The records of a site's jobs, by name. */

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { aborted, type Clock, delay } from '../../core/time/index.ts';
 import type { FencingToken } from '../../core/wire/index.ts';
 import { type Coordinator, claimFence, retrying } from '../coordination/index.ts';
 import { cronSchedule, type Schedule } from './schedule.ts';
@@ -140,13 +140,6 @@ export class JobRunner {
       this.#running = [];
     }
   }
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
 }
 
 function noCounts(): JobCounters {

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { type Span, union } from '../../core/time/index.ts';
 import type { FencingToken } from '../../core/wire/index.ts';
 import { type CallOptions, type Coordinator, fencedTransaction, isHolder } from '../coordination/index.ts';
@@ -30,7 +31,9 @@ export async function addTouched(
   const key = `${TOUCHED_PREFIX}${gateway}`;
   for (;;) {
     const found = await group.get(key, options);
-    const value = JSON.stringify(union(found === undefined ? [] : (parsed(spansSchema, found.value) ?? []), spans));
+    const value = JSON.stringify(
+      union(found === undefined ? [] : (tryParseJson(found.value, spansSchema) ?? []), spans),
+    );
     const { succeeded } = await group.transaction(
       {
         compare: [{ key, target: 'modRevision', op: '=', value: found?.modRevision ?? 0 }],
@@ -46,7 +49,7 @@ export async function addTouched(
 /** What is pending; undefined when nothing ever was, or nothing that this version can read. */
 export async function readPending(group: Group, options: CallOptions): Promise<Pending | undefined> {
   const found = await group.get(PENDING_KEY, options);
-  return found && parsed(pendingSchema, found.value);
+  return found && tryParseJson(found.value, pendingSchema);
 }
 
 /** Rejects with FENCED when there is a later leader. */
@@ -69,7 +72,7 @@ export async function takeTouched(
   for (;;) {
     const { keyValues } = await group.range({ prefix: TOUCHED_PREFIX }, options);
     if (keyValues.length === 0) return pending;
-    const touched = keyValues.flatMap(({ value }) => parsed(spansSchema, value) ?? []);
+    const touched = keyValues.flatMap(({ value }) => tryParseJson(value, spansSchema) ?? []);
     const next = { ...pending, '1m': union(pending['1m'], touched) };
     const { succeeded } = await group.transaction(
       {
@@ -91,11 +94,3 @@ export async function takeTouched(
 }
 
 const putPending = (pending: Pending) => ({ op: 'put', key: PENDING_KEY, value: JSON.stringify(pending) }) as const;
-
-function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
-  try {
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
-}

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import {
   decisionKey,
@@ -99,11 +100,7 @@ async function outcomeOf(
 
 /** Undefined when it is none that this version knows: a site may run a later one. */
 function recordIn<T>(schema: z.ZodType<T>, value: string): T | undefined {
-  try {
-    return schema.safeParse(JSON.parse(value)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(value, schema);
 }
 
 function stateOf(outcome: Outcome | 'unreadable' | undefined, isSeen: boolean): PendingChange['state'] {

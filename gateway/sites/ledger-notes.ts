@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../coordination/index.ts';
@@ -107,9 +108,5 @@ const removalOf = (key: string) => ({ op: 'delete', range: { key } }) as const;
 function noteIn({ value }: KeyValue): LedgerNote | undefined {
   // No entry takes it, and those behind it would wait for ever.
   if (Buffer.byteLength(value) > NOTE_BYTES_MAX) return undefined;
-  try {
-    return noteSchema.safeParse(JSON.parse(value)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(value, noteSchema);
 }

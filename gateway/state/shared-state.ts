@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { LatticeError } from '../../core/errors/index.ts';
 import { nodeLogFs } from '../../core/log/index.ts';
+import { randomDigits } from '../../core/random/index.ts';
 import { repeat, type Timer } from '../../core/time/index.ts';
 import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
 import {
@@ -270,11 +271,6 @@ export class SharedState {
 }
 
 function newReplica({ site, name, random }: Pick<SharedStateOptions, 'site' | 'name' | 'random'>): ReplicaId {
-  const life = Array.from({ length: 4 }, () =>
-    random
-      .below(36 ** 2)
-      .toString(36)
-      .padStart(2, '0'),
-  ).join('');
+  const life = randomDigits(random, 4, 36, 36 ** 2);
   return `${site}/${name}~${life}`;
 }

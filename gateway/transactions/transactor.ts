@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Random } from '../../core/random/index.ts';
+import { type Random, randomDigits } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { STATE_LIMITS } from '../coordination/state/index.ts';
 import type { Compare } from '../coordination/types.ts';
@@ -129,10 +129,5 @@ function committed(id: string, { outcome, reason, pendingSites }: Finished): Com
 
 /** 128 bits, in hexadecimal: nobody else has it. */
 export function randomId(random: Random): string {
-  return Array.from({ length: 4 }, () =>
-    random
-      .below(2 ** 32)
-      .toString(16)
-      .padStart(8, '0'),
-  ).join('');
+  return randomDigits(random, 4, 16);
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { SetHash } from '../set-hash.ts';
 import { FILTERS_MAX, type InterestFrame, type InterestVersion, interestFrames } from './frame.ts';
 import { InterestRoutes, type TopicRoute } from './interest-routes.ts';
@@ -61,11 +62,7 @@ export class InterestTable {
   apply(frame: InterestFrame): Application {
     const { node, boot, version, base, hash } = frame;
     if (boot !== this.#bootOf(node)) return 'foreign';
-    let interest = this.#interests.get(node);
-    if (interest === undefined) {
-      interest = new Interest();
-      this.#interests.set(node, interest);
-    }
+    const interest = getOrCreate(this.#interests, node, () => new Interest());
     const isSameBoot = interest.boot === boot;
     if (isSameBoot && version < interest.version) return 'known';
     if (isSameBoot && version === interest.version && hash === interest.hash.hex) return 'known';

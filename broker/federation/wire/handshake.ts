@@ -1,5 +1,6 @@
-import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
+import { createHmac, hkdfSync } from 'node:crypto';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { equalSecrets } from '../../../core/identity/index.ts';
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
 import { LINK_PROTOCOL_VERSION, linkProtocolError } from './protocol.ts';
 
@@ -95,13 +96,13 @@ export class Handshake {
     this.#claimed = peer.node;
     const objection = this.#options.objection(peer);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
-    if (!isSame(proof, this.#proof('listener', peer))) return wrongSecret(peer.node);
+    if (!equalSecrets(proof, this.#proof('listener', peer))) return wrongSecret(peer.node);
     this.#peer = peer;
     return { send: [{ type: 'auth', proof: this.#proof('dialer', peer) }] };
   }
 
   #onAuth(proof: string, peer: LinkIdentity): HandshakeStep {
-    if (!isSame(proof, this.#proof('dialer', peer))) return wrongSecret(peer.node);
+    if (!equalSecrets(proof, this.#proof('dialer', peer))) return wrongSecret(peer.node);
     return { send: [{ type: 'welcome' }], peer };
   }
 
@@ -126,9 +127,4 @@ function wrongSecret(node: string): HandshakeStep {
 function refusal(error: LatticeError): HandshakeStep {
   const code = error.code === 'LINK_REFUSED' ? 'LINK_REFUSED' : 'LINK_PROTOCOL';
   return { send: [{ type: 'refuse', code, reason: error.message.slice(0, 500) }], refused: error };
-}
-
-function isSame(one: string, other: string): boolean {
-  const [a, b] = [Buffer.from(one), Buffer.from(other)];
-  return a.length === b.length && timingSafeEqual(a, b);
 }

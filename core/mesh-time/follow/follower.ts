@@ -1,4 +1,4 @@
-import type { Random } from '../../random/index.ts';
+import { type Random, randomDigits } from '../../random/index.ts';
 import { type Estimate, LineTracker } from '../line-tracker.ts';
 import { type MeshTime, type Quality, SlewedClock, type TimeKind } from '../slewed-clock.ts';
 import type { TimeAnswer, TimeQuestion } from './messages.ts';
@@ -201,12 +201,7 @@ export class TimeFollower {
 
   /** 64 bits in hex. */
   #newId(): string {
-    const part = (): string =>
-      this.#random
-        .below(2 ** 32)
-        .toString(16)
-        .padStart(8, '0');
-    return part() + part();
+    return randomDigits(this.#random, 2, 16);
   }
 
   #note(note: FollowerNote): void {

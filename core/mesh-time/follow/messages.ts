@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../bytes/index.ts';
 import type { TimeKind } from '../slewed-clock.ts';
 
 /*
@@ -68,10 +69,5 @@ export function decodeTimeAnswer(payload: Uint8Array): TimeAnswer | undefined {
 
 function parsed<T>(schema: z.ZodType<T>, payload: Uint8Array, bytesMax: number): T | undefined {
   if (payload.byteLength > bytesMax) return undefined;
-  try {
-    const text = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('utf8');
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(payload, schema);
 }

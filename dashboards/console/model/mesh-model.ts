@@ -1,3 +1,4 @@
+import { decodeJson } from '../../../core/bytes/index.ts';
 import {
   type BrokerHealth,
   type ClockStatus,
@@ -131,16 +132,16 @@ export class MeshModel {
           this.devices.reading(parsed.device, parseReading(payload, now.wallMs), now);
           return;
         case 'meta':
-          this.devices.meta(parsed.device, deviceMetaSchema.parse(jsonOf(payload)), now);
+          this.devices.meta(parsed.device, deviceMetaSchema.parse(decodeJson(payload)), now);
           return;
         case 'availability':
           this.#availability(parsed.device, Buffer.from(payload).toString('utf8'), now);
           return;
         case 'health':
-          this.#health(jsonOf(payload), now);
+          this.#health(decodeJson(payload), now);
           return;
         case 'deadletter':
-          this.#deadLetters.add(parsed.device, deadLetterSchema.parse(jsonOf(payload)));
+          this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
           return;
         case 'access':
         case 'gap':
@@ -263,8 +264,4 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
       dropped: link.dropped,
     })),
   };
-}
-
-function jsonOf(payload: Uint8Array): unknown {
-  return JSON.parse(Buffer.from(payload).toString('utf8'));
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 
 /*
  * What master and members tell each other, on the gateways' transport or, where there is none, by MQTT. What is measured goes another
@@ -77,9 +78,5 @@ export function encodeClockMessage(message: ClockMessage): Buffer {
 
 /** Undefined when it is no such message. */
 export function decodeClockMessage(bytes: Uint8Array): ClockMessage | undefined {
-  try {
-    return clockMessageSchema.safeParse(JSON.parse(Buffer.from(bytes).toString('utf8'))).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(bytes, clockMessageSchema);
 }

@@ -11,7 +11,6 @@ export const deviceTimeSchema = z.strictObject({
     .optional()
     .describe('UDP listener. Default: time is served over MQTT only.'),
 });
-export type DeviceTimeConfig = z.output<typeof deviceTimeSchema>;
 
 /** Mesh time at a moment of the machine's monotonic clock; of kind `none` while this gateway has none. */
 export type MeshAt = (monotonicMs: number) => MeshTime & { kind: TimeKind };

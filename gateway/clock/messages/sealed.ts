@@ -1,5 +1,6 @@
 import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { type ClockMessage, clockMessageSchema } from '../core/index.ts';
 
 /*
@@ -44,11 +45,7 @@ export function unseal(key: Buffer, bytes: Uint8Array): Sealed | undefined {
   if (!isSealed(bytes) || bytes.length < HEAD_BYTES || bytes.length > SEALED_BYTES_MAX) return undefined;
   const body = bytes.subarray(HEAD_BYTES);
   if (!timingSafeEqual(bytes.subarray(MAGIC.length, HEAD_BYTES), tagOf(key, body))) return undefined;
-  try {
-    return envelopeSchema.safeParse(JSON.parse(Buffer.from(body).toString('utf8'))).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(body, envelopeSchema);
 }
 
 function tagOf(key: Buffer, body: Uint8Array): Buffer {

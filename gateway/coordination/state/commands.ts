@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { asBuffer } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { ErrorCode } from '../../../core/errors/index.ts';
 import type { Lease, TransactionResult } from '../types.ts';
 import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from './limits.ts';
@@ -94,11 +94,5 @@ export function encodeRequest(request: Request): Uint8Array {
 
 /** The request, or undefined when the bytes are none. */
 export function decodeRequest(bytes: Uint8Array): Request | undefined {
-  let json: unknown;
-  try {
-    json = JSON.parse(asBuffer(bytes).toString());
-  } catch {
-    return undefined;
-  }
-  return requestSchema.safeParse(json).data;
+  return tryParseJson(bytes, requestSchema);
 }

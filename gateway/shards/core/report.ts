@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 
 export const loadReportSchema = z.object({
   /** Readings that it takes in or keeps as a stand-by, per second. */
@@ -22,11 +23,7 @@ export type ShardReport = z.infer<typeof shardReportSchema>;
 
 /** Undefined for what is no report of this version. */
 export function decodeReport(text: string): ShardReport | undefined {
-  try {
-    return shardReportSchema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(text, shardReportSchema);
 }
 
 /** Whether a gateway gets the readings of a shard that it was asked to get by the map of epoch `since` or a later one. */

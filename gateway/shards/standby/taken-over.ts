@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { writeFileAtomic } from '../../../core/files/index.ts';
 
 const takenSchema = z.array(z.tuple([z.int().min(0).max(63), z.int().min(0)]));
@@ -21,13 +22,7 @@ export class TakenOver {
   /** `nextPosition`: of the log; positions beyond it are given again. What cannot be read is taken once more. */
   static async load(path: string, nextPosition: number): Promise<TakenOver> {
     const text = await readFile(path, 'utf8').catch(() => '[]');
-    let json: unknown;
-    try {
-      json = JSON.parse(text);
-    } catch {
-      json = [];
-    }
-    const known = takenSchema.safeParse(json).data ?? [];
+    const known = tryParseJson(text, takenSchema) ?? [];
     return new TakenOver(
       path,
       known.map(([shard, below]) => [shard, Math.min(below, nextPosition)]),

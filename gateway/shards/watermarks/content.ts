@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { type DeviceFates, deviceFatesSchema } from '../../account/index.ts';
 
 /** Of one watermark. A shard of more devices than fit goes without; its stand-by then keeps all that its log has room for. */
@@ -26,10 +27,5 @@ export function encodeWatermark({ settledMs, devices }: Watermark): Uint8Array |
 /** Undefined for what is none of this version: nothing of it is believed then. */
 export function decodeWatermark(bytes: Uint8Array): Watermark | undefined {
   if (bytes.length > WATERMARK_BYTES_MAX) return undefined;
-  try {
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
-    return watermarkSchema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(bytes, watermarkSchema);
 }

@@ -1,4 +1,5 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HLC_COUNTS } from '../../../core/time/index.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
@@ -23,12 +24,7 @@ class Numbering {
   readonly #numbers = new Map<string, number>();
 
   of(name: string): number {
-    let number = this.#numbers.get(name);
-    if (number === undefined) {
-      number = this.names.push(name) - 1;
-      this.#numbers.set(name, number);
-    }
-    return number;
+    return getOrCreate(this.#numbers, name, () => this.names.push(name) - 1);
   }
 }
 
@@ -73,17 +69,8 @@ export function writeEntries(writer: ByteWriter, entries: readonly DeltaEntry[])
   const docs = new Map<string, Map<string, number>>();
   const docNames: DeltaEntry[] = [];
   const docNumbers = entries.map((entry) => {
-    let keys = docs.get(entry.collection);
-    if (keys === undefined) {
-      keys = new Map();
-      docs.set(entry.collection, keys);
-    }
-    let number = keys.get(entry.key);
-    if (number === undefined) {
-      number = docNames.push(entry) - 1;
-      keys.set(entry.key, number);
-    }
-    return number;
+    const keys = getOrCreate(docs, entry.collection, () => new Map());
+    return getOrCreate(keys, entry.key, () => docNames.push(entry) - 1);
   });
   for (const entry of entries) {
     replicas.of(entry.replica);

@@ -59,7 +59,7 @@ function besides(entry: Entry): readonly Dot[] {
   return dots.sort(byDot);
 }
 
-function byDot(one: Dot, other: Dot): number {
+export function byDot(one: Dot, other: Dot): number {
   if (one.replica !== other.replica) return one.replica < other.replica ? -1 : 1;
   return one.counter - other.counter;
 }

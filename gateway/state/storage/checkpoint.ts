@@ -13,6 +13,7 @@ import {
   writeVector,
 } from '../codec/index.ts';
 import {
+  byDot,
   type DeltaEntry,
   deltaEntry,
   type Floor,
@@ -174,11 +175,6 @@ function readHeader(body: Buffer | undefined): CheckpointHeader {
   };
   reader.expectEnd();
   return header;
-}
-
-function byDot(one: DeltaEntry, other: DeltaEntry): number {
-  if (one.replica !== other.replica) return one.replica < other.replica ? -1 : 1;
-  return one.counter - other.counter;
 }
 
 function damaged(detail: string): LatticeError {

@@ -11,7 +11,7 @@ import {
   writeFloor,
   writeVector,
 } from '../codec/index.ts';
-import { type Bucket, DIGEST_FANOUT, dominates, SUM_BYTES, type VersionVector } from '../core/index.ts';
+import { type Bucket, byDot, DIGEST_FANOUT, dominates, SUM_BYTES, type VersionVector } from '../core/index.ts';
 import type { RepairMessage, Report, SyncMessage } from './messages.ts';
 
 const VERSION = 1;
@@ -147,11 +147,6 @@ function writeReport(writer: ByteWriter, { of, vector, at }: Report): void {
 
 function readReport(reader: ByteReader): Report {
   return { of: reader.text(NAME_BYTES_MAX), vector: readVector(reader, fault), at: readVector(reader, fault) };
-}
-
-function byDot(one: { replica: string; counter: number }, other: { replica: string; counter: number }): number {
-  if (one.replica !== other.replica) return one.replica < other.replica ? -1 : 1;
-  return one.counter - other.counter;
 }
 
 function fault(detail: string): LatticeError {

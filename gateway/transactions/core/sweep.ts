@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { KeyValue } from '../../coordination/types.ts';
 import { decisionKey, doneKey, preparedKey, registerKey } from './keys.ts';
 import { outcomeRecordSchema, type Prepared, preparedSchema, registerSchema } from './records.ts';
@@ -28,14 +29,14 @@ export function sweep(seen: Seen, keyValues: KeyValue[], nowMs: number, retainMs
     const ageMs = nowMs - present.get(key)!;
     const id = idIn(key, preparedKey(''));
     if (id !== undefined) {
-      const prepared = parsed(preparedSchema, value);
+      const prepared = tryParseJson(value, preparedSchema);
       if (prepared === undefined) work.damaged.push(key);
       else if (ageMs >= prepared.decideWithinMs) work.recover.push({ id, prepared });
       continue;
     }
     const ended = REMNANTS.map((prefix) => idIn(key, prefix)).find((one) => one !== undefined);
     if (ended === undefined || ageMs < retainMs || present.has(preparedKey(ended))) continue;
-    const participants = parsed(remnantSchema, value)?.participants;
+    const participants = tryParseJson(value, remnantSchema)?.participants;
     if (participants === undefined) work.damaged.push(key);
     else forget.set(ended, { id: ended, participants, keys: [...(forget.get(ended)?.keys ?? []), key] });
   }
@@ -45,12 +46,4 @@ export function sweep(seen: Seen, keyValues: KeyValue[], nowMs: number, retainMs
 
 function idIn(key: string, prefix: string): string | undefined {
   return key.startsWith(prefix) ? key.slice(prefix.length) : undefined;
-}
-
-function parsed<T>(schema: z.ZodType<T>, value: string): T | undefined {
-  try {
-    return schema.parse(JSON.parse(value));
-  } catch {
-    return undefined;
-  }
 }

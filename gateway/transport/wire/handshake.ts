@@ -1,6 +1,7 @@
-import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, hkdfSync } from 'node:crypto';
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { equalSecrets } from '../../../core/identity/index.ts';
 import type { GatewayIdentity } from '../types.ts';
 import { frameFault, TRANSPORT_PROTOCOL_VERSION } from './protocol.ts';
 
@@ -97,7 +98,8 @@ export class DialerHandshake {
     if (frame.type === 'refuse') return { send: [], refused: peerRefused(`${peer.name} refused: ${frame.reason}`) };
     if (frame.type === 'challenge' && this.#keys === undefined) {
       const session = new Session(key, { ...own, nonce }, { ...peer, nonce: frame.nonce });
-      if (!isSame(frame.proof, session.proof('listener'))) return refusal(`${peer.name} has the key of another site.`);
+      if (!equalSecrets(frame.proof, session.proof('listener')))
+        return refusal(`${peer.name} has the key of another site.`);
       const [send, receive] = session.keys();
       this.#keys = { send, receive };
       return { send: [{ type: 'auth', proof: session.proof('dialer') }] };
@@ -122,7 +124,8 @@ export class ListenerHandshake {
     if (frame.type === 'hello' && this.#dialer === undefined) return this.#onHello(frame);
     if (frame.type !== 'auth' || this.#dialer === undefined) return outOfPlace(frame);
     const { peer, session } = this.#dialer;
-    if (!isSame(frame.proof, session.proof('dialer'))) return refusal(`${peer.name} has the key of another site.`);
+    if (!equalSecrets(frame.proof, session.proof('dialer')))
+      return refusal(`${peer.name} has the key of another site.`);
     const [receive, send] = session.keys();
     return { send: [{ type: 'welcome' }], established: { peer, keys: { send, receive } } };
   }
@@ -186,9 +189,4 @@ function refusal(reason: string): HandshakeStep {
 
 function peerRefused(reason: string): LatticeError {
   return new LatticeError('PEER_REFUSED', reason);
-}
-
-function isSame(one: string, other: string): boolean {
-  const [a, b] = [Buffer.from(one), Buffer.from(other)];
-  return a.length === b.length && timingSafeEqual(a, b);
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { FilterTree } from '../../../broker/filters/index.ts';
 import { SubscriptionIndex } from '../../../broker/state/index.ts';
-import { TopicTree } from '../../../broker/state/topic-tree.ts';
 import { filterMatches, shardOfTopic } from '../../../core/wire/index.ts';
 
 const topicLevel = fc.constantFrom('a', 'b', 'c', '', '$x');
@@ -66,7 +66,7 @@ describe('topics by filter', () => {
   it('finds exactly the topics that the filter matches', () => {
     fc.assert(
       fc.property(fc.uniqueArray(topic, { maxLength: 12 }), fc.array(fc.nat(11)), filter, (topics, gone, asked) => {
-        const tree = new TopicTree<string>();
+        const tree = new FilterTree<string>();
         for (const each of topics) tree.set(each, each);
         const left = new Set(topics);
         for (const at of gone) {
@@ -75,7 +75,9 @@ describe('topics by filter', () => {
           tree.delete(each);
           left.delete(each);
         }
-        expect([...tree.match(asked)].sort()).toEqual([...left].filter((each) => filterMatches(asked, each)).sort());
+        expect([...tree.matchedBy(asked)].sort()).toEqual(
+          [...left].filter((each) => filterMatches(asked, each)).sort(),
+        );
       }),
       { numRuns: 1_000 },
     );

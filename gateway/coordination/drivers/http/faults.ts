@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { ERROR_CODES, type ErrorCode, errnoOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { errorSchema } from './wire.ts';
 
@@ -52,14 +53,7 @@ export function answerFault(status: number, text: string, base: string): Fault {
 
 /** The error that a gateway describes; undefined when it describes none. */
 export function errorOf(described: unknown): LatticeError | undefined {
-  let json = described;
-  if (typeof described === 'string') {
-    try {
-      json = JSON.parse(described);
-    } catch {
-      return undefined;
-    }
-  }
+  const json = typeof described === 'string' ? tryParseJson(described) : described;
   const { data } = errorSchema.safeParse(json);
   if (data === undefined || !Object.hasOwn(ERROR_CODES, data.code)) return undefined;
   const code = data.code as ErrorCode;

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { getOrCreate } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import {
   type Column,
@@ -202,22 +203,13 @@ export class OwnMember implements Member {
   }
 
   #versionOf(series: readonly Series[]): string {
-    let version = this.#versions.get(series);
-    if (version === undefined) {
-      version = `${this.#start}/${this.#lists++}`;
-      this.#versions.set(series, version);
-    }
-    return version;
+    return getOrCreate(this.#versions, series, () => `${this.#start}/${this.#lists++}`);
   }
 
   /** Undefined for those that were dropped since. */
   #seriesOf(measurement: Measurement | undefined, ids: readonly number[]): (Series | undefined)[] {
     const all = measurement?.series() ?? [];
-    let byId = this.#byId.get(all);
-    if (byId === undefined) {
-      byId = new Map(all.map((series) => [series.id, series]));
-      this.#byId.set(all, byId);
-    }
+    const byId = getOrCreate(this.#byId, all, () => new Map(all.map((series) => [series.id, series])));
     return ids.map((id) => byId.get(id));
   }
 }

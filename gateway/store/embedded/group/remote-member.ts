@@ -1,3 +1,4 @@
+import { decodeJson } from '../../../../core/bytes/index.ts';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import {
   HttpClient,
@@ -59,11 +60,11 @@ export class RemoteMember implements Member {
 
   schema(isPatient = false): Promise<Schema> {
     const http = isPatient ? this.#patient : this.#quick;
-    return this.#ask('schema', {}, (bytes) => schemaSchema.parse(jsonIn(bytes)), http);
+    return this.#ask('schema', {}, (bytes) => schemaSchema.parse(decodeJson(bytes)), http);
   }
 
   series(place: Place): Promise<SeriesList> {
-    return this.#ask('series', place, (bytes) => seriesSchema.parse(jsonIn(bytes)));
+    return this.#ask('series', place, (bytes) => seriesSchema.parse(decodeJson(bytes)));
   }
 
   columns(request: ColumnsRequest): Promise<SeriesPoints[]> {
@@ -89,7 +90,7 @@ export class RemoteMember implements Member {
       headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
     };
     return this.#send(this.#http, request, (bytes) => {
-      const { dropReason, fencedBy, ...rest } = outcomeSchema.parse(jsonIn(bytes));
+      const { dropReason, fencedBy, ...rest } = outcomeSchema.parse(decodeJson(bytes));
       return {
         ...rest,
         ...(dropReason === undefined ? {} : { dropReason }),
@@ -149,13 +150,9 @@ export class RemoteMember implements Member {
   }
 }
 
-function jsonIn(bytes: Buffer): unknown {
-  return JSON.parse(bytes.toString('utf8'));
-}
-
 function refusalIn(bytes: Buffer): { error: string; code: ErrorCode | undefined } {
   try {
-    const { error, code } = jsonIn(bytes) as { error?: unknown; code?: unknown };
+    const { error, code } = decodeJson(bytes) as { error?: unknown; code?: unknown };
     const isKnown = typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
     return { error: String(error), code: isKnown ? (code as ErrorCode) : undefined };
   } catch (cause) {

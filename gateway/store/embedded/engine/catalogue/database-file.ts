@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
+import { getOrCreate } from '../../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
@@ -206,11 +207,7 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
     if (formOf(db) < FORM) db.exec(`${ROLLUP_TABLE} PRAGMA user_version = ${FORM}`);
     version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
     for (const [name, ...values] of [...changes, ['putState', VERSION, version] as const]) {
-      let statement = statements.get(name);
-      if (statement === undefined) {
-        statement = db.prepare(CHANGES[name]);
-        statements.set(name, statement);
-      }
+      const statement = getOrCreate(statements, name, () => db.prepare(CHANGES[name]));
       statement.run(...values);
     }
     db.exec('COMMIT');

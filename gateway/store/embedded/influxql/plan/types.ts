@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { Measurement } from '../../engine/index.ts';
 import type { BinaryExpr, CallExpr, DataType, Expr, MeasurementSource, RefExpr, Source } from '../ast.ts';
@@ -103,21 +104,11 @@ export class Types {
   }
 
   #measurementsOf(source: MeasurementSource): Measurement[] {
-    let measurements = this.#found.get(source);
-    if (measurements === undefined) {
-      measurements = this.#find(source);
-      this.#found.set(source, measurements);
-    }
-    return measurements;
+    return getOrCreate(this.#found, source, () => this.#find(source));
   }
 
   #tagKeysOf(measurement: Measurement): ReadonlySet<string> {
-    let keys = this.#tagKeys.get(measurement);
-    if (keys === undefined) {
-      keys = new Set(tagKeysIn(measurement.series()));
-      this.#tagKeys.set(measurement, keys);
-    }
-    return keys;
+    return getOrCreate(this.#tagKeys, measurement, () => new Set(tagKeysIn(measurement.series())));
   }
 }
 

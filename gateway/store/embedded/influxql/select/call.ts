@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../../core/collections/index.ts';
 import type { CallExpr, Expr, RefExpr, Source } from '../ast.ts';
 import { accumulatorsFor, isTransform, type Step, type Transformer, transformerFor } from '../functions/index.ts';
 import type { Kind } from '../operators.ts';
@@ -107,11 +108,7 @@ async function computeTransform(call: CallExpr, options: Options, scope: CallSco
   for (const point of input.points) {
     if (point.value === null) continue;
     const key = `${point.name}\0${point.tags.id}`;
-    let transformer = transformers.get(key);
-    if (transformer === undefined) {
-      transformer = transformerFor(call.name, settings);
-      transformers.set(key, transformer);
-    }
+    const transformer = getOrCreate(transformers, key, () => transformerFor(call.name, settings));
     const step = transformer(point as Step);
     if (step !== undefined) points.push({ ...point, ...step, beside: [] });
   }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../../core/collections/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../../engine/index.ts';
 import { compareBytes } from '../../line-protocol/index.ts';
 import type { Page, RefExpr } from '../ast.ts';
@@ -34,11 +35,7 @@ export function groupsOf(measurement: Measurement, options: Options, fields: Fie
     if (condition === false) continue;
     const tagOf = (key: string): string | undefined => series.tags.get(key);
     const dimensions = subsetOf(tagOf, options.dimensions);
-    let group = groups.get(dimensions.id);
-    if (group === undefined) {
-      group = { dimensions, series: [] };
-      groups.set(dimensions.id, group);
-    }
+    const group = getOrCreate(groups, dimensions.id, () => ({ dimensions, series: [] }));
     const keys = options.groupBy.length > 0 ? options.groupBy : options.dimensions;
     group.series.push({ series, condition, tags: subsetOf(tagOf, keys) });
   }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../../core/collections/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr } from '../ast.ts';
 import { isTag } from './condition.ts';
@@ -30,10 +31,5 @@ function wantedTag(expr: Expr | undefined, fields: FieldReader): { tag: string; 
 function indexFor(all: readonly Series[], tag: string): Map<string, Series[]> {
   const known = indexes.get(all) ?? new Map<string, Map<string, Series[]>>();
   indexes.set(all, known);
-  let index = known.get(tag);
-  if (index === undefined) {
-    index = Map.groupBy(all, (series) => series.tags.get(tag) ?? '');
-    known.set(tag, index);
-  }
-  return index;
+  return getOrCreate(known, tag, () => Map.groupBy(all, (series) => series.tags.get(tag) ?? ''));
 }

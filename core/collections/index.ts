@@ -1,0 +1,2 @@
+export { BucketSums } from './bucket-sums.ts';
+export { getOrCreate } from './get-or-create.ts';
