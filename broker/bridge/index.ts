@@ -1,2 +1,2 @@
-export { Bridges, type BridgesOptions } from './bridges.ts';
+export { Bridges } from './bridges.ts';
 export { BRIDGE_SESSION_PREFIX, type BridgePort } from './port.ts';

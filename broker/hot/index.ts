@@ -1,1 +1,1 @@
-export { HotPath, type HotPathOptions } from './hot-path.ts';
+export { HotPath } from './hot-path.ts';

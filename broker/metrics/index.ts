@@ -1,1 +1,1 @@
-export { type MetricsConfig, MetricsServer } from './server.ts';
+export { MetricsServer } from './server.ts';

@@ -1,2 +1,2 @@
 export { AdvertisedShares, awayFilterOf, isAwayFilter } from './advertised.ts';
-export { type Except, ShareRouter, type ShareRouterOptions } from './share-router.ts';
+export { type Except, ShareRouter } from './share-router.ts';

@@ -1,10 +1,3 @@
-export {
-  type CheckOptions,
-  type CheckSeries,
-  checkPanels,
-  type PanelQuery,
-  type PanelResult,
-  queriesOf,
-} from './check.ts';
+export { checkPanels, queriesOf } from './check.ts';
 export { DASHBOARDS } from './dashboards.ts';
 export { generatedFiles } from './files.ts';

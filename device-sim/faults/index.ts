@@ -1,2 +1,2 @@
-export { type Delivery, DeviceFaults, type FaultNote } from './device-faults.ts';
+export { DeviceFaults, type FaultNote } from './device-faults.ts';
 export { type Fault, faultsSchema } from './schema.ts';

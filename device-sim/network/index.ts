@@ -1,3 +1,3 @@
-export { type NetworkConditions, networkSchema } from './conditions.ts';
+export { networkSchema } from './conditions.ts';
 export { Lane, type Line } from './lane.ts';
 export { Network } from './network.ts';

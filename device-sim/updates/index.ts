@@ -1,2 +1,2 @@
-export { type UpdatesConfig, updatesSchema } from './config.ts';
-export { SimUpdates, type SimUpdatesOptions } from './sim-updates.ts';
+export { updatesSchema } from './config.ts';
+export { SimUpdates } from './sim-updates.ts';

@@ -1,3 +1,3 @@
-export { openShimTime, type ShimTime } from './open.ts';
+export { openShimTime } from './open.ts';
 export { encodeRecord } from './record.ts';
 export { Stamps } from './stamps.ts';

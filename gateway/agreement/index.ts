@@ -1,3 +1,3 @@
 export { type AgreementConfig, agreementSchema } from './config.ts';
 export { openAgreement } from './open.ts';
-export type { Agreement, AgreementOptions } from './types.ts';
+export type { Agreement } from './types.ts';

@@ -1,11 +1,4 @@
-export {
-  type BufferConfig,
-  bufferConfigSchema,
-  gatheringOf,
-  LOW_WEAR,
-  logOptionsOf,
-  segmentBytesOf,
-} from './config.ts';
+export { bufferConfigSchema, gatheringOf, LOW_WEAR, logOptionsOf, segmentBytesOf } from './config.ts';
 export { recordPlace, recordPoint } from './points.ts';
 export { type LocatedRecord, RecentRecords } from './recent.ts';
 export { type BufferRecord, decodeRecord, encodeRecord, isCounted, type Readable, recordText } from './record.ts';

@@ -1,4 +1,4 @@
-export { type EtcdDriverConfig, etcdDriverSchema, openEtcdCoordinator } from './drivers/etcd/index.ts';
+export { etcdDriverSchema, openEtcdCoordinator } from './drivers/etcd/index.ts';
 export {
   claimFence,
   Election,
@@ -7,20 +7,16 @@ export {
   type HeldLock,
   isHolder,
   type Leader,
-  type Leadership,
   Lock,
   lockPrefix,
   type RecipeDeps,
   retrying,
   Session,
-  type SessionOptions,
   type TokenStore,
-  type TurnOptions,
 } from './recipes/index.ts';
 export type {
   CallOptions,
   Compare,
-  CompareOp,
   Consistency,
   Coordinator,
   CoordinatorStatus,
@@ -28,7 +24,6 @@ export type {
   KeyValue,
   Lease,
   Operation,
-  OperationResult,
   ReadOptions,
   Transaction,
   TransactionResult,

@@ -8,5 +8,5 @@ export {
   type Settings,
   succession,
 } from './desired.ts';
-export { type Change, type DesiredEvent, Fleet, type FleetOptions, unchanged } from './fleet.ts';
+export { type Change, type DesiredEvent, Fleet, unchanged } from './fleet.ts';
 export { ADDRESSES_PREFIX, DESIRED_PREFIX, desiredKey, NOTES_PREFIX, RELEASES_PREFIX } from './keys.ts';

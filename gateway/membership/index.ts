@@ -1,5 +1,4 @@
-export { type MembershipConfig, membershipConfigSchema } from './config.ts';
-export { type Agreed, type OpenMembershipOptions, openMembership } from './open.ts';
+export { membershipConfigSchema } from './config.ts';
+export { openMembership } from './open.ts';
 export { withMembership } from './seen.ts';
-export { Membership, type MembershipOptions } from './service.ts';
-export type { AgreedMember, Connections } from './types.ts';
+export { Membership } from './service.ts';

@@ -1,3 +1,3 @@
 export { shadowStatusOf } from './requests.ts';
-export { ShadowService, type ShadowServiceOptions } from './service.ts';
+export { ShadowService } from './service.ts';
 export type { Shadows } from './shadows.ts';

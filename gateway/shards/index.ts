@@ -1,10 +1,10 @@
-export { type LoadReport, nextMap, planShards } from './core/index.ts';
+export { nextMap } from './core/index.ts';
 export { reportKey, SHARDS_KEY, weightKey } from './keys.ts';
 export { LoadMeter } from './load.ts';
 export { loadMap } from './map-file.ts';
-export { MapKeeper, type MapKeeperOptions } from './map-keeper.ts';
-export { ShardService, type ShardServiceOptions } from './shard-service.ts';
-export { currentMap, readShards, type SharedShards } from './shared-state.ts';
+export { MapKeeper } from './map-keeper.ts';
+export { ShardService } from './shard-service.ts';
+export { currentMap } from './shared-state.ts';
 export { StandByLog, TakenOver } from './standby/index.ts';
 export type { Suspicions } from './suspicions.ts';
-export { TransportWatermarks, type Watermarks } from './watermarks/index.ts';
+export { TransportWatermarks } from './watermarks/index.ts';

@@ -1,9 +1,3 @@
-export { MqttAnswers, type MqttAnswersOptions } from './mqtt-answers.ts';
-export {
-  type DeviceTimeConfig,
-  type DeviceTimeCounts,
-  deviceTimeSchema,
-  type MeshAt,
-  noDeviceTimeCounts,
-} from './options.ts';
-export { UdpAnswers, type UdpAnswersOptions } from './udp-answers.ts';
+export { MqttAnswers } from './mqtt-answers.ts';
+export { deviceTimeSchema, type MeshAt, noDeviceTimeCounts } from './options.ts';
+export { UdpAnswers } from './udp-answers.ts';

@@ -1,12 +1,3 @@
-export {
-  ASSOCIATION_DEFAULTS,
-  Association,
-  type AssociationOptions,
-  type NtpEstimate,
-  type Reception,
-  type Rejection,
-} from './association.ts';
-export type { NtpSample } from './clock-filter.ts';
-export { RATE_LIMITS, type RateLimits } from './rate-limit.ts';
+export { ASSOCIATION_DEFAULTS, Association, type NtpEstimate } from './association.ts';
 export type { MeshReading } from './responder.ts';
-export { NtpServer, type NtpServerCounters, type NtpServerOptions } from './server.ts';
+export { NtpServer } from './server.ts';

@@ -7,6 +7,4 @@ export {
   encodeConfState,
   encodeHardState,
   encodeSnapshotMetadata,
-  readSnapshotMetadata,
-  writeSnapshotMetadata,
 } from './state.ts';

@@ -1,2 +1,2 @@
 export { GroupNode } from './group-node.ts';
-export type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
+export type { GroupNodeOptions } from './types.ts';

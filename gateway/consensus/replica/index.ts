@@ -1,5 +1,5 @@
 export { MemberBook } from './member-book.ts';
-export { Replica, type ReplicaDeps } from './replica.ts';
+export { Replica } from './replica.ts';
 export { joinSnapshot, splitSnapshot } from './snapshot-data.ts';
 export type {
   Applied,

@@ -1,7 +1,6 @@
-export { Election, type Leader, type Leadership } from './election.ts';
+export { Election, type Leader } from './election.ts';
 export { Fence, type TokenStore } from './fence.ts';
 export { claimFence, fencedTransaction, isHolder } from './fenced.ts';
 export { type HeldLock, Lock, lockPrefix } from './lock.ts';
 export { type RecipeDeps, retrying } from './retry.ts';
-export { Session, type SessionOptions } from './session.ts';
-export type { TurnOptions } from './turn.ts';
+export { Session } from './session.ts';

@@ -1,7 +1,6 @@
 export {
   type Command,
   type CommandResult,
-  decodeRequest,
   encodeRequest,
   isCommand,
   type Request,
@@ -9,8 +8,8 @@ export {
   rangeSchema,
   transactionSchema,
 } from './commands.ts';
-export { compareKeys, rangeIncludes } from './keys.ts';
+export { rangeIncludes } from './keys.ts';
 export { Lessor } from './lessor.ts';
-export { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, STATE_LIMITS, type StateLimits } from './limits.ts';
-export { type ApplyResult, CoordinationMachine } from './machine.ts';
-export { type Taken, type WatchHistory, WatchHub } from './watch-hub.ts';
+export { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, STATE_LIMITS } from './limits.ts';
+export { CoordinationMachine } from './machine.ts';
+export { WatchHub } from './watch-hub.ts';

@@ -8,7 +8,7 @@ export {
   type Update,
 } from './claim.ts';
 export { decodeMessage, encodeMessage, messageFault } from './codec.ts';
-export type { StateChange, SwimCounters, SwimEffect, SwimEvent, SwimNote } from './events.ts';
-export { PATHS, type Path, type SwimMessage } from './messages.ts';
+export type { StateChange, SwimEffect, SwimEvent, SwimNote } from './events.ts';
+export type { Path, SwimMessage } from './messages.ts';
 export { SWIM_DEFAULTS, type SwimOptions } from './options.ts';
-export { Swim, type SwimMemberStatus, type SwimStatus } from './swim.ts';
+export { Swim } from './swim.ts';

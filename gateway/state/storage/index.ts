@@ -1,2 +1,1 @@
-export { type Checkpoint, type CheckpointHeader, readCheckpoint, writeCheckpoint } from './checkpoint.ts';
-export { StateStore, type StateStoreOptions } from './state-store.ts';
+export { StateStore } from './state-store.ts';

@@ -1,6 +1,5 @@
 export { decisionKey, doneKey, lockKey, preparedKey, registerKey, TRANSACTIONS_PREFIX } from './keys.ts';
 export {
-  type Ballot,
   type ChangeOperation,
   type DecisionPlace,
   type Outcome,
@@ -19,8 +18,6 @@ export {
   type Finished,
   type Limits,
   type Part,
-  type Plan,
   type Step,
   stepTransaction,
-  type TransactionState,
 } from './transaction.ts';

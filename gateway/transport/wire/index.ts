@@ -1,5 +1,4 @@
 export {
-  CHANNEL_BYTES_MAX,
   CHUNK_BYTES_MAX,
   decodeFrame,
   encodeHead,

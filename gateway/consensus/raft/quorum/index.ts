@@ -1,4 +1,4 @@
 export { JointConfig } from './joint.ts';
 export { MajorityConfig } from './majority.ts';
 export { NodeSet } from './node-set.ts';
-export type { AckedIndex, VoteResult } from './types.ts';
+export type { VoteResult } from './types.ts';

@@ -1,2 +1,2 @@
-export { type EtcdDriverConfig, etcdDriverSchema } from './config.ts';
+export { etcdDriverSchema } from './config.ts';
 export { openEtcdCoordinator } from './open.ts';

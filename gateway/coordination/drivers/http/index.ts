@@ -1,4 +1,4 @@
-export { type CallerDeps, GatewaysCaller, type HttpTarget } from './caller.ts';
+export { GatewaysCaller, type HttpTarget } from './caller.ts';
 export { HttpCoordinator } from './coordinator.ts';
 export {
   COORDINATION_PATH,

@@ -1,2 +1,2 @@
 export { GroupMachine, type RangeQuery, requestKey } from './group-machine.ts';
-export { RaftCoordinator, type RaftCoordinatorDeps } from './raft-coordinator.ts';
+export { RaftCoordinator } from './raft-coordinator.ts';

@@ -1,2 +1,1 @@
 export { buildStoreApp } from './app.ts';
-export type { StoreAppDeps } from './deps.ts';

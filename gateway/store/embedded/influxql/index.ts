@@ -1,8 +1,8 @@
 export type { Statement } from './ast.ts';
-export type { QueryContext, QueryLimits } from './context.ts';
+export type { QueryContext } from './context.ts';
 export { executeStatement, isReadOnly } from './execute.ts';
-export { asFar, type EndPoint, type FarMeasurement } from './far.ts';
-export { type Accumulator, accumulatorsFor } from './functions/index.ts';
+export type { EndPoint, FarMeasurement } from './far.ts';
+export { accumulatorsFor } from './functions/index.ts';
 export { parseQuery } from './parser.ts';
 export type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 export { RunningQueries } from './running-queries.ts';

@@ -1,3 +1,3 @@
 export { type LineSink, newLine, type ParsedLine, parseLineAt, parseLines } from './parse.ts';
-export { canonicalKey, compareBytes, formatSeriesKey, parseSeriesKey, type SeriesKey } from './series-key.ts';
+export { canonicalKey, compareBytes, parseSeriesKey, type SeriesKey } from './series-key.ts';
 export type { FieldType, FieldValue } from './types.ts';

@@ -1,2 +1,1 @@
 export { RollupChecker } from './checker.ts';
-export { compareRollups } from './compare.ts';

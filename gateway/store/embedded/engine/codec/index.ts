@@ -1,2 +1,2 @@
-export { Chunk, type ChunkRows, writeChunk } from './chunk.ts';
+export { Chunk, writeChunk } from './chunk.ts';
 export { SectionWriter } from './words.ts';

@@ -1,1 +1,1 @@
-export { type Change, decodeRecord, encodeChange, encodeWrite, type JournalRecord } from './record.ts';
+export { type Change, decodeRecord, encodeChange, encodeWrite } from './record.ts';

@@ -1,5 +1,5 @@
 export { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
 export { mergeRuns } from './merge.ts';
-export { type RunRange, readRuns, type Source } from './runs.ts';
+export { readRuns, type Source } from './runs.ts';
 export { between } from './search.ts';
 export { fileSources, headSource } from './sources.ts';

@@ -8,7 +8,7 @@ import { Types } from './types.ts';
 
 export { columnNames, extraColumns, fieldName } from './names.ts';
 export { print } from './print.ts';
-export { splitTime, TIME_MAX_NS, TIME_MIN_NS, type TimeSplit } from './time-range.ts';
+export { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './time-range.ts';
 export { kindOfRef, kindOfResult } from './types.ts';
 
 export interface SelectPlan {

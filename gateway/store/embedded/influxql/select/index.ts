@@ -1,4 +1,4 @@
-export { type BoundCondition, bindCondition } from './condition.ts';
+export { bindCondition } from './condition.ts';
 export { endOf } from './end-point.ts';
 export { FieldReader } from './field-reader.ts';
 export { select, selectTable } from './select.ts';
