@@ -28,11 +28,18 @@ const { output } = await build({
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
   platform: 'node',
   external: EXTERNAL,
-  plugins: [sourceUrls()],
+  plugins: [sourceUrls(), lazyHttp()],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
   },
-  output: { dir: 'dist', chunkFileNames: 'chunks/[name]-[hash].js', keepNames: true, comments: false },
+  output: {
+    dir: 'dist',
+    chunkFileNames: 'chunks/[name].js',
+    keepNames: true,
+    comments: false,
+    // Node.js hides some deprecation warnings for code under node_modules, which a checkout's bundle is not (mqtt: url.parse).
+    intro: ({ isEntry, name }) => (isEntry && !name.endsWith('index') ? 'process.noDeprecation ||= true;' : ''),
+  },
 });
 writeFileSync('dist/shim.mjs', await bundleShim());
 writeFileSync('dist/console-assets.json', JSON.stringify([...loadAssets()]));
@@ -64,6 +71,15 @@ function sourceUrls(): Plugin {
           .replaceAll('import.meta.url', `${urlOf(relative('.', id))}.href`);
       },
     },
+  };
+}
+
+/** Importing node:http as an ES module evaluates all its getters, which loads undici. As CommonJS they stay lazy. */
+function lazyHttp(): Plugin {
+  return {
+    name: 'lazy-http',
+    resolveId: { filter: { id: /^node:http$/ }, handler: () => '\0lazy-http.cjs' },
+    load: { filter: { id: /lazy-http\.cjs$/ }, handler: () => "module.exports = process.getBuiltinModule('http');" },
   };
 }
 

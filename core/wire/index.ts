@@ -120,7 +120,6 @@ export {
   decodeShardMap,
   encodeShardMap,
   roleIn,
-  SHARD_WEIGHT_MAX,
   type ShardEntry,
   type ShardMap,
   type ShardRole,
@@ -130,6 +129,7 @@ export {
   shardsViewSchema,
   shardWeightSchema,
 } from './shard-map.ts';
+export { SHARD_WEIGHT_MAX } from './shard-weight.ts';
 export {
   parseShardTopic,
   SHARD_COUNT,

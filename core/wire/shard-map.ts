@@ -1,8 +1,6 @@
 import { z } from 'zod';
+import { SHARD_WEIGHT_MAX } from './shard-weight.ts';
 import { SHARD_COUNT } from './shards.ts';
-
-/** Weights that an operator may give: 0 takes no shard as long as others can. */
-export const SHARD_WEIGHT_MAX = 100;
 
 /** Who has a shard. */
 export interface ShardEntry {

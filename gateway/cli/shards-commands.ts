@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { dataOption, factor, jsonOption, run } from '../../core/cli/options.ts';
-import { SHARD_WEIGHT_MAX } from '../../core/wire/index.ts';
+import { SHARD_WEIGHT_MAX } from '../../core/wire/shard-weight.ts';
 
 /* The commands about shards. What carries them out is loaded when one is called. */
 export function addShardsCommands(program: Command): void {
