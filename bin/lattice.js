@@ -4,9 +4,14 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { cacheDirectory } from './launcher/cache.js';
 import { entryOf } from './launcher/entry.js';
-import { ensureNode } from './launcher/relaunch.js';
+import { ensureNode, hasNode } from './launcher/relaunch.js';
 
 /* The `lattice` executable. Everything under bin/ is plain JavaScript that Node.js 20 can run. */
+if (process.argv.length === 3 && process.argv[2] === '--version' && hasNode()) {
+  // Not worth starting a second Node.js.
+  console.log(module.createRequire(import.meta.url)('../package.json').version);
+} else {
 await ensureNode();
 module.enableCompileCache(join(cacheDirectory(), 'compiled'));
 await import(pathToFileURL(entryOf(join(import.meta.dirname, '..'))).href);
+}

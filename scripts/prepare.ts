@@ -1,11 +1,18 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 
-/*
- * Run by npm after `npm ci`, before `npm pack`, and for an install from git. Before Node.js 20.19 (and 22.12), npm silently skips
- * rolldown's native binding, which the build and the tests need. This script is on Node.js 24, so installing again brings it.
- */
+/* Run by npm after `npm ci`, before `npm pack`, and for an install from git: builds the package. */
+
+// For a git URL, npm runs `npm install` in a temporary clone. That inherits --global, so it installs no dependencies and
+// replaces the package's destination with a link to the clone, which is deleted afterwards.
+const gitUrl = process.env['_PACOTE_NO_PREPARE_'];
+if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
+  process.stderr.write(`npm cannot build a git URL with --global. Run: npm install -g "./$(npm pack --silent '${gitUrl}')"\n`);
+  process.exit(1);
+}
+
+// Before Node.js 20.19 (and 22.12), npm silently skips rolldown's native binding, which the build and the tests need.
 if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0) {
   process.stderr.write(`Installing the build's dependencies with Node.js ${process.versions.node} …\n`);
-  execFileSync('npm', ['ci', '--ignore-scripts', '--global=false'], { stdio: ['ignore', 2, 2] });
+  execFileSync('npm', ['ci', '--ignore-scripts', '--global=false', '--prefix=.'], { stdio: ['ignore', 2, 2] });
 }
 await import('./build.ts');

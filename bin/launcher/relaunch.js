@@ -5,6 +5,12 @@ import { dropDuplicateSignals, exitBySignal, STOP_SIGNALS } from './signals.js';
 
 const LAUNCHER_PID = 'LATTICE_LAUNCHER_PID';
 const LAUNCHER_POLL_MS = 200;
+const IS_SUPPORTED = Number.parseInt(process.versions.node, 10) >= NODE_MAJOR;
+
+/** @returns {boolean} Whether ensureNode() has nothing to install. */
+export function hasNode() {
+  return IS_SUPPORTED || existsSync(cachedNode());
+}
 
 /**
  * Resolves only on Node.js 24 or newer. On an older one it runs the same command line on the cached Node.js, which it installs
@@ -13,14 +19,14 @@ const LAUNCHER_POLL_MS = 200;
  * @returns {Promise<void>}
  */
 export async function ensureNode({ addToPath = false } = {}) {
-  if (Number.parseInt(process.versions.node, 10) >= NODE_MAJOR) {
+  if (IS_SUPPORTED) {
     dropDuplicateSignals();
     dieWithLauncher();
     return;
   }
   const node = cachedNode();
   try {
-    if (!existsSync(node)) await (await import('./install.js')).installNode(node);
+    if (!hasNode()) await (await import('./install.js')).installNode(node);
     if (addToPath) process.env['PATH'] = `${dirname(node)}${delimiter}${process.env['PATH']}`;
     await relaunch(node);
   } catch (error) {
