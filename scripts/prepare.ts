@@ -6,7 +6,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 // replaces the package's destination with a link to the clone, which is deleted afterwards.
 const gitUrl = process.env['_PACOTE_NO_PREPARE_'];
 if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
-  process.stderr.write(`npm cannot build a git URL with --global. Run: npm install -g "./$(npm pack --silent '${gitUrl}')"\n`);
+  process.stderr.write(
+    `npm cannot build a git URL with --global. Run: npm install -g "./$(npm pack --silent '${gitUrl}')"\n`,
+  );
   process.exit(1);
 }
 

@@ -77,8 +77,14 @@ describe('choosing Node.js', () => {
 
   test.each(['micromamba', 'mamba', 'conda'])('installs with %s, reporting on stderr only', async (client) => {
     fakeConda(client);
-    const { ended } = launch('console.log(process.argv.slice(2).join("|")); process.exit(7)', { args: ['a b', '--json'] });
-    expect(await ended).toMatchObject({ code: 7, stdout: 'a b|--json\n', stderr: expect.stringContaining(`conda-forge with ${client}`) });
+    const { ended } = launch('console.log(process.argv.slice(2).join("|")); process.exit(7)', {
+      args: ['a b', '--json'],
+    });
+    expect(await ended).toMatchObject({
+      code: 7,
+      stdout: 'a b|--json\n',
+      stderr: expect.stringContaining(`conda-forge with ${client}`),
+    });
   });
 
   test('concurrent first runs install once, and later runs are silent', async () => {
@@ -123,7 +129,11 @@ describe('the official release', () => {
     };
     const sha256 = createHash('sha256').update(archive).digest('hex');
     const failing = { name: 'conda', install: () => Promise.reject(new Error('offline')) };
-    return installNode(join(home, 'node'), [failing, officialSource({ mirror, platform: 'linux-x64', sha256 })], () => {});
+    return installNode(
+      join(home, 'node'),
+      [failing, officialSource({ mirror, platform: 'linux-x64', sha256 })],
+      () => {},
+    );
   }
 
   test('is the fallback when conda fails', async () => {
@@ -172,7 +182,9 @@ describe('signals', () => {
   });
 
   test('a later Ctrl-C is delivered', async () => {
-    const { child, printed } = launch(`let times = 0; process.on('SIGINT', () => ++times > 1 && process.exit(5)); ${WAIT}`);
+    const { child, printed } = launch(
+      `let times = 0; process.on('SIGINT', () => ++times > 1 && process.exit(5)); ${WAIT}`,
+    );
     await printed();
     await eventually(() => expect(child.kill('SIGINT')).toBe(false), 20_000, 500);
     expect(child.exitCode).toBe(5);

@@ -9,10 +9,12 @@ const NOT_COPIED = ['.git', '.lattice', '.artifacts', 'node_modules', 'dist'];
 /** For a hook or test that builds and installs the package. */
 export const INSTALL_TIMEOUT_MS = 600_000;
 
-/** The environment of the user's shell: `node` is the one that ran npm, which may be older than the tests' own. */
+/** The Node.js that ran npm, which may be older than the tests' own. */
+export const USER_NODE = process.env['npm_node_execpath'] ?? process.execPath;
+
+/** The environment of the user's shell, where `node` is USER_NODE. */
 export function userEnv(): NodeJS.ProcessEnv {
-  const node = process.env['npm_node_execpath'] ?? process.execPath;
-  return { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` };
+  return { ...process.env, PATH: `${dirname(USER_NODE)}${delimiter}${process.env['PATH']}` };
 }
 
 /** Runs a program as the user would; resolves with its output, and rejects unless it exits with 0. */

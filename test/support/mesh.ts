@@ -49,6 +49,8 @@ export class TestMesh {
   env: Record<string, string> = {};
   /** The program that is started; another checkout's for compatibility tests. */
   entry = ENTRY;
+  /** The Node.js that runs it. */
+  node = process.execPath;
   #child: ChildProcess | undefined;
 
   private constructor(dataDir: string, portBase: number) {
@@ -70,7 +72,7 @@ export class TestMesh {
   /** Starts (again) over the same data and ports. */
   async up(...args: string[]): Promise<void> {
     const child = spawn(
-      process.execPath,
+      this.node,
       [this.entry, 'up', '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
       { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...this.env } },
     );

@@ -1,0 +1,156 @@
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { VERSION } from '../../core/version.ts';
+import { loadAssets } from '../../dashboards/console/http/assets.ts';
+import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
+import { eventually } from '../support/eventually.ts';
+import {
+  copyCheckout,
+  INSTALL_TIMEOUT_MS,
+  installLattice,
+  packTarball,
+  runAsUser,
+  USER_NODE,
+} from '../support/installed-package.ts';
+import { TestMesh } from '../support/mesh.ts';
+import { describeWithPeers } from '../support/peers.ts';
+
+vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
+
+const ROOT = join(import.meta.dirname, '../..');
+const folder = mkdtempSync(join(tmpdir(), 'lattice-package-'));
+const project = join(folder, 'a project');
+const installed = join(project, 'node_modules/lattice-mesh');
+let tarball: string;
+let lattice: string;
+
+const output = async (program: string, ...args: string[]): Promise<string> =>
+  (await runAsUser(project, program, ...args)).stdout;
+
+beforeAll(async () => {
+  tarball = await packTarball(folder);
+  lattice = await installLattice(project, { spec: tarball });
+  // Nothing may depend on the place of the build.
+  rmSync(join(folder, 'source'), { recursive: true });
+});
+
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** It reports its version, and replays a shipped scenario to the same readings as the source does. */
+async function expectWorking(executable: string): Promise<void> {
+  expect(await output(executable, '--version')).toBe(`${VERSION}\n`);
+  const sim = ['sim', 'device-sim/scenarios/demo.yaml', '--dry-run', '--readings', '50', '--hash'];
+  const hash = await output(executable, ...sim);
+  expect(hash).toMatch(/[0-9a-f]{64}/);
+  expect(hash).toBe(await output(process.execPath, join(ROOT, 'lattice.ts'), ...sim));
+}
+
+test('ships the data files and licenses, and neither tests nor TypeScript', () => {
+  expect(globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules'] })).toEqual([]);
+  const data = globSync('*/**/*.{json,yaml,csv,env,sh,service,path,conf}', {
+    cwd: ROOT,
+    exclude: ['node_modules', 'test', 'dist', 'scripts'],
+  });
+  expect(data).toContain('dashboards/grafana/generated/lattice-fleet.json');
+  expect(data.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
+  expect(readFileSync(join(installed, 'dist/THIRD-PARTY-LICENSES'), 'utf8')).toMatch(/^aedes \S+ \(MIT\)/m);
+});
+
+test('every part exports the same names as its source', async () => {
+  const files = globSync(['*/index.ts', 'core/*/index.ts'], { cwd: ROOT });
+  expect(files).toContain('broker/index.ts');
+  const names = (specifiers: string[]): Promise<string> =>
+    output(
+      process.execPath,
+      '-e',
+      'for (const it of process.argv.slice(1)) console.log(...Object.keys(await import(it)))',
+      ...specifiers,
+    );
+  expect(await names(files.map((file) => `lattice-mesh/${dirname(file)}`))).toBe(
+    await names(files.map((file) => join(ROOT, file))),
+  );
+});
+
+test('runs the demo: replayed readings, console assets, worker threads and forked simulators', async () => {
+  const mesh = await TestMesh.prepare(folder);
+  onTestFinished(() => mesh.destroy());
+  mesh.entry = lattice;
+  mesh.node = USER_NODE;
+  await mesh.up('--brokers', '1', '--gateways', '1', '--devices', '1');
+  const { username, password, store, console } = mesh.endpoints;
+  const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` };
+  const get = async (path: string, base: string): Promise<string> =>
+    (await fetch(new URL(path, base), { headers })).text();
+
+  await eventually(
+    async () => expect(await get(`/query?db=${store.db}&q=SHOW SERIES`, store.url)).toContain('mote'),
+    60_000,
+    500,
+  );
+  for (const [path, { body }] of loadAssets()) {
+    if (!path.endsWith('.html')) expect(await get(path, console), path).toBe(body);
+  }
+  const scenario = join(folder, 'forked.yaml');
+  writeFileSync(
+    scenario,
+    readFileSync(join(installed, 'device-sim/scenarios/demo.yaml'), 'utf8').replace(/prefix: /g, 'prefix: forked-'),
+  );
+  const sim = [
+    'sim',
+    scenario,
+    '--data',
+    mesh.dataDir,
+    '--processes',
+    '2',
+    '--devices',
+    '2',
+    '--readings',
+    '4',
+    '--json',
+  ];
+  expect(JSON.parse(await output(lattice, ...sim))).toMatchObject({ acknowledged: 4 });
+  expect(await mesh.interrupt()).toBe(0);
+  for (const log of globSync(join(mesh.dataDir, 'logs/*'))) {
+    expect(readFileSync(log, 'utf8')).not.toMatch(/Cannot find|is not defined|Warning:/);
+  }
+});
+
+test('writes a shim bundle that runs on its own', async () => {
+  const bundle = join(folder, 'shim.mjs');
+  await output(lattice, 'shim', '--bundle', bundle);
+  expect(await output(process.execPath, bundle, '--once')).toMatch(/load/);
+});
+
+describeWithPeers('flash from the package', ['mcopy', 'fsck.fat', 'sfdisk'], () => {
+  test('finds the card scripts', async () => {
+    const image = await makePiImage(join(folder, 'pi.img'), BOOT_FILES.firstrun);
+    // The start of an ELF header for AArch64.
+    writeFileSync(join(project, 'arm-node'), `\x7fELF${'\0'.repeat(14)}\xb7\0`, 'latin1');
+    writeFileSync(join(project, 'password'), 'a-device-password');
+    const options =
+      '--name pi --site home --broker mqtt://192.0.2.1:1883 --password-file password --node-binary arm-node --cache cache';
+    expect(await output(lattice, 'flash', image, 'card.img', ...options.split(' '), '--dry-run')).toContain(
+      'install.sh',
+    );
+  });
+});
+
+test('runs from a local install, with its exit codes', async () => {
+  await expectWorking(lattice);
+  await expect(output(lattice, '--no-such-option')).rejects.toMatchObject({ code: 2 });
+});
+
+test('runs from a global install', async () => {
+  await expectWorking(await installLattice(join(folder, 'global'), { spec: tarball, global: true }));
+});
+
+test('runs from a git URL', async () => {
+  const repository = join(folder, 'repository');
+  await copyCheckout(repository);
+  const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
+  for (const command of ['init -q', 'add -A', 'commit -qm test'])
+    await runAsUser(repository, 'git', ...git, ...command.split(' '));
+  await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
+});
