@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from 'commander';
+import { addUserCommands } from './core/cli/accounts/commands.ts';
 import { addDeviceCommands } from './core/cli/device-commands.ts';
 import { addDoctorCommand } from './core/cli/doctor-commands.ts';
 import { addDrainCommand } from './core/cli/drain-command.ts';
@@ -85,6 +86,7 @@ addDoctorCommand(program);
 addDrainCommand(program, entered);
 addTopCommand(program);
 addDeviceCommands(program, entered);
+addUserCommands(program, entered);
 addFlashCommand(program, entered);
 addKvCommands(program);
 addLockCommand(program);

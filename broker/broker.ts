@@ -2,6 +2,7 @@ import { Authenticator } from '../core/identity/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { HLC_COUNTS, repeat, type Timer } from '../core/time/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/wire/index.ts';
+import { followRetainedAccounts } from './access/index.ts';
 import { Balancer, clientUrls, followHealths, loopBusyMeter } from './balance/index.ts';
 import { Bridges } from './bridge/index.ts';
 import { BrokerBridgePort } from './bridge-port.ts';
@@ -53,8 +54,6 @@ export interface Broker {
   reachable(): readonly string[];
   /** What its bridges do, in the order of the configuration. */
   bridges(): BridgeState[];
-  /** Closes an account's connections to this broker and discards its persistent sessions here. */
-  discardSessionsOf(username: string): Promise<void>;
   /** Throws PORT_TAKEN, DATA_LOCKED or DISK_FAILED. */
   start(): Promise<void>;
   /** Closes every connection, syncs and writes a checkpoint. Safe twice. */
@@ -183,7 +182,15 @@ class RunningBroker implements Broker {
     const incarnationNow = (): string => port.incarnation;
     const moving = { incarnation: incarnationNow, store, switchboard, clock, log, claimTimeoutMs, transferTimeoutMs };
     this.#roaming = new Roaming({ ...moving, cluster: this.#federation });
+    const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
+    followRetainedAccounts(store.state.retained, {
+      site: config.site,
+      siteKey,
+      directory: authenticator.directory,
+      log,
+    });
     this.#server = new MqttServer({
+      authenticator,
       config,
       store,
       switchboard,
@@ -243,7 +250,7 @@ class RunningBroker implements Broker {
       const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
       this.#metrics = new MetricsServer({
         config: config.metrics,
-        authenticator: new Authenticator({ accounts: config.accounts, siteKey, clock }),
+        authenticator,
         health: () => measureHealth(sources),
         stamps: store.hlc,
         alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining }),
@@ -269,10 +276,6 @@ class RunningBroker implements Broker {
 
   bridges(): BridgeState[] {
     return this.#bridges.states();
-  }
-
-  discardSessionsOf(username: string): Promise<void> {
-    return this.#server.discardSessionsOf(username);
   }
 
   async start(): Promise<void> {

@@ -1,6 +1,7 @@
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
+import { followAccounts } from '../core/accounts/index.ts';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import { Authenticator, derivedPassword } from '../core/identity/index.ts';
@@ -73,6 +74,8 @@ class Gateway {
   readonly #fleet: FleetParts;
   readonly #readings: Readings;
   readonly #client: MeshClient;
+  readonly #authenticator: Authenticator;
+  readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #timeTopic: string;
   readonly #topics: GatewayTopics;
   /** Undefined where shards never move. */
@@ -92,6 +95,9 @@ class Gateway {
     this.#deps = deps;
     this.#buffer = buffer;
     this.#startedMs = clock.monotonicMs();
+    this.#authenticator = new Authenticator({ ...config, clock });
+    const { directory } = this.#authenticator;
+    this.#accounts = followAccounts({ ...config, directory, brokers: brokersOf(config.broker), clock, log });
     this.#store = createStore(config.store, { clock });
     const asked = copyTargets(config.store, this.#store, { clock });
     this.#copies = [...asked, ...config.copies.map((copy) => createStore(copy, { clock }))];
@@ -140,6 +146,7 @@ class Gateway {
     // For a wildcard, Fastify's URL names the first interface, which is loopback.
     const { address, port } = api.server.address() as AddressInfo;
     this.#site.listens(`http://${hostPort(address, port)}`);
+    this.#accounts.start();
     this.#client.start();
     this.#readings.start();
     this.#shards?.start();
@@ -160,6 +167,7 @@ class Gateway {
     this.#health?.cancel();
     const stops = [
       () => this.#client.stop(),
+      () => this.#accounts.stop(),
       () => this.#shards?.stop(),
       () => this.#readings.stop(),
       () => api.close(),
@@ -189,10 +197,10 @@ class Gateway {
   }
 
   async #listen(): Promise<{ api: FastifyInstance; url: string }> {
-    const { http, siteKey, accounts } = this.#config;
+    const { http } = this.#config;
     const { registry, replicator } = this.#readings;
     const api = createApi({
-      authenticator: new Authenticator({ accounts, siteKey, clock: this.#deps.clock }),
+      authenticator: this.#authenticator,
       status: () => this.#wholeStatus(),
       health: () => ({ id: this.#config.id, brokerUp: this.#client.isUp, storeUp: replicator.isStoreUp }),
       devices: () => this.#fleet.devices(registry.entries()),

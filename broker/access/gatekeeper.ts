@@ -1,5 +1,5 @@
 import { type ErrorCode, LatticeError } from '../../core/errors/index.ts';
-import { Authenticator, type AuthenticatorOptions, type Identity } from '../../core/identity/index.ts';
+import type { Authenticator, Identity } from '../../core/identity/index.ts';
 
 /** CONNACK return codes of MQTT 3.1.1, table 3.1. */
 const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
@@ -9,6 +9,8 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   DISK_FULL: 3,
   DISK_FAILED: 3,
   LOG_FULL: 3,
+  // Clients report 4 and 5 as a wrong password, and many stop retrying.
+  AUTH_THROTTLED: 3,
   AUTH_FAILED: 4,
 };
 
@@ -27,8 +29,8 @@ export interface Login {
 export class Gatekeeper {
   readonly #authenticator: Authenticator;
 
-  constructor(options: AuthenticatorOptions) {
-    this.#authenticator = new Authenticator(options);
+  constructor(authenticator: Authenticator) {
+    this.#authenticator = authenticator;
   }
 
   async identify({ address, username, password }: Login): Promise<Identity> {
@@ -41,7 +43,10 @@ export class Gatekeeper {
       case 'known':
         return result.identity;
       case 'throttled':
-        throw new LatticeError('AUTH_THROTTLED', `Too many tries to log in as "${username}" from ${address}.`);
+        throw new LatticeError(
+          'AUTH_THROTTLED',
+          `Too many failed logins as "${username}" from ${address}; retry in ${result.retryAfterS} s.`,
+        );
       case 'wrong':
         throw new LatticeError('AUTH_FAILED', `Wrong user name or password for "${username}" from ${address}.`);
     }

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Identity } from '../../core/identity/index.ts';
+import { ADMIN_USERNAME, accountTopic, type Identity } from '../../core/identity/index.ts';
 import {
   BROKERS_TOPIC,
   filterCovers,
@@ -62,6 +62,7 @@ function rightsOf(identity: Identity, site: string): Rights {
 
 /** The table of rights, one row for each role. */
 function rightsByRole({ username, role }: Identity, site: string): Rights {
+  const accounts = accountTopic(site, '+');
   switch (role) {
     case 'device': {
       if (!isMeshName(username)) return { publish: [], subscribe: [], share: [], shards: false };
@@ -79,7 +80,7 @@ function rightsByRole({ username, role }: Identity, site: string): Rights {
         shards: true,
       };
     case 'console':
-      return { publish: [], subscribe: [MESH, HOME_ASSISTANT, SYSTEM], share: [], shards: false };
+      return { publish: [], subscribe: [MESH, HOME_ASSISTANT, SYSTEM, accounts], share: [], shards: false };
     case 'reader':
       return {
         publish: [HOME_ASSISTANT_STATUS_TOPIC],
@@ -87,8 +88,10 @@ function rightsByRole({ username, role }: Identity, site: string): Rights {
         share: [],
         shards: false,
       };
-    case 'operator':
-      return { publish: [MESH, HOME_ASSISTANT], subscribe: [MESH, HOME_ASSISTANT, SYSTEM], share: OPEN, shards: true };
+    case 'operator': {
+      const publish = username === ADMIN_USERNAME ? [...OPEN, accounts] : OPEN;
+      return { publish, subscribe: [...publish, SYSTEM], share: OPEN, shards: true };
+    }
     default:
       return role satisfies never;
   }

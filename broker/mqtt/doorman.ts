@@ -1,7 +1,6 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { Identity } from '../../core/identity/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import { connackCodeOf, Gatekeeper, issuedSinceOf, mayPublish, maySubscribe, topicFault } from '../access/index.ts';
+import type { Authenticator, Identity } from '../../core/identity/index.ts';
+import { connackCodeOf, Gatekeeper, mayPublish, maySubscribe, topicFault } from '../access/index.ts';
 import { staysWhileDraining } from '../balance/index.ts';
 import type { BrokerConfig } from '../config.ts';
 import type { Counters } from '../counters.ts';
@@ -20,7 +19,7 @@ export interface DoormanOptions {
   config: BrokerConfig;
   store: BrokerStore;
   counters: Counters;
-  clock: Clock;
+  authenticator: Authenticator;
   log: ThrottledLog;
   isDraining: () => boolean;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
@@ -42,11 +41,8 @@ export class Doorman {
   readonly #creating = new Map<string, string>();
 
   constructor(options: DoormanOptions) {
-    const { config, clock, store } = options;
     this.#options = options;
-    const { accounts, siteKey, site } = config;
-    const issuedSince = (device: string): number | undefined => issuedSinceOf(store.state.retained, site, device);
-    this.#gatekeeper = new Gatekeeper({ accounts, siteKey, clock, issuedSince });
+    this.#gatekeeper = new Gatekeeper(options.authenticator);
   }
 
   /** Whether a client's session was there before its CONNECT; asked for once. */

@@ -1,8 +1,7 @@
 import { Aedes } from 'aedes';
 import type { Logger } from 'pino';
-import { isLockedOut } from '../../core/identity/index.ts';
+import type { Authenticator } from '../../core/identity/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { followLockOuts, issuedSinceOf } from '../access/index.ts';
 import { staysWhileDraining } from '../balance/index.ts';
 import type { BrokerConfig } from '../config.ts';
 import type { Counters } from '../counters.ts';
@@ -29,6 +28,7 @@ export interface FastLane {
 
 export interface MqttServerOptions {
   config: BrokerConfig;
+  authenticator: Authenticator;
   store: BrokerStore;
   switchboard: Switchboard;
   ingress: Ingress;
@@ -66,7 +66,7 @@ export class MqttServer {
     const shared = { config, store, counters, log: throttled };
     this.#doorman = new Doorman({
       ...shared,
-      clock,
+      authenticator: options.authenticator,
       isDraining: options.isDraining,
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
@@ -105,16 +105,13 @@ export class MqttServer {
     };
     replaceRouting(hooks);
     listenToClients(hooks);
-    const { retained } = store.state;
-    followLockOuts(retained, config.site, (device, issuedSince) => {
-      for (const client of Object.values(this.#aedes.clients)) this.#lockOut(client, device, issuedSince);
+    options.authenticator.directory.onChange((username, isRemoved) => {
+      for (const client of Object.values(this.#aedes.clients)) if (client) this.#closeIfRevoked(client);
+      if (!isRemoved) return;
+      this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));
     });
-    // Its password may have been looked at before, and it was not among the clients yet when it was locked out.
-    this.#aedes.on('client', (client) => {
-      const { username = '' } = this.#connections.of(client)?.identity ?? {};
-      const issuedSince = issuedSinceOf(retained, config.site, username);
-      if (issuedSince !== undefined) this.#lockOut(client as unknown as AedesClient, username, issuedSince);
-    });
+    // The password may have been revoked between its check and the client's registration.
+    this.#aedes.on('client', (client) => this.#closeIfRevoked(client as unknown as AedesClient));
   }
 
   get connections(): number {
@@ -153,10 +150,9 @@ export class MqttServer {
     stream.once('close', () => this.#presence.detach(client));
   }
 
-  /** Closes an account's connections to this broker and durably discards its persistent sessions here, queues included. */
-  async discardSessionsOf(username: string): Promise<void> {
+  /** Durably discards an account's persistent sessions here, queues included. */
+  async #discardSessionsOf(username: string): Promise<void> {
     const { store } = this.#options;
-    this.#presence.closeAllOf(username);
     // A session may still be on its way into the journal.
     await new Promise<void>((resolve) => store.after(resolve));
     const owned = [...store.state.sessions.values()].filter((session) => session.username === username);
@@ -175,13 +171,14 @@ export class MqttServer {
     }
   }
 
-  /** What was lost or stolen may be connected, and would stay so. */
-  #lockOut(client: AedesClient | undefined, device: string, issuedSince: number): void {
-    const { identity, address } = (client && this.#connections.of(client)) ?? {};
-    if (identity?.role !== 'device' || identity.username !== device) return;
-    if (!isLockedOut(identity.issue, issuedSince)) return;
-    this.#options.log.info({ clientId: client?.id, address }, 'a device is locked out');
-    client?.close();
+  #closeIfRevoked(client: AedesClient): void {
+    const { authenticator, log } = this.#options;
+    const { identity, address } = this.#connections.of(client) ?? {};
+    if (identity === undefined || authenticator.isCurrent(identity)) return;
+    log.info({ username: identity.username, address }, 'disconnected a client whose password was revoked');
+    // A removed device's will would recreate its live state.
+    if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
+    client.close();
   }
 }
 

@@ -47,24 +47,23 @@ export class Presence {
 
   /** The client has connected to another broker, which is none of its doing here: its will stays unsaid, unless configured. */
   takeOver(clientId: string, number: number, error: LatticeError): void {
-    const { connections, log, store, config } = this.#options;
+    const { connections, log, config } = this.#options;
     const client = this.#claimed.get(number);
     if (client === undefined) return;
     const connection = connections.get(client);
     log.info({ code: error.code, clientId, address: connection.address }, error.message);
-    if (!config.sessions.moveFiresWill) {
-      client.will = null;
-      client._will = null;
-      if (connection.hasStoredWill) store.commit({ kind: 'willGone', clientId, connection: number }).catch(() => {});
-      connection.hasStoredWill = false;
-    }
+    if (!config.sessions.moveFiresWill) this.discardWill(client);
     client.close();
   }
 
-  closeAllOf(username: string): void {
-    for (const client of this.#claimed.values()) {
-      if (this.#options.connections.get(client).identity?.username === username) client.close();
-    }
+  discardWill(client: AedesClient): void {
+    const { connections, store } = this.#options;
+    const connection = connections.get(client);
+    client.will = null;
+    client._will = null;
+    if (!connection.hasStoredWill) return;
+    connection.hasStoredWill = false;
+    store.commit({ kind: 'willGone', clientId: client.id, connection: connection.number }).catch(() => {});
   }
 
   /** A client is let in. */

@@ -14,7 +14,7 @@ export function banner(endpoints: Endpoints): string {
   Store        ${stores.map(({ url }) => withHost(url, host)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
   User name    ${username}
   Password     ${password}
-  Read only    ${reader?.username} / ${reader?.password}   (for Grafana and other dashboards)
+  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
   Data         ${dataDir}
   Network      ${networkLines(endpoints).join('\n               ')}
 

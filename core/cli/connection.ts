@@ -23,14 +23,14 @@ export function connectClient(options: ConnectionOptions): Promise<MqttClient> {
 /** Connects to one of a mesh's brokers as its operator. Throws UNREACHABLE, AUTH_FAILED. */
 export function connectToBroker(
   endpoints: Endpoints,
-  { host, port }: Endpoints['brokers'][number],
+  { host, port, http }: Endpoints['brokers'][number],
 ): Promise<MqttClient> {
   const { username, password } = endpoints;
-  return connectTo({ url: `mqtt://${hostPort(host, port)}`, username, password });
+  return connectTo({ url: `mqtt://${hostPort(host, port)}`, http, username, password });
 }
 
 /** One try: a command says at once what is wrong instead of trying for ever. */
-async function connectTo({ url, username, password }: Address): Promise<MqttClient> {
+async function connectTo({ url, http, username, password }: Address): Promise<MqttClient> {
   try {
     const client = await mqtt.connectAsync(
       url,
@@ -48,9 +48,21 @@ async function connectTo({ url, username, password }: Address): Promise<MqttClie
     client.on('error', () => {});
     return client;
   } catch (cause) {
+    if (cause instanceof Error && 'code' in cause && cause.code === 3) {
+      if (http !== undefined && (await isAcceptingClients(http)))
+        throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`);
+      throw new LatticeError('UNREACHABLE', `${url} is unavailable: it is draining, or throttling logins.`, { cause });
+    }
     const isRefused = cause instanceof Error && 'code' in cause && (cause.code === 4 || cause.code === 5);
     throw new LatticeError(isRefused ? 'AUTH_FAILED' : 'UNREACHABLE', `${url}: ${messageOf(cause)}.`, { cause });
   }
+}
+
+/** MQTT 3.1.1 has one return code for a broker that drains and one that throttles; /health distinguishes them. */
+function isAcceptingClients(http: string): Promise<boolean> {
+  return fetch(`${http}/health`, { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) })
+    .then(async (response) => (await response.json()).ok === true)
+    .catch(() => false);
 }
 
 /** Rejects with UNREACHABLE when the connection ends; for races with what needs it. */
@@ -108,6 +120,8 @@ function meshOf(url: string, data: string): Endpoints | undefined {
 
 interface Address {
   url: string;
+  /** The broker's HTTP address, where known. */
+  http?: string | undefined;
   username: string | undefined;
   password: string | undefined;
 }
@@ -118,9 +132,10 @@ function addressOf({ data, broker, username, password }: ConnectionOptions): Add
     return { url: broker, username: username ?? operator?.username, password: password ?? operator?.password };
   }
   const endpoints = loadEndpoints(resolve(data));
-  const { host, port } = endpoints.brokers[0] as Endpoints['brokers'][number];
+  const { host, port, http } = endpoints.brokers[0] as Endpoints['brokers'][number];
   return {
     url: `mqtt://${hostPort(host, port)}`,
+    http,
     username: username ?? endpoints.username,
     password: password ?? endpoints.password,
   };

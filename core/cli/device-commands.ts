@@ -1,10 +1,12 @@
 import { type Command, Option } from 'commander';
+import { addDeviceAccountCommands } from './accounts/commands.ts';
 import type { Entered } from './lock-out.ts';
 import { connectionOptions, dataOption, jsonOption, run, whole } from './options.ts';
 
 /** The commands about one device. What carries them out is loaded when one is called. */
 export function addDeviceCommands(program: Command, entered: Entered): void {
-  const device = program.command('device').description('ask a device to do something, or lock it out');
+  const device = program.command('device').description('add, inspect, call and remove devices');
+  addDeviceAccountCommands(device, entered);
   connectionOptions(device.command('call <device> <method> [arguments]'))
     .description('have a device carry out a method, once, and print its answer')
     .option('--site <name>', 'site of the device (default: that of the data folder)')

@@ -45,6 +45,21 @@ export async function gatewayDevice(
   return found === undefined ? undefined : z.object({ metrics: z.record(z.string(), z.unknown()) }).parse(found);
 }
 
+const liveDeviceSchema = z.object({
+  site: z.string(),
+  device: z.string(),
+  availability: z.string().optional(),
+  lastSeenMs: z.number().optional(),
+  meta: z.record(z.string(), z.unknown()).optional(),
+  metrics: z.record(z.string(), z.unknown()),
+});
+export type LiveDevice = z.infer<typeof liveDeviceSchema>;
+
+/** The live state of the whole fleet. Throws UNREACHABLE, AUTH_FAILED. */
+export async function gatewayDevices(endpoints: Endpoints, gateway: GatewayEndpoint): Promise<LiveDevice[]> {
+  return known(gateway, z.array(liveDeviceSchema), await getJson(endpoints, `${gateway.http}/devices?all=true`));
+}
+
 function known<T>({ id }: GatewayEndpoint, schema: z.ZodType<T>, body: unknown): T {
   const { data } = schema.safeParse(body);
   if (data === undefined) throw new LatticeError('UNREACHABLE', `${id} answers in a form that is not known here.`);
@@ -68,6 +83,7 @@ async function getJson(
   }
   if (status === noneCode) return undefined;
   if (status === 401) throw new LatticeError('AUTH_FAILED', `${url} refused the operator's account.`);
+  if (status === 429) throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`);
   if (status !== 200) throw new LatticeError('UNREACHABLE', `${url} answered ${status}.`);
   return body;
 }

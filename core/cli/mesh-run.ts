@@ -2,10 +2,12 @@ import { messageOf } from '../errors/index.ts';
 import { makePrivateDirectory } from '../files/index.ts';
 import {
   checkPorts,
+  credentialsOf,
   type Endpoints,
   EndpointsFile,
   LOOPBACK,
   listenHostOf,
+  loadEndpoints,
   loadSecrets,
   type MeshChoice,
   type MeshLayout,
@@ -142,12 +144,21 @@ export class MeshRun {
       listen: bindAddress,
       ...(advertise === undefined ? {} : { advertise }),
       deviceHosts,
-      username: secrets.operator.username,
-      password: secrets.operator.password,
-      ...(secrets.reader && { reader: { username: secrets.reader.username, password: secrets.reader.password } }),
+      ...this.#credentials(secrets),
       site,
       dataDir: this.#options.dataDir,
     };
+  }
+
+  /** `lattice user` updates them in mesh.json while the mesh runs. */
+  #credentials(secrets: MeshSecrets): ReturnType<typeof credentialsOf> {
+    if (!this.#isReady) return credentialsOf(secrets);
+    try {
+      const { username, password, reader } = loadEndpoints(this.#options.dataDir);
+      return { username, password, reader };
+    } catch {
+      return credentialsOf(secrets);
+    }
   }
 
   #warnOfNetwork(): void {

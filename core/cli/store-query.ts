@@ -25,6 +25,7 @@ export async function queryStore(
   for (const { url } of stores) if (url !== store.url) answer = answer.catch(() => ask(url));
   const { status, error, series } = await answer;
   if (status === 401) throw new LatticeError('STORE_AUTH', `${store.url} refused the operator's account.`);
+  if (status === 429) throw new LatticeError('AUTH_THROTTLED', `${store.url} is throttling logins.`);
   if (error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${statement}: ${error}.`);
   return series;
 }

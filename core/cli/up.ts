@@ -2,7 +2,6 @@ import { resolve } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../errors/index.ts';
 import { lockDirectory, makePrivateDirectory } from '../files/index.ts';
 import {
-  type Endpoints,
   type MeshChoice,
   type NetworkChoice,
   readCounts,
@@ -73,7 +72,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
       process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
-      const live = options.json ? undefined : liveLine(endpoints);
+      const live = options.json ? undefined : liveLine(run);
       await ended;
       live?.cancel();
     }
@@ -88,9 +87,10 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
 const clearLine = process.stdout.isTTY ? '\r\x1b[K' : '';
 
 /** The live counts: one line that is written over on a terminal, a line every 10 s elsewhere. */
-function liveLine(endpoints: Endpoints): { cancel(): void } {
+function liveLine(run: MeshRun): { cancel(): void } {
   const isTerminal = process.stdout.isTTY;
   const show = async (): Promise<void> => {
+    const endpoints = run.endpoints();
     const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
     const statuses = answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
     const devices = statuses.reduce((total, status) => total + status.devices, 0);

@@ -14,7 +14,7 @@ export const ERROR_CODES = {
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
-    remedy: 'Start the mesh (npm start), or check the address and the --data folder.',
+    remedy: 'Start the mesh (`lattice up`), or check the address and the --data folder.',
   },
   PORT_TAKEN: {
     what: 'A required port is already in use.',
@@ -106,11 +106,19 @@ export const ERROR_CODES = {
   AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
   AUTH_FAILED: {
     what: 'The username or password is incorrect.',
-    remedy: "Check the credentials; `npm start` prints the operator's.",
+    remedy: "Check the credentials; `lattice up` prints the operator's.",
   },
   AUTH_THROTTLED: {
     what: 'Logins from this address are rate-limited after repeated failures.',
-    remedy: 'Wait a few seconds, then retry with the correct password.',
+    remedy: 'Wait up to 30 seconds, then retry with the correct password.',
+  },
+  ACCOUNT_EXISTS: {
+    what: 'A device or user already has this name.',
+    remedy: 'Choose another name, or set a new password with `lattice device rotate` or `lattice user passwd`.',
+  },
+  ACCOUNT_NOT_FOUND: {
+    what: 'No device or user has this name.',
+    remedy: 'See `lattice device list` and `lattice user list`.',
   },
   TOPIC_FORBIDDEN: {
     what: "The account's ACL does not allow this topic.",

@@ -20,6 +20,7 @@ export function exitCodeOf(error: unknown): number {
     case 'COORDINATION_UNAVAILABLE':
     case 'COORDINATION_TIMEOUT':
     case 'AUTH_FAILED':
+    case 'AUTH_THROTTLED':
     case 'DEVICE_UNKNOWN':
     case 'DEVICE_OFFLINE':
     case 'DEVICE_CALL_LATE':
@@ -27,6 +28,7 @@ export function exitCodeOf(error: unknown): number {
     case 'LOCK_TIMEOUT':
     case 'REFUSED_FOR_SAFETY':
     case 'DATA_LOCKED':
+    case 'ACCOUNT_EXISTS':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':
       return EXIT.unfinished;

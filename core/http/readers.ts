@@ -26,8 +26,9 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
     if (request.routeOptions.url === openRoute) return;
     const credentials = parseBasicAuth(request.headers.authorization);
     if (credentials === undefined) return refuse(reply, 401, 'AUTH_REQUIRED');
-    if (request.routeOptions.config.isForDevices && authenticator.mayReadReleases(credentials)) return undefined;
-    const result = await authenticator.login({ address: request.ip, ...credentials });
+    const login = { address: request.ip, socket: request.socket, ...credentials };
+    if (request.routeOptions.config.isForDevices && authenticator.mayReadReleases(login)) return undefined;
+    const result = await authenticator.login(login);
     if (result.outcome === 'throttled') {
       return refuse(reply.header('retry-after', result.retryAfterS), 429, 'AUTH_THROTTLED');
     }

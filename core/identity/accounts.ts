@@ -19,5 +19,6 @@ export const accountSchema = z.object({
   username: z.string().min(1).max(64).describe('Login name.'),
   passwordHash: z.string().startsWith('scrypt$').describe('scrypt hash of the password.'),
   role: z.enum(['operator', 'reader']).describe('An operator may make changes; a reader is read-only.'),
+  updatedMs: z.int().optional().describe('When the password was set; a later `lattice user` change overrides it.'),
 });
 export type Account = z.infer<typeof accountSchema>;

@@ -1,10 +1,13 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../time/index.ts';
+import { AccountDirectory } from './account-directory.ts';
+import { ADMIN_USERNAME } from './account-record.ts';
 import type { Account, Identity } from './accounts.ts';
-import { isLockedOut, issueOf } from './issued-passwords.ts';
+import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
+import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
-import { isReleasePassword } from './release-passwords.ts';
+import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
 import { WorkLine } from './work-line.ts';
 
 /** What a client gave, and the address that it comes from. */
@@ -12,6 +15,8 @@ export interface Login {
   address: string;
   username: string;
   password: string;
+  /** Destroyed when the credentials are revoked. */
+  socket?: LoginSocket;
 }
 
 export type LoginResult =
@@ -24,12 +29,10 @@ export interface AuthenticatorOptions {
   accounts: readonly Account[];
   siteKey: string;
   clock: Clock;
-  /** From which issue on a device's passwords count; without it, or when it says undefined, all do. See issued-passwords.ts. */
-  issuedSince?: (device: string) => number | undefined;
 }
 
 const MACHINE_ROLES = ['device', 'gateway', 'console'] as const;
-const VERIFIED_MAX = 1_000;
+const RESULTS_MAX = 10_000;
 const UNDER_WAY_PER_NETWORK_MAX = 8;
 const RETRY_MS_WHEN_FULL = 1_000;
 
@@ -44,70 +47,95 @@ const scryptLine = new WorkLine({ atOnceMax: 1, waitingMax: 16 });
  * turn to be computed; a name without an account costs the same, so that the time tells nothing about the names.
  */
 export class Authenticator {
-  readonly #accounts: ReadonlyMap<string, Account>;
+  readonly directory: AccountDirectory;
+  readonly openLogins = new OpenLogins();
   readonly #siteKey: string;
-  readonly #issuedSince: (device: string) => number | undefined;
   readonly #throttle: LoginThrottle;
   readonly #hashOfNobody = unmatchableHash();
   readonly #macKey = randomBytes(32);
-  /** Successful logins of people by a MAC of what they typed, since scrypt costs 50 ms and HTTP sends it each time. */
-  readonly #verified = new Map<string, Identity>();
+  /**
+   * Results by a MAC of the credentials and the account's hash, since scrypt costs 50 ms and HTTP sends them each time.
+   * Failures are cached too: a client that retries one outdated password has made one guess, and is counted once.
+   */
+  readonly #results = new Map<string, LoginResult>();
+  /** The account entry against which a user's password was verified. */
+  readonly #verifiedAgainst = new WeakMap<Identity, Account>();
   /** Tries that are computed, by the same MAC: a page that opens ten connections at once costs one. */
   readonly #underWay = new Map<string, { network: string; result: Promise<LoginResult> }>();
 
   constructor(options: AuthenticatorOptions) {
-    this.#accounts = new Map(options.accounts.map((account) => [account.username, account]));
+    this.directory = new AccountDirectory(options.accounts);
+    this.directory.onChange((username) => this.openLogins.closeRevoked(username));
     this.#siteKey = options.siteKey;
-    this.#issuedSince = options.issuedSince ?? (() => undefined);
     this.#throttle = new LoginThrottle(options.clock);
   }
 
   /** Whether a device may read releases by these; see release-passwords.ts. */
-  mayReadReleases({ username, password }: Pick<Login, 'username' | 'password'>): boolean {
-    return isReleasePassword(this.#siteKey, username, password);
+  mayReadReleases({ username, password, socket }: Omit<Login, 'address'>): boolean {
+    const isValid = (): boolean => !this.directory.isRevoked(username, releaseIssueOf(password));
+    if (!isReleasePassword(this.#siteKey, username, password) || !isValid()) return false;
+    if (socket !== undefined) this.openLogins.add(socket, username, isValid);
+    return true;
   }
 
   /** Whose credentials these are. */
   async login(login: Login): Promise<LoginResult> {
+    const result = await this.#verify(login);
+    if (result.outcome !== 'known') return result;
+    const isValid = (): boolean => this.isCurrent(result.identity);
+    if (!isValid()) return { outcome: 'wrong' };
+    if (login.socket !== undefined) this.openLogins.add(login.socket, login.username, isValid);
+    return result;
+  }
+
+  /** Whether the password that proved this identity is still valid. */
+  isCurrent(identity: Identity): boolean {
+    const { username, role, issue } = identity;
+    if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
+    return this.#verifiedAgainst.get(identity)?.passwordHash === this.directory.users.get(username)?.passwordHash;
+  }
+
+  #verify(login: Login): Promise<LoginResult> | LoginResult {
     const { address, username, password } = login;
+    const account = this.directory.users.get(username);
     const machine = this.#machine(username, password);
-    if (machine !== undefined && !this.#accounts.has(username)) return { outcome: 'known', identity: machine };
+    if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
     if (waitMs > 0) return throttled(waitMs);
-    const mac = createHmac('sha256', this.#macKey).update(`${username}\0${password}`).digest('base64');
-    const verified = this.#verified.get(mac);
-    if (verified !== undefined) return { outcome: 'known', identity: verified };
-    return this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
+    const attempt = JSON.stringify([username, password, account?.passwordHash]);
+    const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
+    return this.#results.get(mac) ?? this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
   }
 
   #machine(username: string, password: string): Identity | undefined {
     // No machine has a slash in its name, and what a password with an issue is derived from has: see issued-passwords.ts.
     if (username.includes('/')) return undefined;
     const issue = issueOf(this.#siteKey, username, password);
-    const role =
-      issue === undefined
-        ? MACHINE_ROLES.find((it) => equalSecrets(password, derivedPassword(this.#siteKey, it, username)))
-        : 'device';
-    if (role === undefined || (role === 'device' && isLockedOut(issue, this.#issuedSince(username)))) return undefined;
-    return issue === undefined ? { username, role } : { username, role, issue };
+    if (issue !== undefined) return { username, role: 'device', issue };
+    const roles = username === ADMIN_USERNAME ? (['operator', ...MACHINE_ROLES] as const) : MACHINE_ROLES;
+    const role = roles.find((it) => equalSecrets(password, derivedPassword(this.#siteKey, it, username)));
+    return role && { username, role };
   }
 
   #compute({ address, username, password }: Login, mac: string): Promise<LoginResult> | LoginResult {
     const network = networkOf(address);
     const ofNetwork = [...this.#underWay.values()].filter((it) => it.network === network).length;
     if (ofNetwork >= UNDER_WAY_PER_NETWORK_MAX) return throttled(RETRY_MS_WHEN_FULL);
-    const account = this.#accounts.get(username);
+    const account = this.directory.users.get(username);
     const fits = scryptLine.enter(() => verifyPassword(password, account?.passwordHash ?? this.#hashOfNobody));
     if (fits === undefined) return throttled(RETRY_MS_WHEN_FULL);
     const takeBack = this.#throttle.tried(address, username);
     const conclude = async (): Promise<LoginResult> => {
       try {
-        if (!(await fits) || account === undefined) return { outcome: 'wrong' };
-        takeBack();
-        const identity: Identity = { username, role: account.role };
-        if (this.#verified.size >= VERIFIED_MAX) this.#verified.clear();
-        this.#verified.set(mac, identity);
-        return { outcome: 'known', identity };
+        let result: LoginResult = { outcome: 'wrong' };
+        if ((await fits) && account !== undefined) {
+          takeBack();
+          result = { outcome: 'known', identity: { username, role: account.role } };
+          this.#verifiedAgainst.set(result.identity, account);
+        }
+        if (this.#results.size >= RESULTS_MAX) this.#results.clear();
+        this.#results.set(mac, result);
+        return result;
       } finally {
         this.#underWay.delete(mac);
       }

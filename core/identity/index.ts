@@ -1,3 +1,5 @@
+export { AccountDirectory } from './account-directory.ts';
+export { type AccountRecord, ADMIN_USERNAME, accountTopic, decodeAccount, encodeAccount } from './account-record.ts';
 export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';

@@ -32,7 +32,11 @@ export async function verifyPassword(password: string, hash: string): Promise<bo
  * and a fleet of any size needs no registration. It is a MAC of the account's role and name: as strong as the key, and
  * cheap to check, which matters when a thousand devices come back at once.
  */
-export function derivedPassword(siteKey: string, role: 'device' | 'gateway' | 'console', name: string): string {
+export function derivedPassword(
+  siteKey: string,
+  role: 'device' | 'gateway' | 'console' | 'operator',
+  name: string,
+): string {
   return createHmac('sha256', siteKey).update(`lattice/v1/${role}/${name}`).digest('base64url').slice(0, 32);
 }
 

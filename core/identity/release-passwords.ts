@@ -13,9 +13,15 @@ export function releasePassword(devicePassword: string): string {
   return `${ISSUE.exec(devicePassword)?.[0] ?? ''}${mac}`;
 }
 
+export function releaseIssueOf(password: string): number | undefined {
+  const digits = ISSUE.exec(password)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
 export function isReleasePassword(siteKey: string, device: string, password: string): boolean {
-  const issue = ISSUE.exec(password)?.[1];
-  const own =
-    issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, Number(issue));
+  // A name with a slash would turn a revoked issued password into a plain derived one.
+  if (device.includes('/')) return false;
+  const issue = releaseIssueOf(password);
+  const own = issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue);
   return equalSecrets(password, releasePassword(own));
 }

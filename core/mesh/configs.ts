@@ -28,11 +28,15 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   const isOpen = !isLoopback(bindAddress);
   const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
   const { siteKey } = secrets;
-  const people = { operator: secrets.operator, ...(secrets.reader && { reader: secrets.reader }) };
-  const accounts = Object.entries(people).map(([role, { username, passwordHash }]) => ({
+  const people = {
+    operator: secrets.operator,
+    ...(secrets.reader && !secrets.reader.isRemoved && { reader: secrets.reader }),
+  };
+  const accounts = Object.entries(people).map(([role, { username, passwordHash, updatedMs }]) => ({
     username,
     passwordHash,
     role,
+    ...(updatedMs && { updatedMs }),
   }));
   const common = { site, siteKey, accounts };
   const storeUrl = `http://${hostPort(host, layout.stores[0].port)}`;
@@ -52,6 +56,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       kind: 'store',
       config: {
         ...{ ...common, dataDir: join(dataDir, id), listen: { host: bindAddress, port }, database },
+        brokers: brokerUrls,
         ...(group === undefined ? {} : { group: { ...group, name: id } }),
       },
     }),
@@ -120,6 +125,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
     config: {
       ...common,
       listen: { host: bindAddress, port: layout.console.port, ...(isOpen && { names: consoleNames }) },
+      dataDir: join(dataDir, 'console'),
       accessToken: secrets.consoleToken,
       brokers: layout.brokers.map(({ id, port: brokerPort }) => ({ id, host, port: brokerPort })),
       gateways: layout.gateways.map(({ id, port: httpPort }) => ({ id, http: `http://${hostPort(host, httpPort)}` })),

@@ -1,3 +1,4 @@
+export { credentialsOf, updateBuiltInUser } from './built-in-users.ts';
 export { meshConfigs, type ProcessConfig, type ProcessKind, shimConfig, writeConfig } from './configs.ts';
 export { deviceBrokerUrls, type Endpoints, endpointsSchema, loadEndpoints, saveEndpoints } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';

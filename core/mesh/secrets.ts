@@ -3,9 +3,16 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { writeFileAtomic } from '../files/index.ts';
-import { generatePassword, hashPassword } from '../identity/index.ts';
+import { generatePassword, hashPassword, verifyPassword } from '../identity/index.ts';
+import { systemClock } from '../time/index.ts';
 
-const accountSchema = z.object({ username: z.string(), password: z.string(), passwordHash: z.string() });
+const accountSchema = z.object({
+  username: z.string(),
+  password: z.string(),
+  passwordHash: z.string(),
+  updatedMs: z.int().optional(),
+  isRemoved: z.boolean().optional(),
+});
 
 const secretsSchema = z.object({
   /** The passwords of machines are derived from it. */
@@ -31,24 +38,37 @@ export function readSecrets(dataDir: string): MeshSecrets | undefined {
   }
 }
 
-/** The same; made on the first start, readable by the owner alone. */
+/** Creates the secrets on the first start, and applies a password that was edited in the file. */
 export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
   const known = readSecrets(dataDir);
-  if (known?.reader !== undefined) return known;
+  const [operator, reader] = await Promise.all([
+    settled('operator', known?.operator),
+    settled('reader', known?.reader),
+  ]);
   const secrets: MeshSecrets = {
     siteKey: `${generatePassword()}${generatePassword()}`,
-    operator: known?.operator ?? (await newAccount('operator')),
     consoleToken: generatePassword(),
     ...known,
-    reader: await newAccount('reader'),
+    operator,
+    reader,
   };
-  await writeFileAtomic(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+  if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
   return secrets;
 }
 
-async function newAccount(username: string): Promise<z.infer<typeof accountSchema>> {
-  const password = generatePassword();
-  return { username, password, passwordHash: await hashPassword(password) };
+/** Readable by the owner only. */
+export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
+  await writeFileAtomic(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+}
+
+async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {
+  if (known === undefined) {
+    const password = generatePassword();
+    return { username, password, passwordHash: await hashPassword(password) };
+  }
+  if (await verifyPassword(known.password, known.passwordHash)) return known;
+  const updatedMs = Math.max(Math.round(systemClock.wallMs()), (known.updatedMs ?? 0) + 1);
+  return { ...known, passwordHash: await hashPassword(known.password), updatedMs };
 }
 
 function secretsPath(dataDir: string): string {

@@ -53,6 +53,12 @@ export function discoveryMessages(
   return [{ topic: `homeassistant/device/${id}/config`, payload: { ...common, cmps: Object.fromEntries(components) } }];
 }
 
+/** Filters that match a device's discovery topics in either form. */
+export function discoveryFilters(site: string, device: string): string[] {
+  const id = objectId(site, device);
+  return [`homeassistant/device/${id}/config`, `homeassistant/+/${id}/+/config`];
+}
+
 function aboutDevice({ device, meta, softwareVersion }: DiscoveredDevice, id: string): Record<string, unknown> {
   return {
     dev: {

@@ -68,6 +68,7 @@ export {
 export {
   DISCOVERY_FORMS,
   type DiscoveryForm,
+  discoveryFilters,
   discoveryMessages,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';

@@ -33,6 +33,8 @@ export const TOPIC_KINDS = [
   'alert',
   /** Which of the device's passwords count: JSON, retained. See device-access.ts. */
   'access',
+  /** `lattice device remove` ran: gateways and consoles drop the device's live state. `{}`, QoS 1, not retained. */
+  'removed',
   /** What was refused, with code and reason: JSON. See dead-letter.ts. */
   'deadletter',
   /**

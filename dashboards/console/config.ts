@@ -28,6 +28,7 @@ export const consoleConfigSchema = z.strictObject({
     )
     .min(1)
     .describe('Brokers to monitor.'),
+  dataDir: z.string().min(1).optional().describe('Folder for the account cache, used while no broker is reachable.'),
   gateways: z
     .array(
       z.strictObject({ id: meshName.describe('Gateway id.'), http: z.url().describe('Base URL of its HTTP API.') }),

@@ -1,6 +1,7 @@
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
+import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator, derivedPassword } from '../../core/identity/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
@@ -63,12 +64,12 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     },
   });
 
-  const sessions = new Sessions({ siteKey, clock });
-  const login = new Login({
-    authenticator: new Authenticator({ accounts: config.accounts, siteKey, clock }),
-    sessions,
-    accessToken: config.accessToken,
-  });
+  const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
+  const { directory } = authenticator;
+  const brokers = config.brokers.map(({ host, port }) => `mqtt://${host.includes(':') ? `[${host}]` : host}:${port}`);
+  const accounts = followAccounts({ site, siteKey, dataDir: config.dataDir, directory, brokers, clock, log });
+  const sessions = new Sessions({ siteKey, clock, users: directory.users });
+  const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const { app, streams } = consoleServer({ site, names: namesOf(listen), model, store, login, sessions, clock, log });
   try {
     await app.listen({ host: listen.host, port: listen.port });
@@ -76,6 +77,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     throw listenError(error, listen.host, listen.port);
   }
   streams.start();
+  accounts.start();
   feed.start();
   poller.start();
   const { port } = app.server.address() as AddressInfo;
@@ -86,7 +88,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     async stop() {
       poller.stop();
       streams.stop();
-      await Promise.all([feed.stop(), app.close()]);
+      await Promise.all([feed.stop(), accounts.stop(), app.close()]);
     },
   };
 }

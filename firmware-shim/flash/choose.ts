@@ -3,9 +3,9 @@ import { realpath, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { bytes } from '../../core/cli/output.ts';
+import type { Prompter } from '../../core/cli/prompter.ts';
 import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Target } from './card.ts';
-import type { Prompter } from './prompter.ts';
 import {
   type BlockDevice,
   chooseTarget,

@@ -1,6 +1,7 @@
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
 import { bytes } from '../../core/cli/output.ts';
+import { type Prompter, TerminalPrompter } from '../../core/cli/prompter.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
 import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts';
@@ -12,7 +13,6 @@ import type { NodeIdentity } from './plan/identity.ts';
 import { planFiles } from './plan/plan.ts';
 import { overlaysOf } from './plan/sensors.ts';
 import { progressLine } from './progress.ts';
-import { type Prompter, TerminalPrompter } from './prompter.ts';
 import { type CardPlan, report } from './report.ts';
 import { type IdentityOptions, identitiesOf } from './settings.ts';
 import type { TargetLimits } from './target/block-devices.ts';

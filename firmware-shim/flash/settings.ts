@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { siteArtifactKey } from '../../core/artifacts/index.ts';
+import type { Prompter } from '../../core/cli/prompter.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { issuedPassword } from '../../core/identity/index.ts';
 import {
@@ -18,7 +19,6 @@ import { brokerUrlSchema, isMeshName } from '../../core/wire/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { pskOf, type Wifi } from './plan/wifi.ts';
-import type { Prompter } from './prompter.ts';
 
 /** Options that say what a card is to know of its mesh and its network. */
 export interface IdentityOptions {

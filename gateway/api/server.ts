@@ -82,7 +82,9 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
   if (options.shared !== undefined) keepSessions(app, options.shared);
   app.get('/status', () => options.status());
-  app.get('/devices', () => [...options.devices()].slice(0, DEVICES_MAX));
+  app.get<{ Querystring: { all?: string } }>('/devices', ({ query }) =>
+    [...options.devices()].slice(0, query.all === 'true' ? undefined : DEVICES_MAX),
+  );
   app.get<{ Params: { site: string; device: string } }>('/devices/:site/:device', async (request, reply) => {
     const { site, device } = request.params;
     const entry = options.device(site, device);

@@ -10,7 +10,7 @@ import {
   verifyLedgerBytes,
   verifyLedgerFile,
 } from '../ledger/index.ts';
-import { revokeAuthor, siteKeyOf } from './operator-ledger.ts';
+import { enterPending, revokeAuthor, siteKeyOf } from './operator-ledger.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from './site.ts';
 
 /** A gateway that has not begun to answer by then is left for the next. */
@@ -22,6 +22,11 @@ export interface AuditOptions extends SiteOptions {
 
 /** Prints the entries of the ledger; with --json as they are kept, which is the form that `audit verify --file` takes. */
 export async function auditList(options: AuditOptions): Promise<number> {
+  if (options.file === undefined && options.gateway === undefined) {
+    await enterPending(openSite(options)).catch((error: unknown) => {
+      process.stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
+    });
+  }
   const text = options.file === undefined ? await (await openLedger(options)).text() : await textOf(options.file);
   if (options.json) {
     process.stdout.write(text);

@@ -1,5 +1,8 @@
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { makePrivateDirectory, removeIfThere, writeFileAtomic } from '../../core/files/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { transactionAnswerSchema } from '../coordination/drivers/http/index.ts';
@@ -15,6 +18,9 @@ import { openSite, type Site } from './site.ts';
 
 /** No gateway, or no majority of them, has answered. */
 const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
+
+/** Holds one file for each operation that was carried out while the gateways had no quorum. */
+const PENDING_DIRECTORY = 'audit-pending';
 
 /** The key of the site in a data folder, from which the root of its ledger follows. Throws USAGE. */
 export function siteKeyOf(dataDir: string): string {
@@ -33,7 +39,7 @@ export async function entered<T>(site: Site, act: Act, deed: (entry: number) => 
 
 /**
  * The same for what may not wait for the gateways: a stolen device is locked out, and a broker drained, also while none of them answers.
- * Then the ledger lacks it, and the operator is told so.
+ * The entry then waits in the data folder for enterPending.
  */
 export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Promise<T>): Promise<T> {
   // A mesh without gateways has no ledger.
@@ -41,17 +47,49 @@ export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Prom
   const site = openSite({ data, json: false });
   let sequence: number;
   try {
+    await assertAnyOnline(site);
     sequence = await enter(site, act);
   } catch (error) {
     if (!UNHEARD.has(codeOf(error))) throw error;
-    process.stderr.write(`The ledger may lack this (${act.act}): ${messageOf(error)}\n`);
-    return deed();
+    process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
+    const result = await deed();
+    const performedMs = Math.round(systemClock.wallMs());
+    const directory = join(site.dataDir, PENDING_DIRECTORY);
+    await makePrivateDirectory(directory);
+    await writeFileAtomic(
+      join(directory, `${performedMs}-${process.pid}.json`),
+      JSON.stringify({ ...act, details: { ...act.details, performedMs } }),
+    );
+    return result;
   }
   return carriedOut(site, act, sequence, deed);
 }
 
-/** Resolves with the number of the entry. */
+/** A revocation should not wait out the coordinator's retries when every gateway is down. Throws UNREACHABLE. */
+async function assertAnyOnline({ target }: Site): Promise<void> {
+  const signal = AbortSignal.timeout(3_000);
+  await Promise.any(target.gateways.map((url) => fetch(`${url}/health`, { signal }))).catch((cause: unknown) => {
+    throw new LatticeError('UNREACHABLE', 'No gateway responded.', { cause });
+  });
+}
+
+/** Appends the deferred entries, oldest first and at least once each. */
+export async function enterPending(site: Site): Promise<void> {
+  const directory = join(site.dataDir, PENDING_DIRECTORY);
+  if (!existsSync(directory)) return;
+  for (const name of (await readdir(directory)).filter((each) => each.endsWith('.json')).sort()) {
+    await append(site, JSON.parse(await readFile(join(directory, name), 'utf8')));
+    await removeIfThere(join(directory, name));
+  }
+}
+
 async function enter(site: Site, act: Act): Promise<number> {
+  await enterPending(site);
+  return append(site, act);
+}
+
+/** Resolves with the number of the entry. */
+async function append(site: Site, act: Act): Promise<number> {
   const options = await ledgerOf(site);
   await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
   const standing = await ledgeredTransaction(options, act);

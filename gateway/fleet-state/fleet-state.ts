@@ -143,6 +143,13 @@ export class FleetState {
     this.#set(site, device, META_LEAF, meta as StateValue);
   }
 
+  /** Deletes the device's last values, availability and description on every gateway. */
+  remove(site: string, device: string): void {
+    this.#lastValues.flush();
+    const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
+    for (const { leaf } of leaves) this.#set(site, device, leaf, undefined);
+  }
+
   status(): StateStatus {
     const { shared } = this;
     const { docs, entries, removals, logBytes, checkpointBytes } = shared.sizes;
@@ -159,7 +166,7 @@ export class FleetState {
     };
   }
 
-  #set(site: string, device: string, leaf: string, value: StateValue): void {
+  #set(site: string, device: string, leaf: string, value: StateValue | undefined): void {
     const place: Place = { collection: DEVICES, key: `${site}/${device}`, leaf };
     // Retained messages come again with each connection.
     if (JSON.stringify(this.shared.state.leaf(place)?.value) === JSON.stringify(value)) return;

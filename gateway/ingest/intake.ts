@@ -40,7 +40,7 @@ export interface IntakeOptions {
   ledger: Ledger;
   tally: Tally;
   /** Told what devices say; may throw READING_SCHEMA. */
-  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta'> & {
+  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
     noteReading: (...args: Parameters<DeviceRegistry['noteReading']>) => void;
   };
   /** Told of each reading of the account once it is in the buffer. `keptMs`: when it came, if that was not now. */
@@ -151,6 +151,9 @@ export class Intake {
         if (payload.byteLength > 0) {
           this.#options.registry.noteMeta(topic.site, topic.device, parseWith(deviceMetaSchema, payload));
         }
+        return undefined;
+      case 'removed':
+        this.#options.registry.remove(topic.site, topic.device);
         return undefined;
       case 'access':
       case 'cmd':

@@ -96,6 +96,10 @@ export class DeviceRegistry {
     if (isChanged) this.#onChanged(entry);
   }
 
+  remove(site: string, device: string): void {
+    this.#devices.delete(deviceKey(site, device));
+  }
+
   /** Forgets the devices of shards that are another gateway's now. */
   forget(shards: ReadonlySet<number>): void {
     for (const [key, { site, device }] of this.#devices) {

@@ -25,6 +25,7 @@ export class Discovery {
   readonly #pending = new Set<DeviceEntry>();
   /** A value of each metric that a device has, from which follows what kind of sensor it is: also while that is unavailable. */
   readonly #samples = new WeakMap<DeviceEntry, Record<string, MetricValue>>();
+  readonly #removed = new WeakSet<DeviceEntry>();
   #timer: Timer | undefined;
 
   constructor(options: DiscoveryOptions) {
@@ -45,6 +46,12 @@ export class Discovery {
     const samples = this.#samples.get(entry) ?? {};
     for (const [name, value] of Object.entries(entry.metrics)) if (value !== null) samples[name] = value;
     this.#samples.set(entry, samples);
+    this.#pending.add(entry);
+  }
+
+  /** Clears the device's discovery messages in the next round. */
+  noteRemoved(entry: DeviceEntry): void {
+    this.#removed.add(entry);
     this.#pending.add(entry);
   }
 
@@ -78,6 +85,7 @@ export class Discovery {
       },
       form,
     );
-    await Promise.all(messages.map(({ topic, payload }) => publish(topic, JSON.stringify(payload))));
+    const isRemoved = this.#removed.has(entry);
+    await Promise.all(messages.map(({ topic, payload }) => publish(topic, isRemoved ? '' : JSON.stringify(payload))));
   }
 }

@@ -128,6 +128,10 @@ export class FleetParts implements DeviceNotes {
     this.#state?.noteMeta(site, device, meta);
   }
 
+  remove(site: string, device: string): void {
+    this.#state?.remove(site, device);
+  }
+
   /** The whole fleet, the last heard first; of its own devices a gateway knows most. */
   devices(own: Iterable<DeviceEntry>): DeviceEntry[] {
     const entries = new Map<string, DeviceEntry>();

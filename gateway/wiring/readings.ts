@@ -64,7 +64,7 @@ export interface ReadingsOptions {
   devices: DeviceNotes;
 }
 
-export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta'> {
+export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly gatherer: Pick<Gatherer, 'note' | 'add' | 'forget'> | undefined;
 }
 
@@ -258,6 +258,12 @@ export class Readings {
     const { registry } = this;
     const { devices } = this.#options;
     return {
+      remove: (site, device) => {
+        const entry = registry.get(site, device);
+        if (entry !== undefined) this.discovery.noteRemoved(entry);
+        registry.remove(site, device);
+        devices.remove(site, device);
+      },
       noteReading: (reading, receivedMs, unavailable, how) => {
         const { site, device, metrics } = reading;
         const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);

@@ -16,7 +16,7 @@ describe('who may connect', () => {
     for (let attempt = 0; attempt < 10; attempt++) {
       await expect(connect(port, { ...OPERATOR, password: `guess ${attempt}` })).rejects.toMatchObject({ code: 4 });
     }
-    await expect(connect(port, OPERATOR)).rejects.toMatchObject({ code: 5 });
+    await expect(connect(port, OPERATOR)).rejects.toMatchObject({ code: 3 });
     expect(codes()).toContain('AUTH_THROTTLED');
     // A machine's password cannot be guessed, so a device behind the same address is let in.
     await connect(port, credentials('device', 'd1'));

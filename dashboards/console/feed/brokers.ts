@@ -5,7 +5,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/wire/index.ts';
 
 /** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
-const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'deadletter'];
+const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'deadletter', 'removed'];
 const RECONNECT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 5_000;
 const KEEPALIVE_S = 15;

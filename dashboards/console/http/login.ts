@@ -26,15 +26,20 @@ export class Login {
 
   /** The user name behind a request; undefined when it has neither a session nor HTTP Basic. Throws as withPassword does. */
   async usernameOf(request: FastifyRequest): Promise<string | undefined> {
-    const session = this.#options.sessions.usernameOf(request.headers.cookie);
-    if (session !== undefined) return session;
+    const { sessions, authenticator } = this.#options;
+    const { cookie } = request.headers;
+    const session = sessions.usernameOf(cookie);
+    if (session !== undefined) {
+      authenticator.openLogins.add(request.socket, session, () => sessions.usernameOf(cookie) === session);
+      return session;
+    }
     const basic = parseBasicAuth(request.headers.authorization);
-    return basic === undefined ? undefined : this.withPassword(request.ip, basic.username, basic.password);
+    return basic === undefined ? undefined : this.withPassword(request, basic.username, basic.password);
   }
 
   /** Checks a user name and a password and returns the name. Throws AUTH_FAILED or LoginThrottled. */
-  async withPassword(address: string, username: string, password: string): Promise<string> {
-    const result = await this.#options.authenticator.login({ address, username, password });
+  async withPassword({ ip, socket }: FastifyRequest, username: string, password: string): Promise<string> {
+    const result = await this.#options.authenticator.login({ address: ip, socket, username, password });
     if (result.outcome === 'throttled') throw new LoginThrottled(result.retryAfterS);
     if (result.outcome === 'wrong' || !ROLES.includes(result.identity.role)) {
       throw new LatticeError('AUTH_FAILED', 'The user name or the password is wrong.');

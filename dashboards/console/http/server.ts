@@ -114,7 +114,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.get('/login', async (_request, reply) => sendHtml(reply, loginPage(assets, options.site, '')));
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
-    const username = await login.withPassword(request.ip, form.username, form.password);
+    const username = await login.withPassword(request, form.username, form.password);
     return reply.header('set-cookie', sessions.open(username)).redirect('/', 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));

@@ -1,11 +1,11 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
-import { derivedPassword, equalSecrets } from '../../../core/identity/index.ts';
+import { type Account, derivedPassword, equalSecrets } from '../../../core/identity/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
 const SESSION_MS = 12 * 3_600_000;
 
-const sessionSchema = z.object({ username: z.string(), expiresMs: z.number() });
+const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), credential: z.string().optional() });
 
 /**
  * Sessions that live in a signed cookie alone, so that a console that was killed and started again knows its people.
@@ -15,8 +15,10 @@ export class Sessions {
   readonly cookieName: string;
   readonly #key: string;
   readonly #clock: Clock;
+  readonly #users: ReadonlyMap<string, Account>;
 
-  constructor(options: { siteKey: string; clock: Clock }) {
+  constructor(options: { siteKey: string; clock: Clock; users: ReadonlyMap<string, Account> }) {
+    this.#users = options.users;
     this.#key = derivedPassword(options.siteKey, 'console', 'session-key');
     // Cookies know no ports: two meshes on one machine must not overwrite each other's.
     this.cookieName = `lattice_${derivedPassword(options.siteKey, 'console', 'cookie-name').slice(0, 8)}`;
@@ -26,7 +28,9 @@ export class Sessions {
   /** The Set-Cookie of a new session. */
   open(username: string): string {
     const expiresMs = this.#clock.wallMs() + SESSION_MS;
-    const body = Buffer.from(JSON.stringify({ username, expiresMs })).toString('base64url');
+    const body = Buffer.from(
+      JSON.stringify({ username, expiresMs, credential: this.#credentialOf(username) }),
+    ).toString('base64url');
     return this.#setCookie(`${body}.${this.#sign(body)}`, SESSION_MS / 1_000);
   }
 
@@ -43,9 +47,15 @@ export class Sessions {
       const [body, mac] = value.split('.', 2);
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) continue;
       const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
+      if (session.credential !== this.#credentialOf(session.username)) continue;
       if (session.expiresMs > this.#clock.wallMs()) return session.username;
     }
     return undefined;
+  }
+
+  /** Ties a session to the user's password, so that changing it or removing the user ends the session. */
+  #credentialOf(username: string): string {
+    return this.#sign(`credential ${this.#users.get(username)?.passwordHash ?? ''}`);
   }
 
   #sign(body: string): string {

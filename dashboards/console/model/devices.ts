@@ -83,6 +83,12 @@ export class DeviceTable {
     this.#device(id, now).availability = availability;
   }
 
+  remove(id: string): void {
+    this.#devices.delete(id);
+    this.#sorted = undefined;
+    this.#revision++;
+  }
+
   /** The rows that match, in order of their ids (numbers in them by value). */
   list(options: { query: string; show: DeviceShow; limit: number }, now: Instant): DeviceList {
     const words = options.query.toLowerCase().split(/\s+/).filter(Boolean);

@@ -126,6 +126,8 @@ export class MeshModel {
   #message(topic: string, payload: Uint8Array, now: Instant): void {
     const parsed = parseMeshTopic(topic);
     if (parsed === undefined || parsed.site !== this.#site || isProbe(parsed.device)) return;
+    // An empty payload only clears a retained message.
+    if (payload.length === 0) return;
     try {
       switch (parsed.kind) {
         case 'state':
@@ -142,6 +144,9 @@ export class MeshModel {
           return;
         case 'deadletter':
           this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
+          return;
+        case 'removed':
+          this.devices.remove(parsed.device);
           return;
         case 'access':
         case 'gap':
@@ -162,7 +167,7 @@ export class MeshModel {
     // A broker or a gateway may say that it is there, but it is no device.
     if (this.#brokers.has(id) || this.#gateways.has(id)) return;
     if (text === 'online' || text === 'offline') this.devices.availability(id, text, now);
-    else if (text !== '') this.#unreadable++;
+    else this.#unreadable++;
   }
 
   #health(json: unknown, now: Instant): void {

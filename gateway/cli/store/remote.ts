@@ -51,6 +51,7 @@ export class StoreRemote {
   }
 
   #refusal({ statusCode }: IncomingMessage, body: string): LatticeError {
+    if (statusCode === 429) return new LatticeError('AUTH_THROTTLED', `${this.url} is throttling logins.`);
     if (statusCode === UNAUTHORIZED)
       return new LatticeError('STORE_AUTH', `${this.url} refused the operator's account.`);
     const reason = errorIn(body).replace(/\.$/, '');

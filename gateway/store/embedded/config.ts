@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { accountSchema } from '../../../core/identity/index.ts';
 import { PLACED_BY, storeGroupSchema } from '../../../core/store-client/index.ts';
+import { brokerUrlSchema } from '../../../core/wire/index.ts';
 
 const MIB = 1024 * 1024;
 
@@ -40,7 +41,7 @@ export type StoreLimits = z.output<typeof storeLimitsSchema>;
 
 /** Configuration of the process of the embedded store. */
 export const storeConfigSchema = z.strictObject({
-  site: z.string().min(1).max(64).describe('Site name.'),
+  site: z.string().min(1).max(64).describe('Site whose accounts may log in.'),
   dataDir: z.string().min(1).describe("Directory for this store's data."),
   listen: z
     .strictObject({
@@ -51,6 +52,7 @@ export const storeConfigSchema = z.strictObject({
   database: z.string().min(1).default('lattice').describe('Database created at startup if missing.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  brokers: z.array(brokerUrlSchema).default([]).describe('Brokers from which the store receives account changes.'),
   limits: storeLimitsSchema.prefault({}).describe('Resource limits.'),
   group: storeGroupSchema
     .extend({

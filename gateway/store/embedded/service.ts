@@ -1,5 +1,6 @@
 import type { AddressInfo } from 'node:net';
 import type { FastifyBaseLogger } from 'fastify';
+import { followAccounts } from '../../../core/accounts/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { Authenticator } from '../../../core/identity/index.ts';
 import { listenError, type Service } from '../../../core/process/index.ts';
@@ -25,6 +26,8 @@ export async function startStore(
   const { clock, log } = deps;
   const { host, port } = config.listen;
   const { durationHours, checkIntervalMs } = config.retention;
+  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
+  const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
   const engine = await openEngine({
     ...{ dataDir: config.dataDir, clock, limits: config.limits },
     onClockAhead: (aheadMs) =>
@@ -36,10 +39,9 @@ export async function startStore(
   const { damaged } = engine.stats();
   if (damaged > 0)
     log.warn({ damaged }, 'parts of the store could not be read and are left out; see `lattice store check`');
-  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
-  const { accounts, limits, site } = config;
+  const { limits, site } = config;
   const shared = await openGroup(config, { engine, clock, log });
-  const app = buildStoreApp({ engine, authenticator, accounts, limits, clock, site, log, shared });
+  const app = buildStoreApp({ engine, authenticator, limits, clock, site, log, shared });
   try {
     await engine.createDatabase(config.database);
     if (durationHours !== undefined) {
@@ -65,6 +67,7 @@ export async function startStore(
   });
   const checker = new RollupChecker({ engine, clock, log });
   checker.start();
+  accounts.start();
   const bound = (app.server.address() as AddressInfo).port;
   let stopped: Promise<void> | undefined;
   const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;
@@ -74,7 +77,7 @@ export async function startStore(
     stop() {
       expiry.cancel();
       shared?.group.close();
-      stopped ??= Promise.all([app.close(), checker.stop()]).then(() => engine.close());
+      stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()]).then(() => engine.close());
       return stopped;
     },
   };

@@ -70,7 +70,13 @@ const readings = new Readings({
   recovered: await recover(join(setUp.directory, 'progress.json'), buffer, deps.log),
   letters: await KeptLetters.open({ directory: join(setUp.directory, 'dead-letters'), clock: systemClock }),
   publish: async () => {},
-  devices: { noteReading: () => {}, noteAvailability: () => {}, noteMeta: () => {}, gatherer: undefined },
+  devices: {
+    noteReading: () => {},
+    noteAvailability: () => {},
+    remove: () => {},
+    noteMeta: () => {},
+    gatherer: undefined,
+  },
 });
 readings.start();
 process.send?.('ready');

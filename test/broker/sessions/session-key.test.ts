@@ -5,6 +5,7 @@ import { type BrokerRecord, encodeRecord } from '../../../broker/state/index.ts'
 import { openLog } from '../../../core/log/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { removeDevice } from '../support/accounts.ts';
 import { startLinked } from '../support/federated.ts';
 import { connect, credentials, OPERATOR, startBroker, type TestBroker } from '../support/harness.ts';
 import { startProcess } from '../support/process.ts';
@@ -87,13 +88,15 @@ describe('the persistent sessions of an account', () => {
   });
 
   it('can be discarded, online or offline', async () => {
-    const { port, broker } = await startBroker({ id: 'b1' });
+    const { port } = await startBroker({ id: 'b1' });
     const logins = [device('d1', 'd1'), device('d1'), device('d2')];
     const [offline, online, other] = await Promise.all(logins.map((login) => connect(port, login)));
     await offline?.mqtt.endAsync();
-    await broker.discardSessionsOf('d1');
+    const password = await removeDevice(port, 'd1');
     await eventually(() => expect([online?.mqtt.connected, other?.mqtt.connected]).toEqual([false, true]));
-    const again = await Promise.all(logins.map((login) => connect(port, login)));
+    const again = await Promise.all(
+      logins.map((login) => connect(port, login.username === 'd1' ? { ...login, password } : login)),
+    );
     expect(again.map(({ sessionPresent }) => sessionPresent)).toEqual([false, false, true]);
   });
 

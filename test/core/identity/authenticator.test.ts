@@ -53,11 +53,7 @@ describe('who is who', () => {
   });
 
   it('knows devices by passwords that were issued, until an issue is locked out with all before it', async () => {
-    const since = new Map<string, number>();
-    const authenticator = new Authenticator({
-      ...{ accounts: [], siteKey: SITE_KEY, clock: new VirtualClock() },
-      issuedSince: (device) => since.get(device),
-    });
+    const authenticator = new Authenticator({ accounts: [], siteKey: SITE_KEY, clock: new VirtualClock() });
     const outcome = async (username: string, password: string) =>
       (await authenticator.login({ address: '10.0.0.1', username, password })).outcome;
     const [old, young] = [issuedPassword(SITE_KEY, 'd1', 100), issuedPassword(SITE_KEY, 'd1', 200)];
@@ -66,7 +62,7 @@ describe('who is who', () => {
     // Neither another's, nor one whose number was changed.
     expect(await outcome('d2', old)).toBe('wrong');
     expect(await outcome('d1', old.replace('100.', '300.'))).toBe('wrong');
-    since.set('d1', 200);
+    authenticator.directory.setLockOut('d1', 200);
     expect(await Promise.all([old, plain, young].map((it) => outcome('d1', it)))).toEqual(['wrong', 'wrong', 'known']);
     // What it is derived from is no name to come by.
     expect(await outcome('issue/100/d1', old.replace('100.', ''))).toBe('wrong');
@@ -89,6 +85,12 @@ describe('how often one may try', () => {
     expect(await login('d1', derivedPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
     clock.advance(28_500);
     expect(await login(name, 'right')).toEqual(name === 'operator' ? OPERATOR : WRONG);
+  });
+
+  it('counts an outdated password once, however often a client retries it', async () => {
+    const { login } = setUp();
+    for (let retry = 0; retry < 200; retry++) expect(await login('operator', 'outdated')).toEqual(WRONG);
+    expect(await login('operator', 'right')).toEqual(OPERATOR);
   });
 
   it('does not let many through at once', async () => {

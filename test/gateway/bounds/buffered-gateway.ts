@@ -69,7 +69,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const path = join(directory, 'progress.json');
   const recovered = await recover(path, log, SILENT);
   const { ledger, tally } = recovered;
-  const registry = { noteReading: () => {}, noteAvailability: () => {}, noteMeta: () => {} };
+  const registry = { noteReading: () => {}, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
   const intake: Intake = new Intake(
     { clock, log, ledger, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
     recovered.takenPosition,

@@ -38,12 +38,12 @@ it('enters a drain, and what became of it', async () => {
   expect(stdout).toMatch(/broker\.drain\.failed .*USAGE/);
 });
 
-it('locks a device out also while no gateway answers, and says that the ledger may lack it', async () => {
+it('locks a device out also while no gateway answers, and defers the audit entry', async () => {
   for (const { name } of site.gateways.raft.all) await site.gateways.kill(name);
   const out = await site.run('device lock-out cellar --issued-since 7');
   expect(out).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(/^The ledger may lack this \(device\.lock-out\)/),
+    stderr: expect.stringMatching(/^The audit entry \(device\.lock-out\) is deferred/),
   });
   expect(accessTold().at(-1)).toBe('{"issuedSince":7}');
 });

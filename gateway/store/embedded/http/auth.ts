@@ -57,7 +57,7 @@ export async function authenticate(
     const result =
       earlier !== undefined && earlier.authorization === authorization
         ? earlier.result
-        : await authenticator.login({ address: request.ip, username, password });
+        : await authenticator.login({ address: request.ip, socket: request.socket, username, password });
     if (result.outcome === 'known' && RIGHTS[result.identity.role].length > 0) {
       if (basic !== undefined && authorization !== undefined) {
         proven.set(request.socket, { authorization, identity: result.identity });

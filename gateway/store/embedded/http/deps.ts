@@ -1,5 +1,5 @@
 import type { FastifyBaseLogger } from 'fastify';
-import type { Account, Authenticator } from '../../../../core/identity/index.ts';
+import type { Authenticator } from '../../../../core/identity/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { StoreLimits } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
@@ -8,7 +8,6 @@ import type { SharedStore } from '../group/index.ts';
 export interface StoreAppDeps {
   engine: Engine;
   authenticator: Authenticator;
-  accounts: readonly Account[];
   limits: StoreLimits;
   clock: Clock;
   site: string;

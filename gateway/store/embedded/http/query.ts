@@ -77,7 +77,7 @@ async function* resultsOf(
   parameters: URLSearchParams,
   { deps, running, request, reply }: Surroundings,
 ): AsyncGenerator<NumberedResult> {
-  const { clock, engine, limits, accounts } = deps;
+  const { clock, engine, limits, authenticator } = deps;
   const group = parameters.get('own') === 'true' ? undefined : deps.shared?.group;
   const allowsParts = parameters.get('partial') === 'true';
   const query = running.start(text, parameters.get('db') ?? '', clock.monotonicMs());
@@ -103,7 +103,7 @@ async function* resultsOf(
           monotonicMs: () => clock.monotonicMs(),
           running,
           query,
-          accounts,
+          accounts: [...authenticator.directory.users.values()],
         };
         const result = await (group === undefined
           ? executeStatement(statement, context)

@@ -61,7 +61,7 @@ export class WriteLane {
     const credentials = parseBasicAuth(authorization);
     if (credentials === undefined || contentLength > this.#deps.limits.bodyBytesMax) return undefined;
     const address = socket.remoteAddress ?? '';
-    const result = await this.#deps.authenticator.login({ address, ...credentials });
+    const result = await this.#deps.authenticator.login({ address, socket, ...credentials });
     if (result.outcome !== 'known') {
       passOnLogin(socket, authorization, result);
       return undefined;

@@ -1,6 +1,6 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../errors/index.ts';
 
 /** Where answers come from. */
 export interface Prompter {

@@ -1,0 +1,97 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import mqtt, { type MqttClient } from 'mqtt';
+import { z } from 'zod';
+import { LatticeError, messageOf } from '../errors/index.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
+import { derivedPassword } from '../identity/index.ts';
+import type { Clock, Timer } from '../time/index.ts';
+import { meshTopic } from '../wire/index.ts';
+import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
+import { readRetained } from './retained.ts';
+
+const RETRY_MS = 500;
+const KEEPALIVE_S = 5;
+const CONNECT_TIMEOUT_MS = 5_000;
+const CACHE_FILE = 'accounts.json';
+/** Payloads in base64, by topic. */
+const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.string(), z.string()) });
+
+export interface FollowerOptions extends AccountScope {
+  /** Broker URLs, tried in turn. */
+  brokers: readonly string[];
+  /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
+  dataDir: string | undefined;
+  clock: Clock;
+}
+
+/** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE. */
+export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
+  const { site, siteKey, directory, brokers, dataDir, clock, log } = options;
+  const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
+  for (const [topic, text] of Object.entries(messages))
+    applyAccountMessage(options, topic, Buffer.from(text, 'base64'));
+  let client: MqttClient | undefined;
+  let retry: Timer | undefined;
+  let isStopped = false;
+  let isSaveQueued = false;
+  let saved = Promise.resolve();
+
+  const apply = (topic: string, payload: Buffer): void => {
+    if (isStopped || !applyAccountMessage(options, topic, payload)) return;
+    messages[topic] = payload.toString('base64');
+    if (dataDir === undefined || isSaveQueued) return;
+    isSaveQueued = true;
+    saved = saved
+      .then(async () => {
+        isSaveQueued = false;
+        await makePrivateDirectory(dataDir);
+        await writeFileAtomic(join(dataDir, CACHE_FILE), JSON.stringify({ version: 1, messages }));
+      })
+      .catch((error: unknown) => log?.warn({ reason: messageOf(error) }, 'could not save the account cache'));
+  };
+
+  const connect = (attempt: number): void => {
+    const url = brokers[attempt % brokers.length];
+    if (url === undefined) return;
+    const current = mqtt.connect(url, {
+      ...{ username: 'console', password: derivedPassword(siteKey, 'console', 'console'), clientId: '' },
+      ...{ reconnectPeriod: 0, keepalive: KEEPALIVE_S, connectTimeout: CONNECT_TIMEOUT_MS },
+    });
+    client = current;
+    // A lock-out that was lifted while this process was disconnected leaves no retained message.
+    const lifted = new Set([...directory.lockOuts.keys()].map((device) => meshTopic(site, device, 'access')));
+    const drop = (): void => void current.stream.destroy();
+    current.on('error', drop).on('message', (topic, payload) => {
+      lifted.delete(topic);
+      apply(topic, payload);
+    });
+    current.once('connect', () => {
+      readRetained(current, accountFilters(site)).then(() => {
+        for (const topic of lifted) apply(topic, Buffer.alloc(0));
+      }, drop);
+    });
+    current.once('close', () => {
+      if (!isStopped) retry = clock.setTimer(RETRY_MS, () => connect(attempt + 1));
+    });
+  };
+
+  return {
+    start: () => connect(0),
+    stop() {
+      isStopped = true;
+      retry?.cancel();
+      client?.end(true);
+      return saved;
+    },
+  };
+}
+
+function readCache(file: string): Record<string, string> {
+  try {
+    return existsSync(file) ? cacheSchema.parse(JSON.parse(readFileSync(file, 'utf8'))).messages : {};
+  } catch (cause) {
+    const detail = `${file} is not a readable account cache. Delete it to reload the accounts from the brokers.`;
+    throw new LatticeError('CONFIG_UNREADABLE', detail, { cause });
+  }
+}

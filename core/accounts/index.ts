@@ -1,0 +1,3 @@
+export { followAccounts } from './follower.ts';
+export { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
+export { readRetained } from './retained.ts';

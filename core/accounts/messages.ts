@@ -1,0 +1,42 @@
+import type { Logger } from 'pino';
+import { messageOf } from '../errors/index.ts';
+import { type AccountDirectory, accountTopic, decodeAccount } from '../identity/index.ts';
+import { deviceAccessSchema, meshFilter, parseMeshTopic } from '../wire/index.ts';
+
+export interface AccountScope {
+  site: string;
+  siteKey: string;
+  directory: AccountDirectory;
+  log?: Pick<Logger, 'warn'>;
+}
+
+/** The retained topics that hold a site's account records and device lock-outs. */
+export function accountFilters(site: string): string[] {
+  return [accountTopic(site, '+'), meshFilter({ site, kind: 'access' })];
+}
+
+/** Applies a message on one of those topics and ignores any other. Returns whether the directory changed. */
+export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer): boolean {
+  const { site, siteKey, directory, log } = scope;
+  const prefix = accountTopic(site, '');
+  if (!topic.startsWith(prefix)) {
+    const mesh = topic.endsWith('/access') ? parseMeshTopic(topic) : undefined;
+    return mesh?.site === site && directory.setLockOut(mesh.device, issuedSinceIn(payload));
+  }
+  try {
+    return directory.setRecord(topic.slice(prefix.length), decodeAccount(siteKey, topic, payload));
+  } catch (error) {
+    log?.warn({ topic, reason: messageOf(error) }, 'ignored an invalid account record');
+    return false;
+  }
+}
+
+function issuedSinceIn(payload: Buffer): number | undefined {
+  if (payload.length === 0) return undefined;
+  try {
+    return deviceAccessSchema.parse(JSON.parse(payload.toString('utf8'))).issuedSince;
+  } catch {
+    // A malformed lock-out still revokes the plain derived password.
+    return 0;
+  }
+}

@@ -1,0 +1,22 @@
+import type { MqttClient } from 'mqtt';
+import { LatticeError } from '../errors/index.ts';
+import { BROKERS_TOPIC } from '../wire/index.ts';
+
+/**
+ * Subscribes and resolves with the retained messages, by topic. MQTT does not mark their end, but a Lattice broker sends them
+ * in subscription order and always retains its broker list, which is requested last. Rejects with UNREACHABLE on disconnect.
+ */
+export function readRetained(client: MqttClient, filters: readonly string[]): Promise<Map<string, Buffer>> {
+  const messages = new Map<string, Buffer>();
+  return new Promise((resolve, reject) => {
+    const fail = (): void => reject(new LatticeError('UNREACHABLE', 'The broker did not send its retained messages.'));
+    const collect = (topic: string, payload: Buffer, { retain }: { retain: boolean }): void => {
+      if (!retain) return;
+      if (topic !== BROKERS_TOPIC) return void messages.set(topic, payload);
+      client.off('message', collect).off('close', fail);
+      client.unsubscribe(BROKERS_TOPIC, () => resolve(messages));
+    };
+    client.on('message', collect).once('close', fail);
+    client.subscribe([...filters, BROKERS_TOPIC], { qos: 0 }, (error) => error && fail());
+  });
+}

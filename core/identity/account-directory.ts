@@ -1,0 +1,64 @@
+import type { AccountRecord } from './account-record.ts';
+import type { Account } from './accounts.ts';
+import { isLockedOut } from './issued-passwords.ts';
+
+type Listener = (username: string, isRemoved: boolean) => void;
+
+/** One process's view of the accounts: its configured users, overridden by account records, and device lock-outs. */
+export class AccountDirectory {
+  readonly #users: Map<string, Account>;
+  readonly #records = new Map<string, AccountRecord>();
+  readonly #lockOuts = new Map<string, number>();
+  readonly #listeners: Listener[] = [];
+
+  constructor(configured: readonly Account[]) {
+    this.#users = new Map(configured.map((account) => [account.username, account]));
+  }
+
+  get users(): ReadonlyMap<string, Account> {
+    return this.#users;
+  }
+
+  get records(): ReadonlyMap<string, AccountRecord> {
+    return this.#records;
+  }
+
+  /** By device, the lowest issue number that `device lock-out` still accepts. */
+  get lockOuts(): ReadonlyMap<string, number> {
+    return this.#lockOuts;
+  }
+
+  /** Whether a device password with this issue number (undefined: a plain derived password) is revoked. */
+  isRevoked(device: string, issue: number | undefined): boolean {
+    return isLockedOut(issue, this.#records.get(device)?.issuedSince) || isLockedOut(issue, this.#lockOuts.get(device));
+  }
+
+  /** The timestamp that the account's next record must exceed. */
+  updatedMs(username: string): number {
+    return (this.#records.get(username) ?? this.#users.get(username))?.updatedMs ?? 0;
+  }
+
+  onChange(listener: Listener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Returns false for a stale or repeated record, which changes nothing. */
+  setRecord(username: string, record: AccountRecord): boolean {
+    if (record.updatedMs <= this.updatedMs(username)) return false;
+    this.#records.set(username, record);
+    const { role, passwordHash, isRemoved, updatedMs } = record;
+    if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);
+    else this.#users.set(username, { username, role, passwordHash, updatedMs });
+    for (const listener of this.#listeners) listener(username, isRemoved);
+    return true;
+  }
+
+  /** Undefined lifts the lock-out. Returns whether anything changed. */
+  setLockOut(device: string, issuedSince: number | undefined): boolean {
+    if (this.#lockOuts.get(device) === issuedSince) return false;
+    if (issuedSince === undefined) this.#lockOuts.delete(device);
+    else this.#lockOuts.set(device, issuedSince);
+    for (const listener of this.#listeners) listener(device, false);
+    return true;
+  }
+}

@@ -1,0 +1,20 @@
+import type { Duplex } from 'node:stream';
+
+export type LoginSocket = Pick<Duplex, 'destroyed' | 'destroy' | 'once'>;
+
+/** Authenticated HTTP connections, so that revoking a password also ends event streams, downloads and cached logins. */
+export class OpenLogins {
+  /** A proxy may carry several accounts on one socket. */
+  readonly #sockets = new Map<LoginSocket, Map<string, () => boolean>>();
+
+  add(socket: LoginSocket, username: string, isValid: () => boolean): void {
+    if (socket.destroyed) return;
+    const logins = this.#sockets.get(socket);
+    if (logins === undefined) socket.once('close', () => this.#sockets.delete(socket));
+    this.#sockets.set(socket, (logins ?? new Map()).set(username, isValid));
+  }
+
+  closeRevoked(username: string): void {
+    for (const [socket, logins] of this.#sockets) if (logins.get(username)?.() === false) socket.destroy();
+  }
+}
