@@ -5,58 +5,58 @@ import type { BridgeState, BrokerHealth, LinkState, StreamState } from '../../co
 type Row<Thing> = [name: string, help: string, value: (thing: Thing) => number | boolean | null];
 
 const BROKER: Row<BrokerHealth>[] = [
-  ['uptime_seconds', 'Since the start of the process', ({ uptimeS }) => uptimeS],
-  ['connections', 'Clients that are connected', ({ connections }) => connections],
-  ['sessions', 'Sessions, kept ones of clients that are away among them', ({ sessions }) => sessions],
+  ['uptime_seconds', 'Time since the process started', ({ uptimeS }) => uptimeS],
+  ['connections', 'Connected clients', ({ connections }) => connections],
+  ['sessions', 'Sessions, including offline persistent sessions', ({ sessions }) => sessions],
   ['subscriptions', 'Subscriptions of all sessions', ({ subscriptions }) => subscriptions],
   ['retained', 'Topics with a retained message', ({ retained }) => retained],
   ['published_total', 'Messages that clients published', ({ publishedTotal }) => publishedTotal],
   ['delivered_total', 'Messages delivered to clients', ({ deliveredTotal }) => deliveredTotal],
-  ['refused_total', 'Packets and connections that were refused', ({ refusedTotal }) => refusedTotal],
-  ['dropped_total', 'Messages dropped at a bound', ({ droppedTotal }) => droppedTotal],
-  ['queued', 'Messages queued for sessions that are away or slow', ({ queued }) => queued],
+  ['refused_total', 'Rejected packets and connections', ({ refusedTotal }) => refusedTotal],
+  ['dropped_total', 'Messages dropped at a limit', ({ droppedTotal }) => droppedTotal],
+  ['queued', 'Messages queued for offline or slow sessions', ({ queued }) => queued],
   ['journal_bytes', 'Bytes of the journal on disk', ({ journalBytes }) => journalBytes],
-  ['commit_p99_ms', 'From arrival to sync, 99th percentile of the last minute', ({ commitP99Ms }) => commitP99Ms],
-  ['weight', 'Room for more clients, 0 to 1', ({ weight }) => weight],
-  ['draining', '1 while it takes no clients', ({ isDraining }) => isDraining],
+  ['commit_p99_ms', 'Latency from arrival to fsync, p99 of the last minute', ({ commitP99Ms }) => commitP99Ms],
+  ['weight', 'Spare capacity for load balancing, 0 to 1', ({ weight }) => weight],
+  ['draining', '1 while the broker is draining', ({ isDraining }) => isDraining],
 ];
 
 type Behind = Pick<StreamState, 'backlogMessages' | 'backlogBytes' | 'backlogAgeMs' | 'interestLag'>;
 const BEHIND: Row<Behind>[] = [
-  ['backlog_records', 'Records on disk that are not acknowledged', ({ backlogMessages }) => backlogMessages],
-  ['backlog_bytes', 'About what these take in the journal', ({ backlogBytes }) => backlogBytes],
-  ['backlog_age_ms', 'Age of the oldest of these', ({ backlogAgeMs }) => backlogAgeMs],
-  ['interest_lag', 'Versions of what clients want that it does not route by', ({ interestLag }) => interestLag],
+  ['backlog_records', 'Unacknowledged records on disk', ({ backlogMessages }) => backlogMessages],
+  ['backlog_bytes', 'Approximate size of the backlog in the journal', ({ backlogBytes }) => backlogBytes],
+  ['backlog_age_ms', 'Age of the oldest unacknowledged record', ({ backlogAgeMs }) => backlogAgeMs],
+  ['interest_lag', 'Subscription updates that the peer has not applied', ({ interestLag }) => interestLag],
 ];
 
 const LINK: Row<LinkState>[] = [
   ['up', '1 when the link is up', ({ state }) => state === 'up'],
-  ['round_trip_ms', 'Round trip of the last ping', ({ roundTripMs }) => roundTripMs],
+  ['round_trip_ms', 'Round-trip time of the last ping', ({ roundTripMs }) => roundTripMs],
   ...BEHIND,
-  ['sent_total', 'Messages of own clients that were sent', ({ sent }) => sent],
-  ['received_total', 'Messages received for own clients', ({ received }) => received],
-  ['forwarded_total', 'Messages of others that passed', ({ forwarded }) => forwarded],
-  ['duplicates_total', 'Messages that came again and were left out', ({ duplicates }) => duplicates],
-  ['resends_total', 'Times that something was sent again', ({ resends }) => resends],
+  ['sent_total', 'Messages sent for local clients', ({ sent }) => sent],
+  ['received_total', 'Messages received for local clients', ({ received }) => received],
+  ['forwarded_total', 'Messages forwarded for other brokers', ({ forwarded }) => forwarded],
+  ['duplicates_total', 'Duplicate messages discarded', ({ duplicates }) => duplicates],
+  ['resends_total', 'Retransmissions', ({ resends }) => resends],
   ['sent_bytes_total', 'Bytes written to the link', ({ bytesSent }) => bytesSent],
   ['received_bytes_total', 'Bytes read from the link', ({ bytesReceived }) => bytesReceived],
-  ['credit_bytes', 'Bytes of data that the peer still takes', ({ creditBytes }) => creditBytes],
-  ['queued_bytes', 'Bytes of data that wait in memory', ({ queuedBytes }) => queuedBytes],
-  ['retained_healed_total', 'Retained messages found by comparing', ({ retainedHealed }) => retainedHealed],
+  ['credit_bytes', 'Remaining flow-control credit', ({ creditBytes }) => creditBytes],
+  ['queued_bytes', 'Bytes queued in memory', ({ queuedBytes }) => queuedBytes],
+  ['retained_healed_total', 'Retained messages repaired by anti-entropy', ({ retainedHealed }) => retainedHealed],
 ];
 
 const STREAM: Row<StreamState>[] = [
-  ['reachable', '1 when there is a way', ({ isReachable }) => isReachable],
-  ['hops', 'Links on the way', ({ path }) => path.length],
+  ['reachable', '1 when a route to the broker exists', ({ isReachable }) => isReachable],
+  ['hops', 'Links on the route', ({ path }) => path.length],
   ...BEHIND,
 ];
 
 const BRIDGE: Row<BridgeState>[] = [
-  ['up', '1 when the other broker is connected', ({ state }) => state === 'up'],
-  ['sent_total', 'Messages that the other broker has taken', ({ sent }) => sent],
-  ['received_total', 'Messages taken from the other broker', ({ received }) => received],
-  ['queued', 'Messages that wait for the other broker', ({ queued }) => queued],
-  ['queued_bytes', 'Bytes of these', ({ queuedBytes }) => queuedBytes],
+  ['up', '1 when connected to the remote broker', ({ state }) => state === 'up'],
+  ['sent_total', 'Messages delivered to the remote broker', ({ sent }) => sent],
+  ['received_total', 'Messages received from the remote broker', ({ received }) => received],
+  ['queued', 'Messages queued for the remote broker', ({ queued }) => queued],
+  ['queued_bytes', 'Bytes queued for the remote broker', ({ queuedBytes }) => queuedBytes],
 ];
 
 /** The broker's hybrid logical clock. */
@@ -71,7 +71,7 @@ const HLC: Row<StampMetrics>[] = [
 ];
 
 const HLC_REFUSED: Row<[peer: string, count: number]>[] = [
-  ['refused_total', 'Stamps that lay too far ahead of the clock here', ([, count]) => count],
+  ['refused_total', 'Peer timestamps rejected as too far in the future', ([, count]) => count],
 ];
 
 /** Puts what a broker says of itself into an empty registry. */
@@ -122,7 +122,7 @@ function fillDrops(
   things: readonly { name: string; droppedBy: Readonly<Record<string, number>> }[],
 ): void {
   const name = `${prefix}_dropped_total`;
-  const options = { name, help: 'Messages that were given up', labelNames: [label, 'cause'], registers: [registry] };
+  const options = { name, help: 'Dropped messages', labelNames: [label, 'cause'], registers: [registry] };
   const counter = new Counter(options);
   for (const thing of things) {
     for (const [cause, count] of Object.entries(thing.droppedBy)) counter.inc({ [label]: thing.name, cause }, count);

@@ -9,17 +9,17 @@ export function fillMetrics(registry: Registry, summary: Summary): void {
   const gauge = addGauge(registry, 'lattice_sim_devices', 'Simulated devices', ['state']);
   gauge.set({ state: 'up' }, connected);
   gauge.set({ state: 'down' }, devices - connected);
-  addCounter(registry, 'lattice_sim_reconnects_total', 'Connections made again').inc(reconnects);
+  addCounter(registry, 'lattice_sim_reconnects_total', 'Reconnections').inc(reconnects);
   const { sent, acknowledged, unconfirmed, dropped } = summary;
-  const readings = addCounter(registry, 'lattice_sim_readings_total', 'Readings, by what became of them', ['fate']);
+  const readings = addCounter(registry, 'lattice_sim_readings_total', 'Readings, by outcome', ['fate']);
   for (const [fate, count] of Object.entries({ sent, acknowledged, unconfirmed, dropped }))
     readings.inc({ fate }, count);
-  const waiting = addGauge(registry, 'lattice_sim_readings', 'Readings, by what they wait for', ['state']);
+  const waiting = addGauge(registry, 'lattice_sim_readings', 'Readings in flight', ['state']);
   waiting.set({ state: 'outstanding' }, summary.outstanding);
   const latency = addGauge(
     registry,
     'lattice_sim_latency_seconds',
-    'From the device to the broker and back, or to a subscriber',
+    'Latency from publish to PUBACK, or to a subscriber',
     ['way', 'quantile'],
   );
   const tell = (way: string, { p50, p95, p99 }: Percentiles): void => {

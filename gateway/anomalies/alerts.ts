@@ -38,10 +38,10 @@ export class Alerts {
     if (this.#detector === undefined) return;
     const { alerts, devices, unwatched } = this.#detector;
     const count = (name: string, help: string, value: number): void => addCounter(registry, name, help).inc(value);
-    count('lattice_alerts_total', 'Alerts that this gateway has raised', alerts);
-    count('lattice_alerts_unsaid_total', 'Messages of alerts that found no broker', this.#unsaid);
+    count('lattice_alerts_total', 'Anomaly alerts raised', alerts);
+    count('lattice_alerts_unsaid_total', 'Alert messages that could not be published', this.#unsaid);
     count('lattice_alerts_unwatched_readings_total', 'Readings of devices beyond anomalies.devicesMax', unwatched);
-    const help = 'Devices whose readings are watched';
+    const help = 'Devices monitored for anomalies';
     addGauge(registry, 'lattice_alerts_devices', help).set(devices);
   }
 

@@ -6,7 +6,7 @@ export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Reco
   const counter = addCounter(
     registry,
     'lattice_statistics_left_out_total',
-    'What this gateway has left out of the statistics of the fleet',
+    'Inputs omitted from the fleet statistics',
     ['cause'],
   );
   for (const [cause, count] of Object.entries(leftOut)) counter.inc({ cause }, count);

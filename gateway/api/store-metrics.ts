@@ -8,11 +8,11 @@ export function fillStoreMetrics(registry: Registry, stores: NonNullable<Gateway
     const each = addGauge(registry, `lattice_gateway_store_${name}`, help, ['store']);
     for (const store of stores) each.set({ store: store.name }, value(store));
   };
-  gauge('target_up', '1 when this store took the last write', ({ isUp }) => Number(isUp));
-  gauge('behind', 'Records in the buffer that this store does not have', ({ behind }) => behind);
-  gauge('rejected', 'Records that this store refused for good', ({ rejected }) => rejected);
-  gauge('missed', 'Records that this store lacks after a long absence', ({ missed }) => missed);
-  gauge('keeps_both', '1 when this store keeps both of two equal points', ({ rewrites }) =>
+  gauge('target_up', '1 when the last write to this store succeeded', ({ isUp }) => Number(isUp));
+  gauge('behind', 'Buffered records not yet written to this store', ({ behind }) => behind);
+  gauge('rejected', 'Records permanently rejected by this store', ({ rejected }) => rejected);
+  gauge('missed', 'Records that this store missed in a long outage', ({ missed }) => missed);
+  gauge('keeps_both', '1 when this store does not deduplicate points', ({ rewrites }) =>
     Number(rewrites === 'keeps-both'),
   );
 }
@@ -23,8 +23,8 @@ export function fillRepairMetrics(registry: Registry, repairs: NonNullable<Gatew
     const each = addCounter(registry, `lattice_gateway_repair_${name}_total`, help, ['from', 'to']);
     for (const one of repairs) each.inc({ from: one.from, to: one.to }, value(one));
   };
-  counter('windows_compared', 'Windows of time and device that two stores were asked for', ({ compared }) => compared);
-  counter('windows_differed', 'Windows in which one store lacked something', ({ differed }) => differed);
+  counter('windows_compared', 'Per-device time windows compared between stores', ({ compared }) => compared);
+  counter('windows_differed', 'Windows with missing points', ({ differed }) => differed);
   counter('points_copied', 'Points copied from one store to another', ({ copied }) => copied);
-  counter('points_refused', 'Points that the other store refused', ({ refused }) => refused);
+  counter('points_refused', 'Points rejected by the target store', ({ refused }) => refused);
 }

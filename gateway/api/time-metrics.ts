@@ -11,28 +11,22 @@ export function fillTimeMetrics(registry: Registry, gateway: string, time: Clock
   const counter = (name: string, help: string, value: number): void => {
     addCounter(registry, `lattice_time_${name}_total`, help).inc(value);
   };
-  gauge('uncertainty_ms', 'By so much mesh time may be wrong here', time.uncertaintyMs);
-  gauge('behind_ms', 'What this clock has still to catch up with mesh time', time.behindMs);
-  gauge('frequency_ppm', 'By so much this clock runs faster than the monotonic one of its machine', time.frequencyPpm);
-  gauge(
-    'is_master',
-    '1 when this gateway is the master of the time of its site',
-    Number(isMaster({ id: gateway, time })),
-  );
-  gauge('round', 'Number of the last round of synchronisation', time.round);
-  gauge('alarm', '1 while the uncertainty is beyond its bound', Number(time.isAlarmed));
-  counter('steps', 'Times that this clock jumped', time.steps);
+  gauge('uncertainty_ms', 'Error bound of mesh time on this gateway', time.uncertaintyMs);
+  gauge('behind_ms', 'Offset from mesh time that remains to be slewed', time.behindMs);
+  gauge('frequency_ppm', 'Frequency correction relative to the monotonic clock', time.frequencyPpm);
+  gauge('is_master', '1 when this gateway is the time master', Number(isMaster({ id: gateway, time })));
+  gauge('round', 'Number of the last synchronization round', time.round);
+  gauge('alarm', '1 while the uncertainty exceeds its limit', Number(time.isAlarmed));
+  counter('steps', 'Clock steps', time.steps);
   counter('disagreements', 'Rounds in which no majority of the clocks agreed', time.disagreements);
   const kind = addGauge(
     registry,
     'lattice_time_kind',
-    'What the clock is synchronised with, 1 for the kind that it is: nothing, the other gateways, UTC',
+    '1 for the current sync state: none, relative (gateways) or absolute (UTC)',
     ['kind'],
   );
   for (const each of clockStatusSchema.shape.kind.options) kind.set({ kind: each }, Number(each === time.kind));
-  const refused = addCounter(registry, 'lattice_time_refused_total', 'Messages and probes that were refused', [
-    'reason',
-  ]);
+  const refused = addCounter(registry, 'lattice_time_refused_total', 'Rejected messages and probes', ['reason']);
   for (const [reason, count] of Object.entries(time.refused)) refused.inc({ reason }, count);
   fillMembers(registry, time.members);
 }
@@ -46,15 +40,13 @@ function fillMembers(registry: Registry, members: readonly ClockMemberStatus[]):
       if (known !== undefined) family.set({ member: member.name }, known);
     }
   };
-  gauge('offset_ms', 'What the clock of a member is behind mesh time', ({ behindMs }) => behindMs);
-  gauge('round_trip_ms', 'Smallest round trip of the probes to a member', ({ roundTripMsMin }) => roundTripMsMin);
-  gauge('uncertainty_ms', 'By so much the offset of a member may be wrong', ({ uncertaintyMs }) => uncertaintyMs);
-  const rejected = addCounter(
-    registry,
-    'lattice_time_member_rejected_total',
-    'Probes of a member that could not be used',
-    ['member', 'reason'],
-  );
+  gauge('offset_ms', 'How far the member is behind mesh time', ({ behindMs }) => behindMs);
+  gauge('round_trip_ms', 'Minimum round-trip time to the member', ({ roundTripMsMin }) => roundTripMsMin);
+  gauge('uncertainty_ms', 'Error bound of the measured offset', ({ uncertaintyMs }) => uncertaintyMs);
+  const rejected = addCounter(registry, 'lattice_time_member_rejected_total', 'Discarded clock samples', [
+    'member',
+    'reason',
+  ]);
   for (const { name: member, impossible, contradictions } of members) {
     rejected.inc({ member, reason: 'impossible' }, impossible);
     rejected.inc({ member, reason: 'contradiction' }, contradictions);
@@ -63,9 +55,9 @@ function fillMembers(registry: Registry, members: readonly ClockMemberStatus[]):
 
 /** The hybrid clock that stamps what this gateway tells the others. */
 export function fillHlcMetrics(registry: Registry, hlc: HlcClock): void {
-  const driftHelp = 'The hybrid clock ahead of the wall time, in ms';
+  const driftHelp = 'How far the hybrid logical clock runs ahead of the wall clock';
   addGauge(registry, 'lattice_hlc_drift_ms', driftHelp).set(hlc.driftMs);
-  const refusedHelp = 'Stamps of others that lay too far in the future to be believed';
+  const refusedHelp = 'Peer timestamps rejected as too far in the future';
   const refused = addCounter(registry, 'lattice_hlc_refused_total', refusedHelp, ['peer']);
   for (const [peer, count] of hlc.refused) refused.inc({ peer }, count);
 }

@@ -10,14 +10,11 @@ export function fillArtifactMetrics(
   keeper: Pick<Keeper, 'missing' | 'counters'>,
 ): void {
   const gauge = (name: string, help: string, value: number): void => addGauge(registry, name, help).set(value);
-  gauge('lattice_gateway_artifact_chunks', 'Chunks of artifacts on the disk of this gateway', files.count);
-  gauge('lattice_gateway_artifact_bytes', 'Their bytes', files.bytes);
-  gauge('lattice_gateway_artifact_chunks_missing', 'Chunks that it is to hold and could not get', keeper.missing);
-  const events = addCounter(
-    registry,
-    'lattice_gateway_artifact_chunk_events_total',
-    'What became of chunks of artifacts at this gateway',
-    ['event'],
-  );
+  gauge('lattice_gateway_artifact_chunks', 'Artifact chunks on disk', files.count);
+  gauge('lattice_gateway_artifact_bytes', 'Size of the artifact chunks on disk', files.bytes);
+  gauge('lattice_gateway_artifact_chunks_missing', 'Assigned chunks that could not be fetched', keeper.missing);
+  const events = addCounter(registry, 'lattice_gateway_artifact_chunk_events_total', 'Artifact chunk events', [
+    'event',
+  ]);
   for (const [event, count] of Object.entries({ ...files.counters, ...keeper.counters })) events.inc({ event }, count);
 }
