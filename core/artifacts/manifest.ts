@@ -16,7 +16,7 @@ export const artifactNameSchema = z.string().refine(isMeshName, '1 to 64 letters
 export const artifactVersionSchema = z.int().min(1).max(ARTIFACT_VERSION_MAX);
 
 /** What is signed of an artifact. */
-const manifestSchema = z.object({
+export const manifestSchema = z.object({
   name: artifactNameSchema,
   /** Grows from release to release: devices take none that is older than what they have run. */
   version: artifactVersionSchema,

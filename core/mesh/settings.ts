@@ -37,7 +37,7 @@ export function listenHostOf({ kind, config }: ProcessConfig): string | undefine
 }
 
 /** Groups are merged, but one that names another driver has nothing to do with what was set for the former. */
-function merged(base: Settings, over: Settings): Settings {
+export function merged(base: Settings, over: Settings): Settings {
   if (over['driver'] !== undefined && over['driver'] !== base['driver']) return over;
   const result = { ...base };
   for (const [name, value] of Object.entries(over)) {

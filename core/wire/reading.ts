@@ -53,7 +53,7 @@ const BOOT = /^[A-Za-z0-9_-]{1,32}$/;
 const bootSchema = z.string().regex(BOOT, 'boot is 1 to 32 letters, digits, dashes or underscores');
 
 /** Says what is wrong with a header; see `hasHeader`. */
-const headerSchema = z.object({
+export const headerSchema = z.object({
   ts: z.int().optional(),
   seq: z.int().min(1).max(SEQ_MAX).optional(),
   boot: bootSchema.optional(),

@@ -25,7 +25,7 @@ const recordSchema = z.object({
   boot: z.string().optional(),
   tq: z.string().optional(),
 });
-const packSchema = z.array(recordSchema).min(1).max(10_000);
+export const packSchema = z.array(recordSchema).min(1).max(10_000);
 
 /** Payloads of `state` as objects. */
 export type ReadingJson = Record<string, unknown>;

@@ -18,7 +18,7 @@ const releaseParams = z.object({
   name: artifactNameSchema,
   version: z.union([z.literal('newest'), z.coerce.number().int().min(1).max(ARTIFACT_VERSION_MAX)]),
 });
-const lackingSchema = z.strictObject({ chunks: releaseSchema.shape.chunks });
+export const lackingSchema = z.strictObject({ chunks: releaseSchema.shape.chunks });
 /** A release with the hashes of all the chunks that it may have. */
 const RELEASE_BYTES_MAX = 256 * 1024;
 

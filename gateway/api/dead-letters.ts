@@ -15,11 +15,11 @@ export interface DeadLettersApi {
 const PAGE = 100;
 const PAGE_MAX = 1_000;
 
-const pageSchema = z.object({
+export const pageSchema = z.object({
   from: z.coerce.number().int().min(0).default(0),
   limit: z.coerce.number().int().min(1).max(PAGE_MAX).default(PAGE),
 });
-const choiceSchema = z.strictObject({
+export const choiceSchema = z.strictObject({
   ids: z.union([z.array(z.int().min(0)).min(1).max(PAGE_MAX), z.literal('all')]),
 });
 

@@ -15,7 +15,7 @@ const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, d
 const settingsSchema = z
   .record(z.string().min(1).max(128), z.json())
   .refine((settings) => Object.keys(settings).length > 0, 'names no setting');
-const changesSchema = z.strictObject({
+export const changesSchema = z.strictObject({
   changes: z
     .array(z.strictObject({ site: meshName, device: meshName, settings: settingsSchema }))
     .min(1)

@@ -5,7 +5,7 @@ import { answerErrors, checked } from './coordination/index.ts';
 
 export type QueryAnswerer = (text: string) => Answer;
 
-const querySchema = z.object({ q: z.string() });
+export const querySchema = z.object({ q: z.string() });
 
 /** GET ?q= answers a question about the whole fleet, from what this gateway knows. */
 export function queryRoutes(answer: QueryAnswerer): FastifyPluginAsync {

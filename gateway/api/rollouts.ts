@@ -13,7 +13,7 @@ const patternSchema = z
   .regex(/^[\w.*-]+\/[\w.*-]+$/, 'SITE/DEVICE')
   .refine((pattern) => pattern.split('*').length <= 5, 'has more than 4 *');
 
-const requestSchema = z.strictObject({
+export const requestSchema = z.strictObject({
   name: artifactNameSchema,
   version: artifactVersionSchema.exactOptional(),
   devices: z.array(patternSchema).min(1).max(1_000),

@@ -10,7 +10,7 @@ export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
 
 const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
 const deviceSchema = z.strictObject({ site: meshName, device: meshName });
-const settlementSchema = z.strictObject({ setting: z.string().min(1).max(128), value: z.json() });
+export const settlementSchema = z.strictObject({ setting: z.string().min(1).max(128), value: z.json() });
 
 /**
  * The shadow of a device: GET it; POST `{ state: { desired } }`, which is answered by the whole document; POST settle

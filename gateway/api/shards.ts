@@ -12,7 +12,7 @@ export interface ShardsApi {
   setWeight(gateway: string, weight: number): Promise<void>;
 }
 
-const weightSchema = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
+export const weightSchema = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
 
 /** GET tells which gateway has which shard; POST weights/:gateway (operators alone) sets how much of the whole one takes. */
 export function shardsRoutes(shards: ShardsApi | undefined): FastifyPluginAsync {

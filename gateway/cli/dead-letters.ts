@@ -11,7 +11,7 @@ interface Options {
   json: boolean;
 }
 
-const pageSchema = z.object({
+export const pageSchema = z.object({
   total: z.number(),
   letters: z.array(
     z.object({

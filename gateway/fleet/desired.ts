@@ -14,7 +14,7 @@ export interface DeviceChange {
 }
 
 /** How a device is to be. */
-const desiredSchema = z.object({
+export const desiredSchema = z.object({
   /** 1 for the first, one more with each change. */
   version: z.int().positive(),
   settings: settingsSchema,

@@ -73,7 +73,7 @@ function* keysOf(schema: unknown, path: string): Generator<string> {
   yield* keysOf(rest.additionalProperties, `${own}.*`);
 }
 
-async function httpSurfaceOf(entry: string): Promise<{ routes: string[]; metrics: string[] }> {
+export async function httpSurfaceOf(entry: string): Promise<{ routes: string[]; metrics: string[] }> {
   const mesh = await TestMesh.prepare();
   const file = join(mesh.dataDir, 'routes.txt');
   mesh.entry = entry;

@@ -35,8 +35,8 @@ export const QUESTION_ID = /^[0-9a-f]{16}$/;
 export const TIME_KINDS = ['none', 'relative', 'absolute'] as const satisfies TimeKind[];
 const id = z.string().regex(QUESTION_ID);
 
-const questionSchema = z.object({ id, t1: z.number() });
-const answerSchema = z.object({
+export const questionSchema = z.object({ id, t1: z.number() });
+export const answerSchema = z.object({
   ...{ id, t1: z.number(), t2: z.number(), t3: z.number() },
   /** null: it has no time of the mesh yet. */
   u: z.number().min(0).nullable(),

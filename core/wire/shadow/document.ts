@@ -16,7 +16,7 @@ const settingSchema = z
   .refine((name) => name.isWellFormed() && !/\p{Cc}/u.test(name), 'has characters that no name can have');
 const stateSchema: z.ZodType<ShadowState> = z.record(settingSchema, z.json());
 
-const requestSchema = z.object({
+export const requestSchema = z.object({
   state: z.strictObject({ desired: stateSchema.nullish(), reported: stateSchema.nullish() }),
   /** Comes back with the answer. */
   clientToken: z

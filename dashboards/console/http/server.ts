@@ -21,20 +21,20 @@ const HISTORY_MS_MAX = 31 * 24 * 3_600_000;
 /** What the login page itself needs, and what a supervisor asks. */
 const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg'];
 
-const listQuery = z.object({
+export const listQuery = z.object({
   query: z.string().max(100).default(''),
   show: z.enum(['all', 'online', 'silent', 'offline']).default('all'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
 });
 const deviceName = z.string().refine(isMeshName, 'not the name of a device');
-const streamQuery = listQuery.extend({ device: deviceName.optional() });
-const historyQuery = z.object({
+export const streamQuery = listQuery.extend({ device: deviceName.optional() });
+export const historyQuery = z.object({
   device: deviceName,
   metric: z.string().refine(isMetricName, 'not the name of a metric'),
   sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
   points: z.coerce.number().int().min(10).max(2_000).default(300),
 });
-const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
+export const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
 
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   AUTH_REQUIRED: 401,

@@ -17,13 +17,13 @@ const rangeFields = {
 };
 type RangeFields = { [name in keyof typeof rangeFields]?: string | undefined };
 
-const readQuery = z.strictObject({
+export const readQuery = z.strictObject({
   ...rangeFields,
   limit: whole.min(1).exactOptional(),
   revision: whole.exactOptional(),
   consistency: z.enum(['linearizable', 'lease', 'serializable']).exactOptional(),
 });
-const watchQuery = z.strictObject({ ...rangeFields, fromRevision: whole.exactOptional() });
+export const watchQuery = z.strictObject({ ...rangeFields, fromRevision: whole.exactOptional() });
 
 export const leaseBody = z.strictObject({ ttlMs: z.int().min(LEASE_TTL_MS_MIN).max(LEASE_TTL_MS_MAX) });
 export const compactBody = z.strictObject({ revision: z.int().min(0) });
