@@ -12,7 +12,9 @@ import packageJson from '../package.json' with { type: 'json' };
  */
 const NOT_SOURCE = ['node_modules', 'dist', 'test', 'docs'];
 /** Dependencies that read their own files or load native code. The others are bundled. */
-const EXTERNAL = ['etcd3', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
+const EXTERNAL = ['etcd3', 'js-fatfs', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
+/** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks. */
+const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron)\//;
 
 // stripTypeScriptTypes() warns that it is experimental.
 process.removeAllListeners('warning');
@@ -28,7 +30,7 @@ const { output } = await build({
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
   platform: 'node',
   external: EXTERNAL,
-  plugins: [sourceUrls(), lazyHttp()],
+  plugins: [sourceUrls(), lazyHttp(), checkRelocatable()],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
   },
@@ -80,6 +82,22 @@ function lazyHttp(): Plugin {
     name: 'lazy-http',
     resolveId: { filter: { id: /^node:http$/ }, handler: () => '\0lazy-http.cjs' },
     load: { filter: { id: /lazy-http\.cjs$/ }, handler: () => "module.exports = process.getBuiltinModule('http');" },
+  };
+}
+
+/** Fails the build for a dependency that would miss its files at run time. */
+function checkRelocatable(): Plugin {
+  return {
+    name: 'check-relocatable',
+    transform: {
+      filter: {
+        id: { include: /\/node_modules\/.*js$/, exclude: BUNDLED_ANYWAY },
+        code: /__dirname|import\.meta\.(url|dirname)/,
+      },
+      handler(_code, id) {
+        this.error(`${id} depends on its own location. Add its package to EXTERNAL in scripts/build.ts.`);
+      },
+    },
   };
 }
 
