@@ -1,8 +1,9 @@
 import { deviceBrokerUrls, type Endpoints } from '../mesh/index.ts';
 import { hostPort, isLoopback, withHost } from '../net/index.ts';
+import { pasteableCommand } from './pasteable-command.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
-export function banner(endpoints: Endpoints): string {
+export function banner(endpoints: Endpoints, command = pasteableCommand(endpoints.dataDir)): string {
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir } = endpoints;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
   return `
@@ -16,23 +17,23 @@ export function banner(endpoints: Endpoints): string {
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
   Data         ${dataDir}
-  Network      ${networkLines(endpoints).join('\n               ')}
+  Network      ${networkLines(endpoints, command).join('\n               ')}
 
-  Add device:  lattice device add NAME
-  Subscribe:   lattice sub
+  Add device:  ${command('device add NAME')}
+  Subscribe:   ${command('sub')}
                mosquitto_sub -h ${host} -p ${brokers[0]?.port} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
-  Check:       lattice status     lattice doctor
+  Check:       ${command('status')}     ${command('doctor')}
   Stop:        Ctrl-C
 `;
 }
 
-function networkLines({ listen, deviceHosts = [] }: Endpoints): string[] {
+function networkLines({ listen, deviceHosts = [] }: Endpoints, command: (args: string) => string): string[] {
   if (listen === undefined || isLoopback(listen)) {
-    return ['This machine only. To accept devices on the LAN: lattice up --listen 0.0.0.0'];
+    return [`This machine only. To accept devices on the LAN: ${command('up --listen 0.0.0.0')}`];
   }
   return [
     'Open to other machines. Traffic is unencrypted, passwords included: use a trusted network.',
     ...(deviceHosts.length > 1 ? [`Also reachable at ${deviceHosts.slice(1).join(', ')}`] : []),
-    'To close it: lattice up --listen localhost',
+    `To close it: ${command('up --listen localhost')}`,
   ];
 }
