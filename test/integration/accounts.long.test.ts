@@ -88,7 +88,7 @@ it('removes a device from everything but the history', async () => {
       mesh.endpoints.gateways.map(async ({ http }) => (await get(`${http}/devices/home/plug`)).status),
     ),
     console: (await (await get(consoleUrl('/api/devices'))).json()).matched,
-    history: (await (await get(queryUrl('SELECT power FROM readings'))).json()).results[0].series[0].values[0][1],
+    history: (await (await get(queryUrl('SELECT power FROM reading'))).json()).results[0].series[0].values[0][1],
   });
   await soon(async () =>
     expect(await traces()).toEqual({ retained: 2, gateways: [200, 200], console: 1, history: 42 }),
