@@ -80,12 +80,12 @@ export class CatchUp {
 
   /** Another broker wants to know when a third has caught up with this one. */
   onQuestion(from: string, body: Buffer): void {
-    const question = questionSchema.safeParse(tryParseJson(body)).data;
+    const question = tryParseJson(body, questionSchema);
     if (question !== undefined) this.#owe(from, question.id, question.node);
   }
 
   onAnswer(from: string, body: Buffer): void {
-    const answer = answerSchema.safeParse(tryParseJson(body)).data;
+    const answer = tryParseJson(body, answerSchema);
     if (answer !== undefined) this.#answered(from, answer.id);
   }
 

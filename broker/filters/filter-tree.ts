@@ -6,8 +6,8 @@ interface Node<V> {
 }
 
 /**
- * Filters by level, each with a value (MQTT 3.1.1, 4.7). A look-up costs by the levels of what is looked up, not by the
- * number of filters.
+ * Filters or topics by level, each with a value (MQTT 3.1.1, 4.7). A look-up costs by the levels of what is looked up,
+ * not by the number of entries.
  */
 export class FilterTree<V extends NonNullable<unknown>> {
   readonly #root: Node<V> = createNode();

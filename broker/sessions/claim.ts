@@ -65,12 +65,12 @@ const answers = z.array(
 
 /** Undefined for what is no list of claims. */
 export function decodeClaims(body: Uint8Array): ToldClaim[] | undefined {
-  return claims.safeParse(tryParseJson(body)).data;
+  return tryParseJson(body, claims);
 }
 
 /** Undefined for what is no list of answers. */
 export function decodeAnswers(body: Uint8Array): Answer[] | undefined {
-  return answers.safeParse(tryParseJson(body)).data;
+  return tryParseJson(body, answers);
 }
 
 /** Texts of JSON lists that fit datagrams: each has as many of the items as go into bytesMax, and at least one. */

@@ -57,7 +57,7 @@ export function encodeMoveRequest(request: MoveRequest): Buffer {
 
 /** Undefined for what is no request. */
 export function decodeMoveRequest(body: Buffer): MoveRequest | undefined {
-  return requestSchema.safeParse(tryParseJson(body)).data;
+  return tryParseJson(body, requestSchema);
 }
 
 /** Length of the header (u32, little-endian), the header as JSON, the page. */
@@ -73,6 +73,6 @@ export function decodeMoveAnswer(bytes: Buffer): MoveAnswer | undefined {
   if (bytes.length < 4) return undefined;
   const end = 4 + bytes.readUInt32LE(0);
   if (end > bytes.length) return undefined;
-  const header = headerSchema.safeParse(tryParseJson(bytes.subarray(4, end))).data;
+  const header = tryParseJson(bytes.subarray(4, end), headerSchema);
   return header === undefined ? undefined : { ...header, body: bytes.subarray(end) };
 }

@@ -28,9 +28,4 @@ export class PacketIdSet {
     this.#size -= 1;
     return true;
   }
-
-  clear(): void {
-    this.#words = undefined;
-    this.#size = 0;
-  }
 }

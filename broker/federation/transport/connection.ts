@@ -41,10 +41,6 @@ export class Connection {
     stream.on('end', () => stream.destroy());
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
-  }
-
   /** Bytes that were sent and wait for the system to take them. */
   get writableBytes(): number {
     return this.#stream.writableLength;

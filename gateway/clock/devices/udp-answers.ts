@@ -61,10 +61,7 @@ export class UdpAnswers {
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;
-    if (socket === undefined) return;
-    const closed = once(socket, 'close');
-    socket.close();
-    await closed;
+    if (socket !== undefined) await once(socket.close(), 'close');
   }
 
   #take(socket: Socket, bytes: Buffer, from: RemoteInfo): void {

@@ -90,9 +90,6 @@ export class NtpServer {
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;
-    if (socket === undefined) return;
-    const closed = once(socket, 'close');
-    socket.close();
-    await closed;
+    if (socket !== undefined) await once(socket.close(), 'close');
   }
 }

@@ -7,21 +7,22 @@ import type {
   KeyRange,
   KeyValue,
   Lease,
-  Operation,
   ReadOptions,
   Transaction,
   TransactionResult,
   WatchBatch,
 } from '../../types.ts';
+import { TransactionWrites } from '../transaction-writes.ts';
 import { closedError, type GatewaysCaller } from './caller.ts';
 import { watchHttp } from './watch.ts';
 import { leaseSchema, rangeAnswerSchema, rangeQuery, statusAnswerSchema, transactionAnswerSchema } from './wire.ts';
 
 /** The port over the HTTP API of a site's gateways: for commands and programs that are no gateway. */
-export class HttpCoordinator implements Coordinator {
+export class HttpCoordinator extends TransactionWrites implements Coordinator {
   readonly #caller: GatewaysCaller;
 
   constructor(caller: GatewaysCaller) {
+    super();
     this.#caller = caller;
   }
 
@@ -34,23 +35,6 @@ export class HttpCoordinator implements Coordinator {
     checkText(...Object.values(range));
     const query = { ...rangeQuery(range), consistency, revision, limit };
     return this.#caller.call({ method: 'GET', path: 'range', query, kind: 'read' }, rangeAnswerSchema, options);
-  }
-
-  async put(
-    key: string,
-    value: string,
-    { leaseId, ...options }: CallOptions & { leaseId?: string } = {},
-  ): Promise<{ revision: number }> {
-    const put: Operation = { op: 'put', key, value, ...(leaseId === undefined ? {} : { leaseId }) };
-    const { revision } = await this.transaction({ compare: [], success: [put], failure: [] }, options);
-    return { revision };
-  }
-
-  async delete(range: KeyRange, options?: CallOptions): Promise<{ revision: number; deleted: number }> {
-    const operation: Operation = { op: 'delete', range };
-    const { revision, results } = await this.transaction({ compare: [], success: [operation], failure: [] }, options);
-    const [result] = results;
-    return { revision, deleted: result?.op === 'delete' ? result.deleted.length : 0 };
   }
 
   async transaction(transaction: Transaction, options?: CallOptions): Promise<TransactionResult> {

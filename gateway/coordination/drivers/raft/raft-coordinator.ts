@@ -17,13 +17,13 @@ import type {
   KeyRange,
   KeyValue,
   Lease,
-  Operation,
   ReadOptions,
   Transaction,
   TransactionResult,
   WatchBatch,
 } from '../../types.ts';
 import { RequestWindow } from '../request-window.ts';
+import { TransactionWrites } from '../transaction-writes.ts';
 import { type GroupMachine, requestKey } from './group-machine.ts';
 import { Watches } from './watches.ts';
 
@@ -41,7 +41,7 @@ export interface RaftCoordinatorDeps {
 }
 
 /** The driver on the site's own Raft group: what is asked here is agreed on by the gateways. */
-export class RaftCoordinator implements Coordinator {
+export class RaftCoordinator extends TransactionWrites implements Coordinator {
   readonly #group: GroupNode;
   readonly #machine: GroupMachine;
   readonly #random: Random;
@@ -54,6 +54,7 @@ export class RaftCoordinator implements Coordinator {
   #seenRevision: number;
 
   constructor({ group, machine, clock, random }: RaftCoordinatorDeps) {
+    super();
     this.#group = group;
     this.#machine = machine;
     this.#window = new RequestWindow(REQUESTS_MAX, clock);
@@ -88,23 +89,6 @@ export class RaftCoordinator implements Coordinator {
       this.#group.read({ range, revision, limit }, consistency, timeoutMs),
     );
     return (await answer) as { keyValues: KeyValue[]; revision: number; hasMore: boolean };
-  }
-
-  async put(
-    key: string,
-    value: string,
-    { leaseId, ...options }: CallOptions & { leaseId?: string } = {},
-  ): Promise<{ revision: number }> {
-    const put: Operation = { op: 'put', key, value, ...(leaseId === undefined ? {} : { leaseId }) };
-    const { revision } = await this.transaction({ compare: [], success: [put], failure: [] }, options);
-    return { revision };
-  }
-
-  async delete(range: KeyRange, options?: CallOptions): Promise<{ revision: number; deleted: number }> {
-    const operation: Operation = { op: 'delete', range };
-    const { revision, results } = await this.transaction({ compare: [], success: [operation], failure: [] }, options);
-    const [result] = results;
-    return { revision, deleted: result?.op === 'delete' ? result.deleted.length : 0 };
   }
 
   async transaction(transaction: Transaction, options?: CallOptions): Promise<TransactionResult> {

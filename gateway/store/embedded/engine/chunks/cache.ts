@@ -47,9 +47,4 @@ export class ChunkCache {
       this.#bytes -= entry.bytes;
     }
   }
-
-  clear(): void {
-    this.#chunks.clear();
-    this.#bytes = 0;
-  }
 }
