@@ -1,0 +1,38 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { INSTALL_TIMEOUT_MS, installLattice } from '../support/installed-package.ts';
+import { describeOnLan, LAN, Lan, soon, TEST_TIMEOUT_MS } from './lan.ts';
+
+describeOnLan('a first device, with the installed package', () => {
+  it('publishes under its own client id beside the replayed motes, and a shim completes a rollout', {
+    timeout: INSTALL_TIMEOUT_MS + TEST_TIMEOUT_MS,
+  }, async () => {
+    const lan = new Lan();
+    onTestFinished(() => lan.destroy());
+    await lan.connect();
+    lan.executable = [process.execPath, await installLattice(join(lan.folder, 'installed'))];
+
+    const banner = await lan.up('--listen', '0.0.0.0');
+    expect(banner).toContain('lattice device add NAME');
+    const printedUrl = (label: string): string => new URL(banner.match(`${label} +(http\\S+)`)?.[1] ?? '').origin;
+    const add = async (name: string) => JSON.parse(await lan.lattice('device', 'add', name, '--json'));
+
+    const plug = await add('plug');
+    const { hostname, port } = new URL(plug.url);
+    expect(hostname).toBe(LAN.v4);
+    await lan.device.run(
+      ...['mosquitto_pub', '-h', hostname, '-p', port, '-i', 'DVES_1A2B3C', '-u', plug.username, '-P', plug.password],
+      ...['-q', '1', '-t', plug.topic, '-m', '{"temperature":21.5}'],
+    );
+    await soon(async () => {
+      expect(await lan.temperatures(printedUrl('Store'), 'plug')).toEqual([21.5]);
+      expect(await lan.temperatures(printedUrl('Store'), 'mote-1')).not.toEqual([]);
+      const devices = await lan.get(`${printedUrl('Console')}/api/devices`);
+      expect(devices).toMatch(/"plug"[^}]*"temperature":21\.5/);
+      expect(devices).toContain('"mote-1"');
+    });
+
+    const { username, password, url } = await add('pump');
+    await lan.rollOutTo('pump', { username, password, brokers: [url] });
+  });
+});
