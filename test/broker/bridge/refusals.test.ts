@@ -38,9 +38,18 @@ describe('a bridge to a broker that does not give it everything', () => {
   });
 
   it('cannot be taken over by a client that calls itself like its session', async () => {
-    const ours = await bridged(await startBroker(), {});
-    await expect(connect(ours.port, { clientId: '$bridge/x', clean: false })).rejects.toThrow();
-    await expect(connect(ours.port, { clientId: '$bridge/x', clean: true })).rejects.toThrow();
+    const other = await startBroker();
+    const ours = await bridged(other, {});
+    await eventually(() => expect(ours.broker.bridges()[0]).toMatchObject({ state: 'up' }));
+    const there = await connect(other.port);
+    await there.mqtt.subscribeAsync(TOPIC, { qos: 1 });
+    for (const clean of [false, true]) {
+      const namesake = await connect(ours.port, { clientId: '$bridge/x', clean });
+      expect(namesake.sessionPresent).toBe(false);
+      await namesake.mqtt.publishAsync(TOPIC, `clean: ${clean}`, { qos: 1 });
+      await eventually(() => expect(there.payloads(TOPIC)).toContain(`clean: ${clean}`));
+      expect(namesake.received).toEqual([]);
+    }
   });
 
   it('ends with its session when it is configured no more', async () => {
