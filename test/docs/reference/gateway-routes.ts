@@ -1,0 +1,233 @@
+import { z } from 'zod';
+import { manifestSchema, releaseSchema } from '../../../core/artifacts/manifest.ts';
+import {
+  clockStatusSchema,
+  gatewayStatusSchema,
+  shardsViewSchema,
+  timeTargetSchema,
+} from '../../../core/wire/index.ts';
+import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/wire/shadow/document.ts';
+import { lackingSchema } from '../../../gateway/api/artifacts.ts';
+import * as requests from '../../../gateway/api/coordination/requests.ts';
+import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
+import { changesSchema } from '../../../gateway/api/fleet.ts';
+import { querySchema } from '../../../gateway/api/query.ts';
+import { requestSchema as rolloutRequest } from '../../../gateway/api/rollouts.ts';
+import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
+import { settlementSchema } from '../../../gateway/api/shadows.ts';
+import { weightSchema } from '../../../gateway/api/shards.ts';
+import type { CopiesReport } from '../../../gateway/artifacts/artifacts.ts';
+import { pageSchema as deadLetterPage } from '../../../gateway/cli/dead-letters.ts';
+import * as wire from '../../../gateway/coordination/drivers/http/wire.ts';
+import { transactionSchema } from '../../../gateway/coordination/state/commands.ts';
+import type { ReplayResult } from '../../../gateway/dead-letters/replay.ts';
+import { desiredSchema } from '../../../gateway/fleet/desired.ts';
+import { jobsViewSchema } from '../../../gateway/jobs/view.ts';
+import type { Answer } from '../../../gateway/queries/answer.ts';
+import type { DeviceEntry } from '../../../gateway/registry/device-registry.ts';
+import type { RolloutView } from '../../../gateway/rollouts/rollouts.ts';
+import type { RolledOut } from '../../../gateway/sites/roll-out.ts';
+import { type Api, METRICS_ROUTE, outline } from './api.ts';
+
+const object = z.object({});
+const binary = { 'application/octet-stream': z.unknown() };
+const device = outline<DeviceEntry>({
+  site: 'string',
+  device: 'string',
+  availability: 'string',
+  meta: 'object',
+  lastSeenMs: 'number',
+  metrics: 'object',
+});
+const rollout = outline<RolloutView>({
+  id: 'string',
+  name: 'string',
+  version: 'number',
+  failingMax: 'number',
+  by: 'string',
+  startedAtMs: 'number',
+  phase: 'string',
+  reason: 'string',
+  wave: 'number',
+  waves: 'array',
+  failures: 'array',
+});
+const headers = z.object({
+  [wire.REQUEST_HEADER]: z.string().optional().describe('Idempotency key, as `client/sequence`.'),
+  [wire.REPEATED_HEADER]: z.boolean().optional().describe('Set on a retry. Drivers that cannot deduplicate reject it.'),
+  [wire.TIMEOUT_HEADER]: z.int().min(1).optional().describe('Server-side timeout.'),
+});
+const transaction = { headers, body: transactionSchema, response: wire.transactionAnswerSchema };
+
+export const GATEWAY: Api = {
+  port: 8181,
+  description: `Most routes beyond status, metrics and devices need \`agreement\` in the configuration. For read-your-writes and monotonic reads across gateways, send the \`${VERSION_HEADER}\` response header back as \`${AFTER_HEADER}\`; a gateway that cannot catch up responds with 503.`,
+  error: wire.errorSchema,
+  routes: {
+    'GET /health': {
+      summary: 'Liveness. `ok` is false while the broker or the store is unreachable.',
+      access: 'public',
+      response: z.object({ id: z.string(), ok: z.boolean(), brokerUp: z.boolean(), storeUp: z.boolean() }),
+    },
+    'GET /status': {
+      summary: 'Delivery accounting, buffer, stores and cluster status.',
+      response: gatewayStatusSchema,
+    },
+    'GET /metrics': METRICS_ROUTE,
+    'GET /devices': {
+      summary: 'List devices with their latest values: the first 1,000, unless `all=true`.',
+      query: z.object({ all: z.boolean().optional() }),
+      response: z.array(device),
+    },
+    'GET /devices/{site}/{device}': { summary: 'Get one device.', response: device },
+    'GET /devices/{site}/{device}/shadow': { summary: 'Get a device shadow.', response: shadowDocumentSchema },
+    'POST /devices/{site}/{device}/shadow': {
+      summary: 'Update `state.desired`.',
+      body: shadowRequest,
+      response: shadowDocumentSchema,
+    },
+    'POST /devices/{site}/{device}/shadow/settle': {
+      summary: 'Resolve a conflict.',
+      body: settlementSchema,
+      response: shadowDocumentSchema,
+    },
+    'GET /query': {
+      summary: 'Query fleet statistics, such as `p95(temperature) by site last 10m`.',
+      query: querySchema,
+      response: outline<Answer>({
+        rows: 'array',
+        omitted: 'number',
+        atMs: 'number',
+        fromMs: 'number',
+        relativeError: 'number',
+        sources: 'array',
+      }),
+    },
+    'GET /time': { summary: 'Clock synchronization status.', response: clockStatusSchema },
+    'POST /time/set': {
+      summary: 'Step mesh time. Time master only.',
+      body: timeTargetSchema,
+      response: clockStatusSchema,
+    },
+    'GET /shards': { summary: 'Get the shard map.', response: shardsViewSchema },
+    'POST /shards/weights/{gateway}': {
+      summary: "Set a gateway's share of the shards.",
+      body: weightSchema,
+      response: weightSchema.extend({ gateway: z.string() }),
+    },
+    'GET /dead-letters': {
+      summary: 'List records that stores rejected, oldest first.',
+      query: pageSchema,
+      response: deadLetterPage,
+    },
+    'POST /dead-letters/replay': {
+      summary: 'Retry dead letters.',
+      body: choiceSchema,
+      response: outline<ReplayResult>({ stored: 'number', refused: 'array', withoutStore: 'number' }),
+    },
+    'POST /dead-letters/discard': {
+      summary: 'Delete dead letters.',
+      body: choiceSchema,
+      response: z.object({ discarded: z.int() }),
+    },
+    'GET /jobs': { summary: 'List scheduled jobs with their last and next runs.', response: jobsViewSchema },
+    'POST /jobs/{name}/run': {
+      summary: 'Start a job without waiting for it. Leader only.',
+      status: 202,
+      response: z.object({ startedAtMs: z.number() }),
+    },
+    'GET /artifacts': {
+      summary: 'List OTA releases.',
+      response: z.array(manifestSchema.extend({ publicKey: z.string(), atMs: z.number() })),
+    },
+    'GET /artifacts/releases/{name}/{version}': {
+      summary: 'Get a signed release. `version` is a number or `newest`.',
+      access: 'reader, device',
+      response: releaseSchema,
+    },
+    'GET /artifacts/chunks/{chunk}': {
+      summary: 'Download a chunk by its hash.',
+      access: 'reader, device',
+      response: binary,
+    },
+    'POST /artifacts/lacking': {
+      summary: 'Find the chunks that need uploading.',
+      body: lackingSchema,
+      response: z.object({ chunks: z.array(z.string()) }),
+    },
+    'PUT /artifacts/chunks/{chunk}': {
+      summary: 'Upload a chunk.',
+      body: binary,
+      response: z.object({ copies: z.int() }),
+    },
+    'POST /artifacts/releases': {
+      summary: 'Publish a release after its chunks.',
+      body: releaseSchema,
+      response: object,
+    },
+    'POST /artifacts/releases/{name}/{version}/check': {
+      summary: 'Verify every replica of a release.',
+      response: outline<CopiesReport>({ chunks: 'number', copiesMin: 'number', gateways: 'array' }),
+    },
+    'POST /artifacts/releases/{name}/{version}/remove': {
+      summary: 'Delete a release that no rollout needs.',
+      response: z.object({ name: z.string(), version: z.int() }),
+    },
+    'GET /rollouts': { summary: 'List OTA rollouts.', response: z.array(rollout) },
+    'POST /rollouts': { summary: 'Start a staged rollout.', body: rolloutRequest, response: rollout },
+    'POST /rollouts/{id}/halt': { summary: 'Halt a rollout.', response: rollout },
+    'POST /rollouts/{id}/resume': { summary: 'Resume a halted rollout.', response: rollout },
+    'POST /v1/fleet/changes': {
+      summary: 'Change desired settings atomically across devices and sites. `null` deletes a setting.',
+      body: changesSchema,
+      response: outline<RolledOut>({ id: 'string', devices: 'array', pendingSites: 'array' }),
+    },
+    'GET /v1/fleet/desired/{site}/{device}': { summary: 'Get committed desired settings.', response: desiredSchema },
+    'GET /v1/fleet/status': { summary: 'Status of the sites and their transactions.', response: object },
+    'GET /v1/coordination/status': { summary: 'Leader, term and members.', response: wire.statusAnswerSchema },
+    'GET /v1/coordination/range': {
+      summary: 'Read the KV store by `key`, by `prefix`, or by `from` and `to`.',
+      query: requests.readQuery,
+      response: wire.rangeAnswerSchema,
+    },
+    'GET /v1/coordination/watch': {
+      summary: 'Stream changes to a key range, one JSON object per line.',
+      query: requests.watchQuery,
+      response: { 'application/x-ndjson': wire.watchLineSchema },
+    },
+    'POST /v1/coordination/transaction': {
+      summary: 'Compare, then put, delete or get keys atomically.',
+      ...transaction,
+    },
+    'POST /v1/coordination/compact': {
+      summary: 'Discard history before a revision.',
+      headers,
+      body: requests.compactBody,
+      response: object,
+    },
+    'POST /v1/coordination/leases': {
+      summary: 'Grant a lease.',
+      headers,
+      body: requests.leaseBody,
+      response: wire.leaseSchema,
+    },
+    'POST /v1/coordination/leases/{id}/keepalive': { summary: 'Renew a lease.', headers, response: wire.leaseSchema },
+    'DELETE /v1/coordination/leases/{id}': {
+      summary: 'Revoke a lease and delete its keys.',
+      headers,
+      response: object,
+    },
+    'GET /v1/coordination/ledger': { summary: 'Export the audit log.', response: { 'application/x-ndjson': object } },
+    'POST /v1/coordination/ledger': { summary: 'Append a signed entry to the audit log.', ...transaction },
+    'POST /v1/coordination/members': {
+      summary: 'Add or remove cluster members.',
+      body: requests.membersBody,
+      response: wire.membersAnswerSchema,
+    },
+    'POST /v1/coordination/members/transfer': {
+      summary: 'Transfer leadership.',
+      body: requests.transferBody,
+      response: object,
+    },
+  },
+};

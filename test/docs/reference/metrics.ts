@@ -1,0 +1,63 @@
+import { Registry } from 'prom-client';
+import { fillMetrics as fillBrokerMetrics } from '../../../broker/metrics/metrics.ts';
+import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metrics.ts';
+import { Alerts } from '../../../gateway/anomalies/alerts.ts';
+import { anomaliesConfigSchema } from '../../../gateway/anomalies/config.ts';
+import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
+import { fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
+import { fillHlcMetrics } from '../../../gateway/api/time-metrics.ts';
+import { fillArtifactMetrics } from '../../../gateway/artifacts/metrics.ts';
+import { fillJobMetrics } from '../../../gateway/jobs/metrics.ts';
+import { code, page, requireNone, table } from './page.ts';
+
+type Fill = (registry: Registry, first: never, second: never) => void;
+
+const alerts = new Alerts({ gatewayId: '', config: anomaliesConfigSchema.parse({}), publish: async () => {} });
+
+const SOURCES: Record<string, Fill[]> = {
+  broker: [fillBrokerMetrics],
+  gateway: [
+    fillGatewayMetrics,
+    fillStatisticsMetrics,
+    fillHlcMetrics,
+    fillArtifactMetrics,
+    fillJobMetrics,
+    (registry) => alerts.fillMetrics(registry),
+  ],
+  simulator: [fillSimMetrics],
+};
+
+/** A status with every optional field present, so that metrics which an idle mesh omits are registered too. */
+const anyStatus = new Proxy(() => {}, {
+  apply: () => [],
+  get: (_, key): unknown =>
+    key === Symbol.iterator ? () => [].values() : key === Symbol.toPrimitive ? () => 0 : anyStatus,
+}) as never;
+
+const INTRO = `Brokers and gateways serve Prometheus metrics at \`/metrics\` of their [HTTP API](http-api.md), along with the standard
+\`process_*\` and \`nodejs_*\` metrics. The simulator serves its own with \`lattice sim --metrics-port 9464\`.
+A metric is absent while its feature is disabled or its value is unknown. For sensor values, see [MQTT](mqtt.md#sensor-metrics).
+
+On a broker, a link connects two neighbors, a stream carries messages to one broker over any number of links, and a bridge
+connects to a third-party broker.`;
+
+/** `served` holds a `part name type` line for each metric of a running mesh. */
+export function metricsPage(served: readonly string[]): string {
+  const sections = Object.entries(SOURCES).flatMap(([part, fills]) => {
+    const rows: string[][] = [];
+    const unlisted = new Set(served.filter((line) => line.startsWith(`${part} `)));
+    const registry = new Registry();
+    registry.registerMetric = (metric) => {
+      // Discard the values, which are not numbers.
+      for (const method of ['set', 'inc']) Object.defineProperty(metric, method, { get: () => () => {}, set() {} });
+      const [name, help, labels] = ['name', 'help', 'labelNames'].map((key) => Reflect.get(metric, key));
+      const type = metric.constructor.name.toLowerCase();
+      rows.push([code(name), type, labels.map(code).join(', '), help]);
+      unlisted.delete(`${part} ${name} ${type}`);
+    };
+    for (const fill of fills) fill(registry, anyStatus, anyStatus);
+    requireNone('Metrics missing from SOURCES', [...unlisted]);
+    return [`## ${part}`, table(['Metric', 'Type', 'Labels', 'Meaning'], rows.sort())];
+  });
+  return page('Metrics reference', INTRO, ...sections);
+}

@@ -1,0 +1,192 @@
+import type { z } from 'zod';
+import { mayPublish, maySubscribe, TOPIC_BYTES_MAX } from '../../../broker/access/rights.ts';
+import { accountTopic } from '../../../core/identity/account-record.ts';
+import { answerSchema, questionSchema } from '../../../core/mesh-time/follow/messages.ts';
+import { alertSchema } from '../../../core/wire/alert.ts';
+import { brokerCommandSchema, brokerReplySchema } from '../../../core/wire/broker-command.ts';
+import { BROKERS_TOPIC, brokerListSchema } from '../../../core/wire/broker-list.ts';
+import { deadLetterSchema } from '../../../core/wire/dead-letter.ts';
+import { deviceAccessSchema } from '../../../core/wire/device-access.ts';
+import { deviceCommandSchema, deviceReplySchema } from '../../../core/wire/device-command.ts';
+import { deviceMetaSchema } from '../../../core/wire/device-meta.ts';
+import { gapSchema } from '../../../core/wire/gap.ts';
+import { brokerHealthSchema, gatewayHealthSchema } from '../../../core/wire/health.ts';
+import { HOME_ASSISTANT_STATUS_TOPIC } from '../../../core/wire/home-assistant.ts';
+import { linkGapSchema } from '../../../core/wire/link-gap.ts';
+import { METRICS } from '../../../core/wire/metrics.ts';
+import { headerSchema, READING_LIMITS } from '../../../core/wire/reading.ts';
+import { packSchema } from '../../../core/wire/senml.ts';
+import { requestSchema, shadowDeltaSchema, shadowDocumentSchema } from '../../../core/wire/shadow/document.ts';
+import { SHARD_COUNT } from '../../../core/wire/shards.ts';
+import { MESH_ROOT, meshTopic, TOPIC_KINDS, type TopicKind } from '../../../core/wire/topics.ts';
+import { code, linkTo, page, requireNone, table } from './page.ts';
+import { fieldsOf, jsonSchemaOf, typeOf } from './schema.ts';
+
+const { metricsMax, textLengthMax, payloadBytesMax } = READING_LIMITS;
+
+const PAYLOADS = {
+  Reading: [
+    headerSchema,
+    `For example \`{"ts":1763800000000,"boot":"k3f9","seq":17,"temperature":21.5}\`. \`ts\` is Unix time in ms, \`seq\` counts readings within one \`boot\`, and \`tq\` is the timestamp quality. Up to ${metricsMax} other keys are [metrics](#sensor-metrics): a number, a boolean, a string of up to ${textLengthMax} characters, or \`null\` for unavailable. The payload limit is ${payloadBytesMax} bytes.`,
+  ],
+  'SenML pack': [
+    packSchema,
+    'A list of [RFC 8428](https://www.rfc-editor.org/rfc/rfc8428) records, with times in seconds. A record with `seq` or a different time starts a new reading; `boot` and `tq` apply until they are set again.',
+  ],
+  Metadata: [deviceMetaSchema, '`software` is the firmware version, and `area` is the room or location.'],
+  Gap: [
+    gapSchema,
+    'The range is inclusive. `count` is set when only part of it is missing; `cause` is an [error code](errors.md).',
+  ],
+  'Device command': [
+    deviceCommandSchema,
+    'Retries reuse the `id`. The device must not start the call after `notAfter` (Unix ms).',
+  ],
+  'Device reply': [deviceReplySchema, 'Success or failure, with the `id` of the command.'],
+  'Broker command': [brokerCommandSchema, 'Publish it on the broker that it addresses. Both methods are idempotent.'],
+  'Broker reply': [brokerReplySchema, 'Drain progress or failure, with the `id` of the command.'],
+  Alert: [
+    alertSchema,
+    '`metric` and `fromMs` identify the alert. `deviations` is the distance from `expected` in typical deviations; `by` is the gateway.',
+  ],
+  Access: [deviceAccessSchema, 'Passwords issued before `issuedSince` (Unix seconds) are rejected.'],
+  'Dead letter': [deadLetterSchema, 'The [error code](errors.md), the original topic and the start of the payload.'],
+  'Link gap': [linkGapSchema, 'Identifies the dropped messages and the cause.'],
+  'Time request': [
+    questionSchema,
+    '`id` is unique per request, and `t1` is the send time on the monotonic clock of the device, in ms.',
+  ],
+  'Time response': [
+    answerSchema,
+    '`t2` and `t3` are the receive and send times in mesh time (Unix ms). `u` is the uncertainty in ms, or `null` while unsynchronized.',
+  ],
+  'Shadow request': [
+    requestSchema,
+    '`null` deletes a setting. With `version`, the update is conditional. Responses echo `clientToken`.',
+  ],
+  'Shadow document': [
+    shadowDocumentSchema,
+    'Timestamps are Unix seconds. `waiting` and `conflicts` list settings that were written without a quorum.',
+  ],
+  'Shadow delta': [shadowDeltaSchema, '`state` holds the settings to apply.'],
+  'Broker list': [brokerListSchema, '`weight` is spare capacity, and `isSelf` marks the broker that sent the list.'],
+  'Broker health': [brokerHealthSchema, 'Most fields correspond to the [broker metrics](metrics.md#broker).'],
+  'Gateway health': [gatewayHealthSchema, 'Most fields correspond to the [gateway metrics](metrics.md#gateway).'],
+} satisfies Record<string, [z.ZodType, string]>;
+
+type Topic = [publisher: string, meaning: string, ...payloads: (keyof typeof PAYLOADS)[]];
+
+const REJECTED: Topic = ['gateway', 'The request failed: `code` (an HTTP status), `message` and `timestamp`.'];
+const ACCEPTED: Topic = ['gateway', 'The update succeeded. Holds the submitted part of the shadow.'];
+
+const KINDS: Record<TopicKind, Topic> = {
+  state: ['device', 'A current reading. QoS 1.', 'Reading'],
+  backfill: ['device', 'A batch of buffered readings. QoS 1.', 'SenML pack'],
+  availability: ['device', 'The text `online`, or `offline` as the last will. QoS 1, retained.'],
+  meta: ['device', 'Describes the device. QoS 1, retained.', 'Metadata'],
+  gap: ['device', 'Declares readings that were dropped at a limit. QoS 1.', 'Gap'],
+  cmd: ['operator', 'An RPC request. QoS 1.', 'Device command', 'Broker command'],
+  reply: ['device, broker', 'An RPC response. QoS 1 from a device, 0 from a broker.', 'Device reply', 'Broker reply'],
+  health: ['broker, gateway', 'A periodic health report. QoS 0, retained.', 'Broker health', 'Gateway health'],
+  linkgap: ['broker', 'Messages for another broker were dropped. QoS 1.', 'Link gap'],
+  alert: ['gateway', 'An anomaly started or ended. QoS 1.', 'Alert'],
+  access: ['operator', 'Locks out earlier passwords of the device. Retained.', 'Access'],
+  removed: ['operator', '`{}` after `lattice device remove`: gateways and consoles drop its live state. QoS 1.'],
+  deadletter: ['broker, gateway', 'A message was rejected.', 'Dead letter'],
+  time: ['device, gateway', 'Requests mesh time. Between gateways, an internal clock probe. QoS 0.', 'Time request'],
+  now: ['gateway', 'Responds to `time`. QoS 0.', 'Time response'],
+  sync: ['gateway', 'Internal CRDT replication between sites; `{device}` is the sending site. QoS 0.'],
+  'shadow/get': ['device', 'Requests the shadow. Empty, or an object with `clientToken`.'],
+  'shadow/get/accepted': ['gateway', 'The whole shadow.', 'Shadow document'],
+  'shadow/get/rejected': REJECTED,
+  'shadow/update': ['device', 'Updates `state.reported`.', 'Shadow request'],
+  'shadow/update/accepted': ACCEPTED,
+  'shadow/update/rejected': REJECTED,
+  'shadow/update/delta': ['gateway', 'Desired settings that differ from the reported ones.', 'Shadow delta'],
+  'shadow/update/documents': ['gateway', 'The shadow after a change, as `current`, with a `timestamp`.'],
+  'shadow/set': ['operator', 'Updates `state.desired`.', 'Shadow request'],
+  'shadow/set/accepted': ACCEPTED,
+  'shadow/set/rejected': REJECTED,
+};
+
+const OTHERS: Record<string, Topic> = {
+  [BROKERS_TOPIC]: [
+    'broker',
+    'The brokers of the site, for failover. Sent on subscription and on change.',
+    'Broker list',
+  ],
+  '$SYS/lattice/broker': ['broker', 'Health without `links`, `streams` and `bridges`.', 'Broker health'],
+  '$SYS/lattice/links/{peer}': ['broker', 'One item of `links`; empty when removed.', 'Broker health'],
+  '$SYS/lattice/streams/{to}': ['broker', 'One item of `streams`; empty when removed.', 'Broker health'],
+  '$SYS/lattice/bridges/{id}': ['broker', 'One item of `bridges`; empty when removed.', 'Broker health'],
+  '$SYS/{id}/new/clients': ['broker', 'The id of a client that connected.'],
+  '$SYS/{id}/disconnect/clients': ['broker', 'The id of a client that disconnected.'],
+  '$share/{group}/{filter}': ['', 'Shared subscription: each message goes to one member of the group in the mesh.'],
+  '$shard/{n}/{filter}': ['', `Subscribes to the devices of one shard, 0 to ${SHARD_COUNT - 1}, or \`+\` for all.`],
+  'homeassistant/device/{id}/config': ['gateway', 'Home Assistant device discovery. Retained.'],
+  'homeassistant/{platform}/{id}/{metric}/config': [
+    'gateway',
+    'Per-sensor discovery, with `discovery: openhab`. Retained.',
+  ],
+  [HOME_ASSISTANT_STATUS_TOPIC]: ['Home Assistant', 'Its birth message and last will. Readers may publish it too.'],
+  [accountTopic('{site}', '{name}')]: ['CLI', 'Internal: one encrypted [account](../accounts.md). Retained.'],
+};
+
+const INTRO = `Topics have the form \`${MESH_ROOT}/{site}/{device}/{kind}\`. A site or device name is 1 to 64 letters, digits, dots, dashes
+and underscores; brokers and gateways use their id as \`{device}\`. Any topic is limited to ${TOPIC_BYTES_MAX} bytes.
+A device may subscribe to its own topics, and operators and readers to those of all devices. See [Devices](../devices.md) for examples.`;
+
+/** The ACL columns come from the broker's own checks. */
+export function mqttPage(kinds: readonly TopicKind[] = TOPIC_KINDS): string {
+  requireNone(
+    'Topic kinds without a description',
+    kinds.filter((kind) => !KINDS[kind]?.[1]),
+  );
+  const roles = (may: typeof mayPublish, topic: string): string =>
+    (['device', 'reader', 'operator'] as const).filter((role) => may({ username: 'd', role }, 's', topic)).join(', ');
+  const row = (name: string, [publisher, meaning, ...payloads]: Topic, allowed: string): string[] => [
+    code(name),
+    publisher,
+    meaning,
+    payloads.map(linkTo).join(', '),
+    allowed || 'internal',
+  ];
+  const sample = (topic: string): string =>
+    topic
+      .replace('{filter}', meshTopic('s', 'd', 'state'))
+      .replace('{site}', 's')
+      .replace('{n}', '0');
+  return page(
+    'MQTT reference',
+    INTRO,
+    '## Mesh topics',
+    table(
+      ['Kind', 'Sent by', 'Meaning', 'Payload', 'Roles that may publish'],
+      kinds.map((kind) => row(kind, KINDS[kind], roles(mayPublish, meshTopic('s', 'd', kind)))),
+    ),
+    '## Other topics',
+    '`$SYS` topics are local to each broker.',
+    table(
+      ['Topic', 'Sent by', 'Meaning', 'Payload', 'Roles that may subscribe'],
+      Object.entries(OTHERS).map(([name, topic]) => row(name, topic, roles(maySubscribe, sample(name)))),
+    ),
+    '## Sensor metrics',
+    'These names have a known unit and must be numbers. Other metrics are stored without a unit.',
+    table(
+      ['Metric', 'Label', 'Symbol', 'UCUM unit'],
+      Object.entries(METRICS).map(([name, { label, symbol, unit }]) => [code(name), label, symbol, code(unit)]),
+    ),
+    '## Payloads',
+    'All of these are JSON. `[]` is a list item, and `*` is any key.',
+    ...Object.entries(PAYLOADS).flatMap(([name, [schema, note]]) => [`### ${name}`, note, payloadTables(schema)]),
+  );
+}
+
+function payloadTables(payload: z.ZodType): string {
+  const json = jsonSchemaOf(payload);
+  const rows = (variant: unknown): string[][] =>
+    fieldsOf(variant).map(({ path, schema, isRequired }) => [code(path), typeOf(schema), isRequired ? 'yes' : '']);
+  return (json.anyOf ?? [json])
+    .map((variant) => table(['Field', 'Type', 'Required'], rows(variant)))
+    .join('\n\nor\n\n');
+}

@@ -1,0 +1,144 @@
+import { z } from 'zod';
+import { FENCE_HEADER } from '../../../core/wire/fence.ts';
+import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import type { ApiFault, DeviceList, History, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
+import type { Upkeep } from '../../../gateway/store/embedded/engine/types.ts';
+import * as group from '../../../gateway/store/embedded/group/requests.ts';
+import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from './api.ts';
+import { GATEWAY } from './gateway-routes.ts';
+
+const FORM = 'application/x-www-form-urlencoded';
+const html = { 'text/html': z.string() };
+const db = z.string().describe('Database.');
+const rp = z.string().optional().describe('Retention policy.');
+const own = z.boolean().optional().describe('Use only this member of a store group.');
+const timeUnit = z.enum(['n', 'ns', 'u', 'ms', 's', 'm', 'h']).optional();
+const influxQuery = z.object({
+  q: z.string().describe('InfluxQL statements.'),
+  db: db.optional(),
+  rp,
+  epoch: timeUnit.describe('Return numeric timestamps in this unit.'),
+  chunked: z.boolean().optional().describe('Stream the results.'),
+  chunk_size: z.int().optional().describe('Rows per chunk.'),
+  pretty: z.boolean().optional().describe('Indent the JSON.'),
+  partial: z.boolean().optional().describe('Accept incomplete results while group members are offline.'),
+  own,
+});
+const results = { 'application/json': z.object({ results: z.array(z.object({})) }), 'text/csv': z.string() };
+const report = outline<Upkeep>({
+  files: 'number',
+  chunks: 'number',
+  damaged: 'number',
+  points: 'number',
+  bytes: 'number',
+});
+const internal = (summary: string, body?: Content): Route => ({ summary, access: 'internal', ...(body && { body }) });
+
+const STORE: Api = {
+  port: 8086,
+  description:
+    'The [InfluxDB 1.x API](https://docs.influxdata.com/influxdb/v1/tools/api/), plus maintenance routes. The parameters `u` and `p` can replace HTTP Basic.',
+  error: z.object({ error: z.string(), code: z.string().optional() }),
+  routes: {
+    'GET /ping': { summary: 'Liveness.', access: 'public', status: 204 },
+    'GET /health': {
+      summary: 'Version and storage statistics.',
+      access: 'public',
+      response: z.object({ status: z.literal('pass'), site: z.string(), version: z.string() }),
+    },
+    'GET /query': {
+      summary: 'Run InfluxQL. Statements that write need an operator. Send `Accept: application/csv` for CSV.',
+      query: influxQuery,
+      response: results,
+    },
+    'POST /query': {
+      summary: 'Run InfluxQL, with parameters in a form or the URL.',
+      access: 'reader',
+      body: { [FORM]: influxQuery },
+      response: results,
+    },
+    'POST /write': {
+      summary: 'Write line protocol. 204 means durable; after a partial write (400), the valid lines are stored.',
+      query: z.object({ db, rp, precision: timeUnit.describe('Timestamp unit. Default: nanoseconds.'), own }),
+      headers: z.object({ [FENCE_HEADER]: z.string().optional().describe('`scope:token`. A stale token gets 409.') }),
+      body: TEXT,
+      status: 204,
+    },
+    'GET /store/export': {
+      summary: 'Export a database as line protocol.',
+      access: 'operator',
+      query: z.object({ db }),
+      response: TEXT,
+    },
+    'POST /store/backup': {
+      summary: "Back up to an absolute path on the store's machine.",
+      query: z.object({ dir: z.string() }),
+      response: report,
+    },
+    'POST /store/check': { summary: 'Check the data files for corruption.', response: report },
+    'POST /store/compact': { summary: 'Compact the data files.', response: report },
+    'POST /store/group/schema': internal("Get this member's databases and retention policies."),
+    'POST /store/group/series': internal('List its series.', group.placeSchema),
+    'POST /store/group/columns': internal('Read its raw points.', group.columnsSchema),
+    'POST /store/group/folds': internal('Read its partial aggregates.', group.foldsSchema),
+    'POST /store/group/ends': internal('Read its first or last points.', group.endsSchema),
+    'POST /store/group/change': internal('Apply a schema change or deletion.', group.changeSchema),
+    'POST /store/group/write': internal('Write to this member.', TEXT),
+    'POST /store/group/behind': internal('Record that members missed writes.', group.behindSchema),
+    'POST /store/group/complete': internal('Mark this member as repaired.'),
+  },
+};
+
+const CONSOLE: Api = {
+  port: 8080,
+  description:
+    'A session cookie can replace HTTP Basic. An unknown `Host` (see `listen.names`) or a cross-origin POST gets 403.',
+  error: outline<ApiFault>({ code: 'string', message: 'string', remedy: 'string' }),
+  routes: {
+    'GET /health': { summary: 'Liveness.', access: 'public', response: z.object({ status: z.literal('ok') }) },
+    'GET /': {
+      summary: "The web console. The login link's `token` starts a session and redirects.",
+      query: z.object({ token: z.string().optional() }),
+      response: html,
+    },
+    'GET /login': { summary: 'The login page.', access: 'public', response: html },
+    'POST /login': { summary: 'Set the session cookie.', access: 'public', body: { [FORM]: loginForm }, status: 303 },
+    'POST /logout': { summary: 'Clear the session cookie.', access: 'reader', status: 303 },
+    'GET /api/mesh': {
+      summary: 'Mesh overview and matching devices.',
+      query: listQuery,
+      response: outline<MeshSnapshot>({ atMs: 'number', overview: 'object', matched: 'number', rows: 'array' }),
+    },
+    'GET /api/devices': {
+      summary: 'Search devices.',
+      query: listQuery,
+      response: outline<DeviceList>({ matched: 'number', rows: 'array' }),
+    },
+    'GET /api/history': {
+      summary: 'One metric over the last `sinceMs`, as pairs of Unix ms and mean.',
+      query: historyQuery,
+      response: outline<History>({ device: 'string', metric: 'string', bucketMs: 'number', points: 'array' }),
+    },
+    'GET /api/stream': {
+      summary: 'Server-sent `mesh` events with the fields that changed.',
+      query: streamQuery,
+      response: { 'text/event-stream': z.string() },
+    },
+  },
+};
+
+const BROKER: Api = {
+  port: 9883,
+  description: 'Served when the configuration has `metrics`.',
+  error: GATEWAY.error,
+  routes: {
+    'GET /health': {
+      summary: 'Liveness. `ok` is false while draining.',
+      access: 'public',
+      response: z.object({ id: z.string(), ok: z.boolean(), isDraining: z.boolean() }),
+    },
+    'GET /metrics': METRICS_ROUTE,
+  },
+};
+
+export const APIS = { gateway: GATEWAY, store: STORE, console: CONSOLE, broker: BROKER };
