@@ -1,13 +1,14 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { type DurableLog, type LogOptions, openLog } from '../core/log/index.ts';
+import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../core/log/index.ts';
 import type { Random } from '../core/random/index.ts';
 import { type Clock, HlcClock } from '../core/time/index.ts';
 import { DrainMark } from './balance/index.ts';
 import { BRIDGE_SESSION_PREFIX } from './bridge/index.ts';
 import type { BrokerConfig } from './config.ts';
 import { clientIdOf, sessionKey } from './sessions/index.ts';
-import { BrokerStore, openIncarnation } from './store/index.ts';
+import { unknownRecordFormat } from './state/index.ts';
+import { BrokerStore, checkCheckpointFormat, openIncarnation } from './store/index.ts';
 
 export interface BrokerDataDeps {
   clock: Clock;
@@ -35,13 +36,17 @@ const RECORD_BYTES_EXTRA = 512 * 1_024;
 /** Of any broker: one that takes less itself would refuse what another sends for ever, and get nothing that follows. */
 const PACKET_BYTES_MAX = 1_024 * 1_024;
 
-/** Opens the data folder of a broker. Throws DATA_LOCKED or DISK_FAILED. */
+/** Opens the data folder of a broker. Throws DATA_LOCKED, FORMAT_UNSUPPORTED or DISK_FAILED. */
 export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {
   const { clock, random, log } = deps;
   const { limits, journal } = config;
   const openJournal = deps.openJournal ?? ((options: LogOptions) => openLog(options, { clock }));
+  const directory = join(config.dataDir, 'journal');
+  await checkCheckpointFormat(config.dataDir);
+  await checkLogFormat(directory);
   const durableLog = await openJournal({
-    directory: join(config.dataDir, 'journal'),
+    directory,
+    checkRecord: unknownRecordFormat,
     bytesMax: journal.bytesMax,
     segmentBytes: Math.min(journal.segmentBytes, Math.floor(journal.bytesMax / 8)),
     atBound: 'drop-oldest',

@@ -12,6 +12,7 @@ import type { DeviceMeta, ShadowState } from '../core/wire/index.ts';
 import { newBootId, openBoots } from './boots.ts';
 import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
+import { checkShimFormats, unknownReadingFormat } from './formats.ts';
 import { LiveReadings } from './live-readings.ts';
 import { Published } from './published.ts';
 import { Publisher } from './publisher.ts';
@@ -57,12 +58,14 @@ export async function startShim(
   const { log: logger, clock = systemClock, random = systemRandom(), recentLog = () => [] } = deps;
   const fs = nodeSensorFs(config.sysfsRoot);
   const { bytesMax } = config.buffer;
+  await checkShimFormats(config.dataDir);
   const log = await openLog(
     {
       directory: join(config.dataDir, 'readings'),
       bytesMax,
       segmentBytes: Math.min(SEGMENT_BYTES, Math.floor(bytesMax / SEGMENTS_MIN)),
       atBound: 'drop-oldest',
+      checkRecord: unknownReadingFormat,
     },
     { clock },
   );

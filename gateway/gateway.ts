@@ -20,7 +20,7 @@ import {
   sumAccounts,
 } from '../core/wire/index.ts';
 import { createApi } from './api/index.ts';
-import { LOW_WEAR, logOptionsOf } from './buffer/index.ts';
+import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './buffer/index.ts';
 import { brokersOf, type GatewayConfig } from './config.ts';
 import { KeptLetters } from './dead-letters/index.ts';
 import { gatewayHealth } from './health.ts';
@@ -31,6 +31,7 @@ import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './store
 import { GatewayTopics } from './time-topics.ts';
 import {
   bufferDirectoryOf,
+  checkGatewayFormats,
   FleetParts,
   type GatewayDeps,
   progressFileOf,
@@ -44,8 +45,9 @@ const SUBSCRIBE_TIMEOUT_MS = 5_000;
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
 export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<Service> {
   await makePrivateDirectory(config.dataDir);
+  await checkGatewayFormats(config);
   const buffer = await openLog(
-    { directory: bufferDirectoryOf(config), ...logOptionsOf(config.buffer) },
+    { directory: bufferDirectoryOf(config), ...logOptionsOf(config.buffer), checkRecord: unknownRecordFormat },
     { clock: deps.clock },
   );
   if (config.buffer.wear === 'low') deps.log.info(LOW_WEAR);

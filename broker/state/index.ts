@@ -40,6 +40,7 @@ export {
   type LinkOrigin,
   type PublishRecord,
   type StoredSubscription,
+  unknownRecordFormat,
   type WillPacket,
 } from './records.ts';
 export { type Retained, RetainedStore } from './retained-store.ts';

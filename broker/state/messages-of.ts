@@ -20,7 +20,7 @@ const NONE: readonly LocalMessage[] = [];
 /** The messages of local clients in a record of the journal, in order; none when it came over a link or is of another kind. */
 export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
   const record = decodeRecord(bytes);
-  if (record === undefined || (record.kind !== 'publish' && record.kind !== 'batch')) return NONE;
+  if (record.kind !== 'publish' && record.kind !== 'batch') return NONE;
   if (record.link !== undefined) return NONE;
   if (record.kind === 'batch') return record.messages;
   const { topic, payload, qos, retain, stampMs, shares } = record;

@@ -1,4 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, unsupportedFormat } from '../../core/errors/index.ts';
+import { jsonFields, unknownKind, unknownVersion } from '../../core/files/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   BATCH_VERSION,
@@ -165,11 +166,12 @@ export function encodeRecord(record: BrokerRecord): Buffer {
   return encoded;
 }
 
-/** Reads a record back; payloads are views on the bytes given. Undefined when a later version wrote it. */
-export function decodeRecord(bytes: Uint8Array): BrokerRecord | undefined {
+/** Reads a record back; payloads are views on the bytes given. Throws FORMAT_UNSUPPORTED. */
+export function decodeRecord(bytes: Uint8Array): BrokerRecord {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (buffer[0] === PACKETS_VERSION || buffer[0] === BATCH_VERSION) return decodeBatch(buffer);
-  if (buffer.length < PREFIX_BYTES || buffer[0] !== VERSION) return undefined;
+  const unknown = unknownRecordFormat(buffer);
+  if (unknown !== undefined) throw unsupportedFormat('A journal record', unknown);
   const headerEnd = PREFIX_BYTES + buffer.readUInt32LE(1);
   // The log checks every frame's CRC, so what is read back is what encodeRecord wrote.
   const record = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, headerEnd)) as BrokerRecord;
@@ -185,3 +187,35 @@ const CARRIES_PAYLOAD: ReadonlySet<BrokerRecord['kind']> = new Set([
   'incoming',
   'moved',
 ]);
+
+const KINDS = Object.keys({
+  publish: true,
+  session: true,
+  end: true,
+  subscribe: true,
+  unsubscribe: true,
+  sent: true,
+  received: true,
+  acked: true,
+  released: true,
+  will: true,
+  willGone: true,
+  retained: true,
+  putBack: true,
+  enqueue: true,
+  incoming: true,
+  moveBegin: true,
+  given: true,
+  moved: true,
+  moveEnd: true,
+} satisfies Record<Exclude<BrokerRecord['kind'], 'batch'>, true>);
+const LEADING_KIND = /^\{"kind":"(\w+)"/;
+
+/** The FormatCheck of the journal. */
+export function unknownRecordFormat(record: Buffer): string | undefined {
+  if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION, PACKETS_VERSION, BATCH_VERSION]);
+  if (record.length < PREFIX_BYTES) return 'no header';
+  const header = record.subarray(PREFIX_BYTES, PREFIX_BYTES + record.readUInt32LE(1));
+  // The kind usually comes first, which saves parsing the whole journal.
+  return unknownKind(LEADING_KIND.exec(header.toString('latin1', 0, 32))?.[1] ?? jsonFields(header)['kind'], KINDS);
+}

@@ -2,7 +2,8 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { errnoOf } from '../../core/errors/index.ts';
+import { errnoOf, unsupportedFormat } from '../../core/errors/index.ts';
+import { onlyFormatErrors, unknownKind, unknownVersion } from '../../core/files/index.ts';
 import type { BrokerState } from '../state/index.ts';
 import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/index.ts';
 
@@ -10,6 +11,17 @@ import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/ind
 const CHUNK_BYTES = 128 * 1_024;
 const FRAME_PREFIX_BYTES = 12;
 const NAME = 'checkpoint';
+const KINDS = Object.keys({
+  head: true,
+  retained: true,
+  accepted: true,
+  will: true,
+  message: true,
+  session: true,
+  incoming: true,
+  delivery: true,
+  tail: true,
+} satisfies Record<SnapshotFrame['kind'], true>);
 
 /**
  * Writes the state to `checkpoint` in the folder: to a temporary file, synced, then renamed, then the folder synced, so that
@@ -51,26 +63,41 @@ export async function writeCheckpoint(directory: string, state: BrokerState): Pr
 /** What became of reading a checkpoint: `damaged` leaves the state half filled, so it must be thrown away. */
 export type CheckpointResult = 'loaded' | 'none' | 'damaged';
 
-/** Fills an empty state from the folder's checkpoint. */
+/** Fills an empty state from the folder's checkpoint. Rejects with FORMAT_UNSUPPORTED. */
 export async function readCheckpoint(directory: string, state: BrokerState): Promise<CheckpointResult> {
   const loader = new SnapshotLoader(state);
+  const result = await readFrames(join(directory, NAME), (frame) => loader.add(frame));
+  return result === 'loaded' && !loader.isComplete ? 'damaged' : result;
+}
+
+/** Rejects with FORMAT_UNSUPPORTED. */
+export function checkCheckpointFormat(directory: string): Promise<void> {
+  return onlyFormatErrors(() => readFrames(join(directory, NAME), () => {}));
+}
+
+async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void): Promise<CheckpointResult> {
+  const add = (frame: SnapshotFrame): void => {
+    const unknown = frame.kind === 'head' ? unknownVersion(frame.version, [1]) : unknownKind(frame.kind, KINDS);
+    if (unknown !== undefined) throw unsupportedFormat(`A frame of ${path}`, unknown);
+    onFrame(frame);
+  };
   let rest: Buffer = Buffer.alloc(0);
   try {
-    for await (const chunk of createReadStream(join(directory, NAME), { highWaterMark: 1_024 * 1_024 })) {
-      rest = addFrames(loader, rest.length === 0 ? (chunk as Buffer) : Buffer.concat([rest, chunk as Buffer]));
+    for await (const chunk of createReadStream(path, { highWaterMark: 1_024 * 1_024 })) {
+      rest = addFrames(add, rest.length === 0 ? (chunk as Buffer) : Buffer.concat([rest, chunk as Buffer]));
     }
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return 'none';
     if (error instanceof DamagedFrame) return 'damaged';
     throw error;
   }
-  return loader.isComplete && rest.length === 0 ? 'loaded' : 'damaged';
+  return rest.length === 0 ? 'loaded' : 'damaged';
 }
 
 class DamagedFrame extends Error {}
 
 /** Hands every whole frame on and returns what is left over. */
-function addFrames(loader: SnapshotLoader, bytes: Buffer): Buffer {
+function addFrames(add: (frame: SnapshotFrame) => void, bytes: Buffer): Buffer {
   let at = 0;
   while (bytes.length - at >= FRAME_PREFIX_BYTES) {
     const bodyBytes = bytes.readUInt32LE(at);
@@ -79,7 +106,7 @@ function addFrames(loader: SnapshotLoader, bytes: Buffer): Buffer {
     // A copy, so that one small payload does not keep the whole chunk in memory.
     const body = Buffer.from(bytes.subarray(at + FRAME_PREFIX_BYTES, end));
     if (crc32(body) !== bytes.readUInt32LE(at + 4)) throw new DamagedFrame();
-    loader.add(decodeFrame(body, bytes.readUInt32LE(at + 8)));
+    add(decodeFrame(body, bytes.readUInt32LE(at + 8)));
     at = end;
   }
   return bytes.subarray(at);

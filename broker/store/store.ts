@@ -305,7 +305,7 @@ export class BrokerStore {
       for (const { position, payload } of records) {
         // A copy, so that one small payload does not keep the whole chunk in memory.
         const record = decodeRecord(Uint8Array.from(payload));
-        if (record !== undefined) this.state.apply(position, record);
+        this.state.apply(position, record);
         this.#bytesSinceCheckpoint += payload.length;
       }
       next = last.position + 1;

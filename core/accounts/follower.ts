@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { z } from 'zod';
-import { LatticeError, messageOf } from '../errors/index.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
+import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
+import { jsonFields, makePrivateDirectory, unknownVersion, writeFileAtomic } from '../files/index.ts';
 import { derivedPassword } from '../identity/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { meshTopic } from '../wire/index.ts';
@@ -25,7 +25,7 @@ export interface FollowerOptions extends AccountScope {
   clock: Clock;
 }
 
-/** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE. */
+/** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE, FORMAT_UNSUPPORTED. */
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
   const { site, siteKey, directory, brokers, dataDir, clock, log } = options;
   const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
@@ -89,8 +89,13 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
 
 function readCache(file: string): Record<string, string> {
   try {
-    return existsSync(file) ? cacheSchema.parse(JSON.parse(readFileSync(file, 'utf8'))).messages : {};
+    if (!existsSync(file)) return {};
+    const cache = jsonFields(readFileSync(file));
+    const unknown = unknownVersion(cache['version'] ?? 1, [1]);
+    if (unknown !== undefined) throw unsupportedFormat(file, unknown);
+    return cacheSchema.parse(cache).messages;
   } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
     const detail = `${file} is not a readable account cache. Delete it to reload the accounts from the brokers.`;
     throw new LatticeError('CONFIG_UNREADABLE', detail, { cause });
   }

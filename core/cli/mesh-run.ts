@@ -35,7 +35,7 @@ const PATHS_TIMEOUT_MS = 10_000;
 /** Of eight brokers and sixteen gateways there are 128 paths, mostly closed for one reason. */
 const WARNINGS_MAX = 3;
 
-export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting'> {
+export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting' | 'onFatal'> {
   dataDir: string;
   /** Told what a person should know and what ends nothing. */
   onWarning: (text: string) => void;

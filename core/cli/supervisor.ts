@@ -20,6 +20,8 @@ export interface SupervisorOptions {
   entry: string;
   /** Told when a process has ended by itself and is started again. */
   onRestarting: (name: string, reason: string) => void;
+  /** Called when a process cannot be restarted. */
+  onFatal?: (error: Error) => void;
   /** Told when a process is ready, each time. */
   onReady: (name: string) => void;
 }
@@ -61,6 +63,7 @@ export class Supervisor {
       env: { NODE_COMPILE_CACHE: join(this.#options.dataDir, 'cache') },
     });
     supervised.on('restarting', (reason) => this.#options.onRestarting(name, reason));
+    supervised.on('fatal', (error) => this.#options.onFatal?.(error));
     supervised.on('ready', () => this.#options.onReady(name));
     this.#processes.set(name, { kind, supervised });
     return supervised.start();

@@ -1,6 +1,6 @@
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../errors/index.ts';
-import { lockDirectory, makePrivateDirectory } from '../files/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../files/index.ts';
 import {
   type MeshChoice,
   type NetworkChoice,
@@ -35,6 +35,7 @@ export async function up(options: UpOptions): Promise<number> {
   const dataDir = resolve(options.data);
   const unlock = await takeDirectory(dataDir);
   try {
+    for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
     return await runMesh(options, dataDir);
   } finally {
     await unlock();
@@ -57,7 +58,8 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   const tell = (line: string): unknown => process.stderr.write(`${clearLine}${line}\n`);
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
   const network = await settleNetwork(dataDir, options);
-  const ended = untilToldToEnd();
+  const fatal = Promise.withResolvers<never>();
+  const ended = Promise.race([untilToldToEnd(), fatal.promise]);
   const run = new MeshRun({
     ...options,
     ...counts,
@@ -65,6 +67,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     dataDir,
     onRestarting: (name, reason) => tell(`${name} ${reason}; starting it again.`),
     onWarning: tell,
+    onFatal: fatal.reject,
   });
   try {
     const stores = counts.stores === 1 ? 'the store' : `${counts.stores} stores`;
@@ -73,8 +76,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     if (endpoints !== undefined) {
       process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
       const live = options.json ? undefined : liveLine(run);
-      await ended;
-      live?.cancel();
+      await ended.finally(() => live?.cancel());
     }
     say('\nStopping …');
   } finally {

@@ -79,6 +79,11 @@ export const ERROR_CODES = {
     remedy: "Wait for the disk and the log's consumers to catch up, or raise its size limit.",
   },
 
+  FORMAT_UNSUPPORTED: {
+    what: 'A data file has a format version or record kind that this version cannot read.',
+    remedy:
+      'The file was left unchanged. Run the version of Lattice that wrote it or a later one, or restore a backup; see docs/compatibility.md.',
+  },
   JOURNAL_DAMAGED: {
     what: "The broker's journal or checkpoint is corrupt; the listed records are lost.",
     remedy:

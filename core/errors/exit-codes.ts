@@ -28,6 +28,7 @@ export function exitCodeOf(error: unknown): number {
     case 'LOCK_TIMEOUT':
     case 'REFUSED_FOR_SAFETY':
     case 'DATA_LOCKED':
+    case 'FORMAT_UNSUPPORTED':
     case 'ACCOUNT_EXISTS':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':

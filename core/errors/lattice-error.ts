@@ -43,3 +43,8 @@ export function fetchFaultOf(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return cause === undefined ? messageOf(error) : messageOf(cause) || (errnoOf(cause) ?? messageOf(error));
 }
+
+/** `where`: a file, or a record of one. `unknown`: what was found there, such as "version 2". */
+export function unsupportedFormat(where: string, unknown: string): LatticeError {
+  return new LatticeError('FORMAT_UNSUPPORTED', `${where} has ${unknown}.`);
+}

@@ -163,3 +163,10 @@ function decodeSlot(bytes: Buffer): Slot | undefined {
     position: bytes.readUInt32LE(8) + bytes.readUInt32LE(12) * TWO_POW_32,
   };
 }
+
+/** A slot with a valid checksum and another magic number is of another format. */
+export function unknownCursorFormat(file: Buffer): string | undefined {
+  const isUnknown = (at: number): boolean =>
+    crc32(file.subarray(at, at + 16)) === file.readUInt32LE(at + 16) && file.readUInt32LE(at) !== SLOT_MAGIC;
+  return [0, SLOT_STRIDE_BYTES].some(isUnknown) ? 'an unknown magic number' : undefined;
+}

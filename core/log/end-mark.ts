@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { unknownKind } from '../files/index.ts';
 import type { LogFs } from './fs.ts';
 
 /*
@@ -45,6 +46,12 @@ export async function readEndMark(fs: LogFs, directory: string): Promise<EndMark
     end: Number(bytes.readBigUInt64LE(8)),
     machineBoot: bytes.toString('latin1', BOOT_OFFSET, BOOT_OFFSET + BOOT_BYTES).replace(/\0+$/, ''),
   };
+}
+
+/** A mark with a valid checksum and another magic number or state is of another format. */
+export function unknownEndMarkFormat(file: Buffer): string | undefined {
+  if (crc32(file.subarray(0, CRC_OFFSET)) !== file.readUInt32LE(CRC_OFFSET)) return undefined;
+  return file.readUInt32LE(0) === MAGIC ? unknownKind(file.readUInt32LE(4), [1, 2]) : 'an unknown magic number';
 }
 
 /** Makes the mark durable. Rejects with the disk's error; then the file says what it said before, or nothing. */

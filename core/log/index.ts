@@ -1,3 +1,4 @@
+export { checkLogFormat } from './format.ts';
 export { diskError, type LogFile, type LogFs } from './fs.ts';
 export type { GroupCounters } from './group-commit.ts';
 export { type LogDeps, openLog, type SegmentedLog } from './log.ts';

@@ -42,7 +42,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
     try {
       const mark = await readEndMark(fs, directory);
       const machineBoot = await fs.machineBoot();
-      const recovered = await recover(fs, directory, random, knownOnDiskTo(mark, machineBoot));
+      const recovered = await recover(fs, directory, random, knownOnDiskTo(mark, machineBoot), options.checkRecord);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
       // A reader that was further than what is left has read records that are gone. Positions go on behind those, or it

@@ -1,9 +1,11 @@
 import { join } from 'node:path';
-import { LatticeError } from '../errors/index.ts';
+import { unsupportedFormat } from '../errors/index.ts';
+import { type FormatCheck, unknownVersion } from '../files/index.ts';
 import type { Random } from '../random/index.ts';
 import {
   decodeSegmentHeader,
   FORMAT_VERSION,
+  FRAME_HEADER_BYTES,
   findMarker,
   frameBytesAt,
   framePositionAt,
@@ -46,9 +48,15 @@ export interface Recovered {
 
 /**
  * Reads the folder. What is before `onDiskTo` is on disk for certain. Rejects only when the folder cannot be listed or was written by a later
- * version (DISK_FAILED).
+ * version (FORMAT_UNSUPPORTED).
  */
-export async function recover(fs: LogFs, directory: string, random: Random, onDiskTo: number): Promise<Recovered> {
+export async function recover(
+  fs: LogFs,
+  directory: string,
+  random: Random,
+  onDiskTo: number,
+  checkRecord?: FormatCheck,
+): Promise<Recovered> {
   const foreign = new Set<number>();
   const found = await findSegments(fs, directory, foreign);
   const gaps = new Gaps();
@@ -68,7 +76,7 @@ export async function recover(fs: LogFs, directory: string, random: Random, onDi
       const own = file.header?.marker ?? marker ?? findMarker(bytes, bytes.length, file.base);
       marker ??= own;
       const segment = new Segment(fs, directory, file.base, own ?? 0);
-      const doubtfulFrom = scan(segment, bytes, limit, gaps, onDiskTo);
+      const doubtfulFrom = scan(segment, bytes, limit, gaps, onDiskTo, checkRecord);
       segments.push(segment);
       const isLast = index === found.length - 1;
       if (!isLast) return;
@@ -95,11 +103,32 @@ export async function recover(fs: LogFs, directory: string, random: Random, onDi
   };
 }
 
+/** The format checks of `recover`, without its writes. */
+export async function checkSegments(fs: LogFs, directory: string, checkRecord?: FormatCheck): Promise<void> {
+  const found = await findSegments(fs, directory, new Set());
+  if (checkRecord === undefined) return;
+  for (const { base, size, header } of found) {
+    const bytes = Buffer.allocUnsafeSlow(size);
+    await withFile(fs, join(directory, segmentName(base)), async (file) => {
+      await readTolerantly(file, bytes, 0);
+    });
+    const segment = new Segment(fs, directory, base, header?.marker ?? findMarker(bytes, size, base) ?? 0);
+    scan(segment, bytes, Number.POSITIVE_INFINITY, new Gaps(), 0, checkRecord);
+  }
+}
+
 /**
  * Notes every good frame in the segment, and what is missing between them as gaps. Returns the offset from which on all frames are good, and
  * may not be on disk.
  */
-function scan(segment: Segment, bytes: Buffer, limit: number, gaps: Gaps, onDiskTo: number): number {
+function scan(
+  segment: Segment,
+  bytes: Buffer,
+  limit: number,
+  gaps: Gaps,
+  onDiskTo: number,
+  checkRecord?: FormatCheck,
+): number {
   const { marker } = segment;
   let offset = SEGMENT_HEADER_BYTES;
   let doubtfulFrom = offset;
@@ -107,6 +136,8 @@ function scan(segment: Segment, bytes: Buffer, limit: number, gaps: Gaps, onDisk
   while (offset < bytes.length && expected < limit) {
     const length = frameBytesAt(bytes, offset, bytes.length, marker);
     if (length > 0 && framePositionAt(bytes, offset) === expected) {
+      const unknown = checkRecord?.(bytes.subarray(offset + FRAME_HEADER_BYTES, offset + length));
+      if (unknown !== undefined) throw unsupportedFormat(`Record ${expected} of ${segment.path}`, unknown);
       segment.note(expected, offset, length);
       expected++;
       offset += length;
@@ -169,9 +200,8 @@ async function findSegments(fs: LogFs, directory: string, foreign: Set<number>):
       await readTolerantly(file, head.subarray(0, Math.min(size, head.length)), 0);
     });
     const header = decodeSegmentHeader(head);
-    if (header !== undefined && header.version > FORMAT_VERSION) {
-      throw new LatticeError('DISK_FAILED', `${join(directory, name)} was written by a later version of Lattice.`);
-    }
+    const unknown = header && unknownVersion(header.version, [FORMAT_VERSION]);
+    if (unknown !== undefined) throw unsupportedFormat(join(directory, name), unknown);
     // A whole header with another base: a copy that somebody gave this name. It is none of this log's business.
     if (header !== undefined && header.base !== base) foreign.add(base);
     else found.push({ base, size, header });

@@ -1,3 +1,5 @@
+import type { FormatCheck } from '../files/index.ts';
+
 /**
  * A durable log: records in order, each with a sequence number (its position), kept in segment files.
  *
@@ -122,6 +124,8 @@ export interface LogOptions {
   atBound?: 'reject' | 'drop-oldest';
   /** The largest record. Default 1 MiB. */
   recordBytesMax?: number;
+  /** Applied to every intact record before recovery writes anything; an unknown one makes openLog reject with FORMAT_UNSUPPORTED. */
+  checkRecord?: FormatCheck;
   /** How long a group may wait for company before it is synced. Default 0: as soon as the last sync has ended. */
   groupDelayMs?: number;
   /**

@@ -27,6 +27,8 @@ interface SupervisedEvents {
   ready: [detail: Record<string, unknown>];
   /** The process has ended by itself and is started again after delayMs. */
   restarting: [reason: string, delayMs: number];
+  /** A restart failed for a reason that retrying cannot fix; the process stays down. */
+  fatal: [error: LatticeError];
 }
 
 const SEMI_SPACE_MIB = 4;
@@ -113,7 +115,8 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
         reject(failure ?? new LatticeError('INTERNAL', `${this.name} ${reason}. Its log: ${this.#log.path}`));
         return;
       }
-      this.#restartLater(failure?.message ?? reason, performance.now() - startedMs);
+      if (failure?.code === 'FORMAT_UNSUPPORTED') this.emit('fatal', failure);
+      else this.#restartLater(failure?.message ?? reason, performance.now() - startedMs);
     };
     let child: ChildProcess;
     try {

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { siteArtifactKey } from '../../core/artifacts/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { checkJsonVersion } from '../../core/files/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, systemClock } from '../../core/time/index.ts';
 import { Updater } from '../../core/updates/index.ts';
@@ -48,6 +49,8 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
 export async function launch(config: UpdatesConfig, args: readonly string[], log: Logger): Promise<number | undefined> {
   const { updates } = config;
   if (updates === undefined || isRelease()) return undefined;
+  // Only this file: the rest of the data folder is for the release to check, which may be newer than this program.
+  await checkJsonVersion(join(config.dataDir, 'releases', 'state.json'));
   return launchRelease({
     ...{ folder: folderOf(config, log), args, clock: systemClock },
     // What is on trial gives up by itself; this is for one that cannot.

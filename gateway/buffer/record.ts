@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { asBuffer, tryParseJson } from '../../core/bytes/index.ts';
+import { unknownJsonKind } from '../../core/files/index.ts';
 import {
   type Gap,
   gapSchema,
@@ -58,6 +59,12 @@ export function encodeRecord(record: Readable): Uint8Array {
 /** The record as JSON; decodeRecord reads that too. */
 export function recordText(record: Readable): string {
   return JSON.stringify(toStored(record));
+}
+
+/** The FormatCheck of the buffer. A malformed record of a known kind passes, and decodes as `unreadable`. */
+export function unknownRecordFormat(record: Buffer): string | undefined {
+  if (record[0] === READING_MARK || record[0] === GAP_MARK) return undefined;
+  return unknownJsonKind(record, ['r', 'g', 'h', 'l']);
 }
 
 export function decodeRecord(bytes: Uint8Array): BufferRecord {

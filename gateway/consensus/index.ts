@@ -1,2 +1,3 @@
 export { GroupNode, type GroupNodeOptions } from './node/index.ts';
 export type { Applied, LeaderDuties, MemberChange, ReplicaStatus, StateMachine } from './replica/index.ts';
+export { checkRaftFormat } from './storage/index.ts';

@@ -1,9 +1,10 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
+import { jsonFields, unknownJsonKind } from '../../core/files/index.ts';
 import { type DurableLog, openLog } from '../../core/log/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { IntervalSet } from '../account/index.ts';
-import { decodeRecord, type Readable, recordText } from '../buffer/index.ts';
+import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
 
 /** A record that a store refused for good, until somebody has it written again or lets it go. */
 export interface KeptLetter {
@@ -123,4 +124,10 @@ async function* entriesOf(log: DurableLog, from: number): AsyncGenerator<Entry> 
     if (last === undefined) return;
     position = last.position + 1;
   }
+}
+
+/** The FormatCheck of the log, including the buffer record in a letter. */
+export function unknownLetterFormat(entry: Buffer): string | undefined {
+  const { r: record } = jsonFields(entry);
+  return typeof record === 'string' ? unknownRecordFormat(Buffer.from(record)) : unknownJsonKind(entry, ['gone']);
 }

@@ -6,6 +6,8 @@ import { ledgerSnapshotSchema } from '../account/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
 import { spansSchema } from '../rollups/index.ts';
 
+export const PROGRESS_VERSIONS = [1, 2, 3];
+
 const count = z.int().min(0);
 
 /** What every version has saved: records of the log below this position are in the ledger. */

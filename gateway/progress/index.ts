@@ -1,3 +1,3 @@
-export type { GatewayProgress } from './file.ts';
+export { type GatewayProgress, PROGRESS_VERSIONS } from './file.ts';
 export { type Recovered, recover } from './recover.ts';
 export { ProgressSaver } from './saver.ts';

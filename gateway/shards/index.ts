@@ -5,6 +5,6 @@ export { loadMap } from './map-file.ts';
 export { MapKeeper } from './map-keeper.ts';
 export { ShardService } from './shard-service.ts';
 export { currentMap } from './shared-state.ts';
-export { StandByLog, TakenOver } from './standby/index.ts';
+export { StandByLog, TakenOver, unknownMirroredFormat } from './standby/index.ts';
 export type { Suspicions } from './suspicions.ts';
 export { TransportWatermarks } from './watermarks/index.ts';

@@ -31,6 +31,7 @@ async function recordSurface(file: string): Promise<void> {
     parts,
     errors: await import(join(checkout, 'core', 'errors', 'index.ts')),
     storeConfigSchema: await exported('storeConfigSchema'),
+    fillRepairMetrics: await exported('fillRepairMetrics'),
     sensorMetrics: await exported('METRICS', 'core'),
     fillSimMetrics: await exported('fillMetrics', 'device-sim'),
   });

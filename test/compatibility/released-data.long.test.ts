@@ -34,7 +34,7 @@ function rowsOf(device: Device): unknown[][] {
   ]);
 }
 
-describe.each(releases())('a data folder of %s, killed mid-flow', { timeout: 2 * TIMEOUT_MS }, (release) => {
+describe.each(releases())('a data folder of %s, killed mid-flow', (release) => {
   let mesh: TestMesh;
   let recorded: Recorded;
 

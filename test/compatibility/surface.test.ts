@@ -7,6 +7,7 @@ import * as dashboards from '../../dashboards/index.ts';
 import * as sim from '../../device-sim/index.ts';
 import { fillMetrics } from '../../device-sim/summary/metrics.ts';
 import * as shim from '../../firmware-shim/index.ts';
+import { fillRepairMetrics } from '../../gateway/api/store-metrics.ts';
 import * as gateway from '../../gateway/index.ts';
 import { storeConfigSchema } from '../../gateway/store/embedded/config.ts';
 import { ENTRY } from '../support/mesh.ts';
@@ -21,6 +22,7 @@ beforeAll(async () => {
     parts,
     storeConfigSchema,
     errors,
+    fillRepairMetrics,
     sensorMetrics: METRICS,
     fillSimMetrics: fillMetrics,
   });

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import type { z } from 'zod';
 import type * as errors from '../../core/errors/index.ts';
 import type { METRICS } from '../../core/wire/metrics.ts';
 import type { fillMetrics } from '../../device-sim/summary/metrics.ts';
+import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
 /* The public surface of a checkout, as lists of lines. A later version is compatible when it still has every line. */
@@ -19,6 +21,8 @@ export interface Modules {
   errors: typeof errors;
   sensorMetrics: typeof METRICS;
   fillSimMetrics: typeof fillMetrics;
+  /** A gateway serves these only after its first store repair. */
+  fillRepairMetrics: (registry: Registry, repairs: []) => void;
 }
 
 type JsonSchema = z.core.JSONSchema.JSONSchema;
@@ -34,6 +38,8 @@ export async function surfaceOf(entry: string, modules: Modules): Promise<Surfac
     .filter(([name]) => name.endsWith('Schema')) as [string, z.ZodType][];
   const env = { ...process.env, LATTICE_PROBE_COMMANDS: '1' };
   const { routes, metrics } = await httpSurfaceOf(entry);
+  const repairs = new Registry();
+  modules.fillRepairMetrics(repairs, []);
   const surface: Surface = {
     commands: execFileSync(process.execPath, [PROBE, entry, '--help'], { env, encoding: 'utf8' }).trim().split('\n'),
     configuration: schemas.flatMap(([name, schema]) => [
@@ -45,6 +51,7 @@ export async function surfaceOf(entry: string, modules: Modules): Promise<Surfac
     ),
     metrics: [
       ...metrics,
+      ...metricsIn('gateway', await repairs.metrics()),
       ...metricsIn('sim', await simMetricsPage(modules)),
       ...Object.entries(sensorMetrics).map(([name, { unit }]) => `sensor ${name} ${unit}`),
     ],
@@ -82,10 +89,19 @@ export async function httpSurfaceOf(entry: string): Promise<{ routes: string[]; 
     await mesh.up('--brokers', '1', '--gateways', '1', '--stores', '2', '--no-demo');
     const { brokers, gateways, username, password } = mesh.endpoints;
     const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` };
-    const metrics: string[] = [];
-    for (const [part, url] of Object.entries({ broker: brokers[0]?.http, gateway: gateways[0]?.http })) {
-      metrics.push(...metricsIn(part, await (await fetch(`${url}/metrics`, { headers })).text()));
-    }
+    const page = async (url?: string): Promise<string> => (await fetch(`${url}/metrics`, { headers })).text();
+    // Clock metrics appear with the first synchronisation.
+    const synchronised = await eventually(
+      async () => {
+        const text = await page(gateways[0]?.http);
+        for (const name of ['uncertainty_ms', 'round'])
+          assert(text.includes(`TYPE lattice_time_${name} `), `no lattice_time_${name}`);
+        return text;
+      },
+      60_000,
+      100,
+    );
+    const metrics = [...metricsIn('broker', await page(brokers[0]?.http)), ...metricsIn('gateway', synchronised)];
     const routes = readFileSync(file, 'utf8').trim().split('\n');
     return { routes: routes.filter((route) => !CONSOLE_ASSET.test(route)), metrics };
   } finally {

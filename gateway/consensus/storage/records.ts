@@ -1,5 +1,6 @@
 import { asBuffer, ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type FormatCheck, unknownVersion } from '../../../core/files/index.ts';
 import { readEntry, writeEntry } from '../codec/index.ts';
 import type { Entry, HardState } from '../raft/index.ts';
 
@@ -42,6 +43,19 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   for (let nth = 0; nth < count; nth++) entries.push(readEntry(reader));
   reader.expectEnd();
   return { hardState, resetTo, entries };
+}
+
+/** The FormatCheck of the log, given that of the state machine's commands. */
+export function unknownRecordFormat(record: Buffer, checkCommand: FormatCheck): string | undefined {
+  if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION]);
+  if ((record[1] ?? 0) > HAS_RESET) return `unknown flags ${record[1]}`;
+  try {
+    const commands = decodeRecord(record).entries.filter(({ type }) => type === 'EntryNormal');
+    return commands.map(({ data }) => checkCommand(asBuffer(data))).find((unknown) => unknown !== undefined);
+  } catch {
+    // Its checksum is valid, so it was written this way.
+    return 'an entry of unknown type or layout';
+  }
 }
 
 export function damaged(detail: string): LatticeError {

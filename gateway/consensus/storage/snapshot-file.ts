@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { errnoOf } from '../../../core/errors/index.ts';
+import { unknownMagicVersion } from '../../../core/files/index.ts';
 import { diskError, type LogFs } from '../../../core/log/index.ts';
 import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../codec/index.ts';
 import type { Snapshot } from '../raft/index.ts';
@@ -40,7 +41,15 @@ export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata
 /** Undefined when there is none. Rejects with RAFT_STORAGE_DAMAGED. */
 export async function readSnapshotFile(fs: LogFs, directory: string): Promise<Snapshot | undefined> {
   const bytes = await readWhole(fs, join(directory, SNAPSHOT_FILE));
-  if (bytes === undefined) return undefined;
+  return bytes && decodeSnapshotFile(bytes);
+}
+
+export function unknownSnapshotVersion(file: Buffer): string | undefined {
+  return unknownMagicVersion(file.readUInt32BE(0), MAGIC);
+}
+
+/** Throws RAFT_STORAGE_DAMAGED. */
+export function decodeSnapshotFile(bytes: Buffer): Snapshot {
   if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC) throw damaged('its snapshot is no snapshot');
   if (crc32(bytes.subarray(8)) !== bytes.readUInt32BE(4)) throw damaged('its snapshot has wrong bytes');
   const dataAt = HEADER_BYTES + bytes.readUInt32BE(8);

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { ErrorCode } from '../../../core/errors/index.ts';
+import { jsonFields, unknownKind } from '../../../core/files/index.ts';
 import type { Lease, TransactionResult } from '../types.ts';
 import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from './limits.ts';
 
@@ -95,4 +96,12 @@ export function encodeRequest(request: Request): Uint8Array {
 /** The request, or undefined when the bytes are none. */
 export function decodeRequest(bytes: Uint8Array): Request | undefined {
   return tryParseJson(bytes, requestSchema);
+}
+
+const COMMAND_TYPES = commandSchema.options.map(({ shape }) => shape.type.value);
+
+/** The FormatCheck of a log entry. A malformed request passes: every member rejects it alike. */
+export function unknownCommandFormat(entry: Buffer): string | undefined {
+  const type = (jsonFields(entry)['command'] as { type?: unknown } | undefined)?.type;
+  return type === undefined ? undefined : unknownKind(type, COMMAND_TYPES);
 }

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { asBuffer } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { jsonFields, unknownKind, unknownVersion } from '../../../core/files/index.ts';
 import type { KeyValue } from '../types.ts';
 import type { ClientRecord } from './applied-requests.ts';
 import type { HeldLease } from './leases.ts';
@@ -69,6 +70,12 @@ function* lines(header: SnapshotHeader, { settled, history, leases, clients }: S
   for (const { id, ttlMs, renewals } of leases) yield JSON.stringify([id, ttlMs, renewals]);
   yield 'null';
   yield* clients;
+}
+
+/** The FormatCheck of a snapshot. */
+export function unknownSnapshotFormat(snapshot: Buffer): string | undefined {
+  const { format, version } = jsonFields(snapshot.subarray(0, snapshot.indexOf('\n')));
+  return unknownKind(format, [FORMAT]) ?? unknownVersion(version, [VERSION]);
 }
 
 /** Throws RAFT_STORAGE_DAMAGED when it is not whole, or of a version that is not known. */

@@ -1,3 +1,5 @@
+import { unknownVersion } from '../../../core/files/index.ts';
+
 /** A message of a shard that another gateway owns, as it came. */
 export interface MirroredMessage {
   shard: number;
@@ -36,4 +38,9 @@ export function decodeMirrored(record: Uint8Array): MirroredMessage | undefined 
     topic: bytes.toString('utf8', HEAD_BYTES, payloadAt),
     payload: bytes.subarray(payloadAt),
   };
+}
+
+/** The FormatCheck of the standby log. */
+export function unknownMirroredFormat(record: Buffer): string | undefined {
+  return unknownVersion(record[0], [VERSION]);
 }

@@ -1,12 +1,13 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { unknownVersion } from '../../../core/files/index.ts';
 import { HLC_COUNTS } from '../../../core/time/index.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
 import { isLeafName, NAME_BYTES_MAX } from '../core/path.ts';
 import { covers, type Dot, dominates, type ReplicaId, type VersionVector } from '../core/version-vector.ts';
 import { readFloor, writeFloor } from './floor-codec.ts';
-import { readValue, unzigzag, writeValue, zigzag } from './value-codec.ts';
+import { readValue, UNKNOWN_VALUE_KIND, unzigzag, writeValue, zigzag } from './value-codec.ts';
 import { readReplica, readVector, writeVector } from './vector-codec.ts';
 
 /*
@@ -33,6 +34,16 @@ export function encodeDelta(delta: Delta): Buffer {
   writer.byte(VERSION);
   writeDelta(writer, delta);
   return Buffer.from(writer.written());
+}
+
+/** The FormatCheck of the state log. Other faults pass: the state is then repaired from peers. */
+export function unknownDeltaFormat(bytes: Buffer): string | undefined {
+  try {
+    decodeDelta(bytes);
+  } catch (error) {
+    if (messageOf(error).includes(UNKNOWN_VALUE_KIND)) return 'a value of unknown kind';
+  }
+  return unknownVersion(bytes[0], [VERSION]);
 }
 
 /** Rejects what is malformed, or says what a replica could not say, with STATE_DELTA_INVALID. */

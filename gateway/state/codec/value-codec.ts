@@ -44,6 +44,9 @@ export function writeValue(writer: ByteWriter, value: StateValue | undefined): n
   }
 }
 
+/** How the fault for an unknown tag begins. */
+export const UNKNOWN_VALUE_KIND = 'A value of the kind';
+
 export function readValue(reader: ByteReader, tag: number, fault: (detail: string) => Error): StateValue | undefined {
   switch (tag) {
     case TAGS.removed:
@@ -69,7 +72,7 @@ export function readValue(reader: ByteReader, tag: number, fault: (detail: strin
       if (tag >= TAGS.decimal && tag < TAGS.decimal + DECIMALS_MAX) {
         return unzigzag(reader.varint()) / 10 ** (tag - TAGS.decimal + 1);
       }
-      throw fault(`A value of the kind ${tag}, which is none.`);
+      throw fault(`${UNKNOWN_VALUE_KIND} ${tag}, which is none.`);
   }
 }
 

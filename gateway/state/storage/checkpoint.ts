@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { unknownMagicVersion, writeFileAtomic } from '../../../core/files/index.ts';
 import {
   readEntries,
   readFloor,
@@ -101,6 +101,12 @@ export async function readCheckpoint(path: string): Promise<Checkpoint | undefin
   } finally {
     await file.close();
   }
+}
+
+/** The FormatCheck of the file. */
+export function unknownCheckpointFormat(file: Buffer): string | undefined {
+  const [header] = cut(file);
+  return header && unknownMagicVersion(new ByteReader(header, damaged).varint(), MAGIC);
 }
 
 const NOTHING: VersionVector = new Map();

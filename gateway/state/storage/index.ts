@@ -1,1 +1,1 @@
-export { StateStore } from './state-store.ts';
+export { checkStateFormat, StateStore } from './state-store.ts';

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
-import { type LogDeps, openLog, type SegmentedLog } from '../../../core/log/index.ts';
-import { decodeDelta, encodeDelta } from '../codec/index.ts';
+import { checkFileFormat, makePrivateDirectory } from '../../../core/files/index.ts';
+import { checkLogFormat, type LogDeps, openLog, type SegmentedLog } from '../../../core/log/index.ts';
+import { decodeDelta, encodeDelta, unknownDeltaFormat } from '../codec/index.ts';
 import { type Delta, type ReplicaId, State, type StateOptions, type VersionVector } from '../core/index.ts';
 import { SYNC_BYTES_MAX } from '../wire.ts';
-import { readCheckpoint, writeCheckpoint } from './checkpoint.ts';
+import { readCheckpoint, unknownCheckpointFormat, writeCheckpoint } from './checkpoint.ts';
 
 const MIB = 1024 * 1024;
 /** A difference from another gateway is one record, and so is all that stands after a repair. */
@@ -141,6 +141,12 @@ export class StateStore {
 }
 
 const CHECKPOINT = 'checkpoint';
+
+/** Call before StateStore.open, which replaces what it cannot read. Rejects with FORMAT_UNSUPPORTED. */
+export async function checkStateFormat(directory: string): Promise<void> {
+  await checkFileFormat(join(directory, CHECKPOINT), unknownCheckpointFormat);
+  await checkLogFormat(join(directory, 'log'), unknownDeltaFormat);
+}
 
 async function replay(state: State, log: SegmentedLog, fromPosition: number): Promise<void> {
   if (log.durablePosition < fromPosition) {

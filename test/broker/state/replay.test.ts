@@ -235,10 +235,10 @@ describe('records', () => {
     expect(decodeRecord(encodeRecord(written))).toEqual(written);
   });
 
-  it('of a later version are left alone', () => {
+  it('of a later version are refused', () => {
     const bytes = encodeRecord({ kind: 'end', clientId: 'c' });
     bytes[0] = 9;
-    expect(decodeRecord(bytes)).toBeUndefined();
+    expect(() => decodeRecord(bytes)).toThrow(expect.objectContaining({ code: 'FORMAT_UNSUPPORTED' }));
   });
 });
 

@@ -313,6 +313,6 @@ describe('recovery', () => {
     const content = fs.contentOf(fs.pathsLike(SEGMENT_PATH)[0]!);
     content.writeUInt32LE(2, 8);
     content.writeUInt32LE(crc32(content.subarray(0, 28)), 28);
-    await expect(open(fs)).rejects.toMatchObject({ code: 'DISK_FAILED' });
+    await expect(open(fs)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
   });
 });

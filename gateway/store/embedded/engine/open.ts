@@ -1,12 +1,13 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { type LogFs, openLog, type SegmentedLog } from '../../../../core/log/index.ts';
+import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../../../core/log/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import { changeCatalogue, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
+import { changeCatalogue, checkCatalogueFormat, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
+import { checkChunkFormat } from './chunks/index.ts';
 import { ColumnarEngine } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
-import { decodeRecord } from './journal/index.ts';
+import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
 import { Keeper } from './keeper.ts';
 import { openFile } from './points.ts';
 import { StoreState } from './state.ts';
@@ -44,11 +45,16 @@ const LOG_BYTES_MAX = 2048 * MIB;
 const LOG_PART_PACKED = 1 / 4;
 const REPLAY_BYTES = 4 * MIB;
 
-/** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, and REFUSED_FOR_SAFETY without its catalogue. */
+/** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, and REFUSED_FOR_SAFETY without its catalogue. */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
   const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new HelperThread(clock) } = options;
   const places: Places = { catalogue: `${dataDir}/catalogue.db`, chunks: `${dataDir}/chunks` };
   mkdirSync(places.chunks, { recursive: true, mode: 0o700 });
+  await checkCatalogueFormat(places.catalogue);
+  for (const name of readdirSync(places.chunks)) {
+    if (chunkFileId(name) !== undefined) await checkChunkFormat(`${places.chunks}/${name}`);
+  }
+  await checkLogFormat(`${dataDir}/log`);
   // Its lock is that of the whole folder.
   const log = await openLog(
     {
@@ -57,6 +63,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       recordBytesMax: limits.bodyBytesMax + RECORD_HEAD_BYTES,
       pendingBytesMax: 2 * limits.writeQueueBytesMax,
       awaitsCompany: true,
+      checkRecord: unknownRecordFormat,
     },
     { clock, ...(options.fs === undefined ? {} : { fs: options.fs }) },
   );

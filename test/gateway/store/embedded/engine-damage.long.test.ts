@@ -82,6 +82,15 @@ describe('a store whose files were damaged', () => {
       const bit = random.below(content.length * 8);
       content[bit >> 3] = (content[bit >> 3] as number) ^ (1 << (bit & 7));
       writeFileSync(copy + path, content);
+      // No checksum covers these version fields, so a flipped bit in one reads as another format.
+      const isOtherVersion = path.endsWith('.chunks')
+        ? content.readUInt32LE(content.length - 12) !== 1
+        : path.endsWith('.db') && content.readInt32BE(60) > 2;
+      if (isOtherVersion) {
+        await expect(openHere(copy)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
+        rmSync(copy, { recursive: true });
+        continue;
+      }
       engine = await openHere(copy);
       const found = numbersIn(contentsOf(engine));
       const { damaged } = engine.stats();

@@ -2,7 +2,8 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
 import { getOrCreate } from '../../../../../core/collections/index.ts';
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError, unsupportedFormat } from '../../../../../core/errors/index.ts';
+import { checkFileFormat, unknownVersion } from '../../../../../core/files/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
 
@@ -61,6 +62,8 @@ const SCHEMA = `
 `;
 /** Form 1 had no rollups; a file is changed to the present form with its first change. */
 const FORM = 2;
+/** Where SQLite's file header holds the form. */
+const USER_VERSION_OFFSET = 60;
 /** How often the catalogue was changed, in `state`. */
 const VERSION = 'version';
 
@@ -118,13 +121,30 @@ const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
   state: 'SELECT name, value FROM state',
 };
 
-/** Opens the file, which it makes if need be. Throws CONFIG_INVALID on one of a later form. */
+/** SQLite's `user_version` is 0 until the schema exists. */
+function unknownForm(form: number): string | undefined {
+  return form > FORM ? unknownVersion(form, [1, FORM]) : undefined;
+}
+
+/** Checks the file and its copy without SQLite, which may write as it opens one. Rejects with FORMAT_UNSUPPORTED. */
+export async function checkCatalogueFormat(path: string): Promise<void> {
+  const check = (bytes: Buffer | undefined): string | undefined =>
+    bytes?.toString('latin1', 0, 15) === 'SQLite format 3'
+      ? unknownForm(bytes.readInt32BE(USER_VERSION_OFFSET))
+      : undefined;
+  await checkFileFormat(path, check);
+  const unknown = check(readCopy(path)?.bytes);
+  if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
+}
+
+/** Opens the file, which it makes if need be. Throws FORMAT_UNSUPPORTED on one of a later form. */
 function open(path: string): DatabaseSync {
   const db = new DatabaseSync(path);
   try {
     db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2048');
     const form = formOf(db);
-    if (form > FORM) throw new LatticeError('CONFIG_INVALID', `${path} has form ${form}; this version knows ${FORM}.`);
+    const unknown = unknownForm(form);
+    if (unknown !== undefined) throw unsupportedFormat(path, unknown);
     if (form === 0) db.exec(`BEGIN; ${SCHEMA} PRAGMA user_version = ${FORM}; COMMIT`);
     return db;
   } catch (error) {

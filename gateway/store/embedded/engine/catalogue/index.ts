@@ -5,5 +5,11 @@ export {
   type PolicyRecord,
   sortedSeries,
 } from './catalogue.ts';
-export { type CatalogueChange, changeCatalogue, isCatalogueLost, readCatalogue } from './database-file.ts';
+export {
+  type CatalogueChange,
+  changeCatalogue,
+  checkCatalogueFormat,
+  isCatalogueLost,
+  readCatalogue,
+} from './database-file.ts';
 export { type Layout, SeriesRecord } from './series-record.ts';

@@ -1,7 +1,9 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
+import { unsupportedFormat } from '../../../../../core/errors/index.ts';
+import { onlyFormatErrors, unknownVersion } from '../../../../../core/files/index.ts';
 import { Chunk } from '../codec/index.ts';
-import { Entries, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
+import { Entries, FILE_VERSION, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
 
 /** Chunks of one measurement and era, which stand together: from entry `start` up to and without `end`. */
 export interface Group {
@@ -105,10 +107,30 @@ function readFrame(file: number, offset: number, payloadBytes: number): Uint8Arr
   return crc32(frame.subarray(8)) === frame.readUInt32LE(4) ? frame.subarray(HEADER_BYTES) : undefined;
 }
 
-function readIndex(file: number, size: number): Entries | undefined {
+/** Rejects with FORMAT_UNSUPPORTED. */
+export function checkChunkFormat(path: string): Promise<void> {
+  return onlyFormatErrors(async () => {
+    const file = openSync(path, 'r');
+    try {
+      const footer = readFooter(file, fstatSync(file).size);
+      const unknown = footer && unknownVersion(footer.readUInt32LE(12), [FILE_VERSION]);
+      if (unknown !== undefined) throw unsupportedFormat(path, unknown);
+    } finally {
+      closeSync(file);
+    }
+  });
+}
+
+function readFooter(file: number, size: number): Buffer | undefined {
   if (size < FOOTER_BYTES) return undefined;
   const footer = Buffer.alloc(FOOTER_BYTES);
   if (!readFully(file, footer, size - FOOTER_BYTES) || footer.readUInt32LE(0) !== FOOTER_MAGIC) return undefined;
+  return footer;
+}
+
+function readIndex(file: number, size: number): Entries | undefined {
+  const footer = readFooter(file, size);
+  if (footer === undefined) return undefined;
   const offset = footer.readDoubleLE(16);
   const bytes = footer.readUInt32LE(8) * HEADER_BYTES;
   if (offset + bytes + FOOTER_BYTES !== size) return undefined;

@@ -1,1 +1,1 @@
-export { type Change, decodeRecord, encodeChange, encodeWrite } from './record.ts';
+export { type Change, decodeRecord, encodeChange, encodeWrite, unknownRecordFormat } from './record.ts';

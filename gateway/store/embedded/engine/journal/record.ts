@@ -1,3 +1,5 @@
+import { unsupportedFormat } from '../../../../../core/errors/index.ts';
+import { jsonFields, unknownKind } from '../../../../../core/files/index.ts';
 import type { FencingToken } from '../../../../../core/wire/index.ts';
 import type { WriteRequest } from '../types.ts';
 
@@ -24,6 +26,17 @@ export type JournalRecord =
  */
 const Kind = { write: 1, change: 2 } as const;
 const PREFIX_BYTES = 16;
+const CHANGE_TYPES = Object.keys({
+  createDatabase: true,
+  dropDatabase: true,
+  createPolicy: true,
+  alterPolicy: true,
+  dropPolicy: true,
+  dropMeasurement: true,
+  dropSeries: true,
+  dropExpired: true,
+  deleteRange: true,
+} satisfies Record<Change['type'], true>);
 
 interface WriteHeader {
   db: string;
@@ -59,9 +72,19 @@ function encode(kind: number, header: Buffer, body: readonly Uint8Array[], nowMs
   return record;
 }
 
-/** Throws on what is no record; its CRC has been checked by then, so that is a fault of the program. */
+/** The FormatCheck of the journal. */
+export function unknownRecordFormat(record: Buffer): string | undefined {
+  if (record.length < PREFIX_BYTES) return 'no header';
+  const kind = record.readUInt16LE(0);
+  if (kind !== Kind.change) return unknownKind(kind, [Kind.write]);
+  return unknownKind(jsonFields(record.subarray(PREFIX_BYTES + record.readUInt16LE(2)))['type'], CHANGE_TYPES);
+}
+
+/** Throws FORMAT_UNSUPPORTED. */
 export function decodeRecord(payload: Uint8Array): JournalRecord {
   const record = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
+  const unknown = unknownRecordFormat(record);
+  if (unknown !== undefined) throw unsupportedFormat('A journal record', unknown);
   const nowMs = record.readDoubleLE(8);
   const bodyStart = PREFIX_BYTES + record.readUInt16LE(2);
   const body = record.subarray(bodyStart);

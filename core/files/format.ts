@@ -1,0 +1,62 @@
+import { readFile } from 'node:fs/promises';
+import { tryParseJson } from '../bytes/index.ts';
+import { codeOf, unsupportedFormat } from '../errors/index.ts';
+
+/*
+ * Format checks run before recovery and only read. Recovery truncates or replaces what it cannot parse, which is right for
+ * corruption and would destroy the data of a later version.
+ */
+
+/** Describes what is unknown about the bytes, such as "version 2"; undefined when their format is known. */
+export type FormatCheck = (bytes: Buffer) => string | undefined;
+
+/** Rejects with FORMAT_UNSUPPORTED only: missing, unreadable and corrupt files are left to recovery. */
+export async function onlyFormatErrors(check: () => Promise<unknown>): Promise<void> {
+  try {
+    await check();
+  } catch (error) {
+    if (codeOf(error) === 'FORMAT_UNSUPPORTED') throw error;
+  }
+}
+
+/** For a file that fits in memory. Rejects with FORMAT_UNSUPPORTED. */
+export function checkFileFormat(path: string, check: FormatCheck): Promise<void> {
+  return onlyFormatErrors(async () => {
+    const unknown = check(await readFile(path));
+    if (unknown !== undefined) throw unsupportedFormat(path, unknown);
+  });
+}
+
+/** Checks the top-level `version` of a JSON file; a file without one has version 1. Rejects with FORMAT_UNSUPPORTED. */
+export function checkJsonVersion(path: string, known: readonly number[] = [1]): Promise<void> {
+  return checkFileFormat(path, (bytes) => unknownVersion(jsonFields(bytes)['version'] ?? 1, known));
+}
+
+export function unknownVersion(version: unknown, known: readonly unknown[]): string | undefined {
+  return known.includes(version) ? undefined : `version ${JSON.stringify(version)} (supported: ${known.join(', ')})`;
+}
+
+export function unknownKind(kind: unknown, known: readonly unknown[]): string | undefined {
+  return known.includes(kind) ? undefined : `unknown kind ${JSON.stringify(kind ?? null)}`;
+}
+
+/** For a 32-bit magic number that ends in its version as an ASCII digit. A different prefix is corruption. */
+export function unknownMagicVersion(magic: number, known: number): string | undefined {
+  const versionOf = (value: number): number => (value & 0xff) - 0x30;
+  return magic >>> 8 === known >>> 8 ? unknownVersion(versionOf(magic), [versionOf(known)]) : undefined;
+}
+
+/** For JSON records whose kind is given by the presence of a key. */
+export function unknownJsonKind(record: Buffer, keys: readonly string[]): string | undefined {
+  // Nearly every record starts with that key, which saves parsing a whole log.
+  const start = record.toString('latin1', 0, 16);
+  if (keys.some((key) => start.startsWith(`{"${key}":`))) return undefined;
+  const found = Object.keys(jsonFields(record));
+  return found.some((key) => keys.includes(key)) ? undefined : unknownKind(found[0] ?? record[0], keys);
+}
+
+/** The fields of a JSON object; none when the bytes are anything else. */
+export function jsonFields(bytes: Buffer): Record<string, unknown> {
+  const value = tryParseJson<Record<string, unknown> | null>(bytes);
+  return typeof value === 'object' && value !== null ? value : {};
+}
