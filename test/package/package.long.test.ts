@@ -73,7 +73,7 @@ test('every part exports the same names as its source', async () => {
   );
 });
 
-test('runs the demo: replayed readings, console assets, worker threads and forked simulators', async () => {
+test('runs the demo: replayed readings, console assets and forked simulators', async () => {
   const mesh = await TestMesh.prepare(folder);
   onTestFinished(() => mesh.destroy());
   mesh.entry = lattice;
