@@ -1,36 +1,36 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from 'commander';
-import { addUserCommands } from './core/cli/accounts/commands.ts';
-import { addDeviceCommands } from './core/cli/device-commands.ts';
-import { addDoctorCommand } from './core/cli/doctor-commands.ts';
-import { addDrainCommand } from './core/cli/drain-command.ts';
-import type { Entered } from './core/cli/lock-out.ts';
-import { configOption, overrideExits, run } from './core/cli/options.ts';
-import { addPubCommand } from './core/cli/pub-command.ts';
-import { addStatusCommand } from './core/cli/status-command.ts';
-import { addSubCommand } from './core/cli/sub-command.ts';
-import { addTopCommand } from './core/cli/top-command.ts';
-import { addUpCommand } from './core/cli/up-command.ts';
+import { addUserCommands } from './cli/commands/accounts/command.ts';
+import type { Entered } from './cli/commands/accounts/lock-out.ts';
+import { addArtifactCommands } from './cli/commands/artifact/command.ts';
+import { addAuditCommands } from './cli/commands/audit/command.ts';
+import { addDeadLetterCommands } from './cli/commands/dead-letter/command.ts';
+import { addDetectCommand } from './cli/commands/detect/command.ts';
+import { addDeviceCommands } from './cli/commands/device/command.ts';
+import { addDoctorCommand } from './cli/commands/doctor/command.ts';
+import { addDrainCommand } from './cli/commands/drain/command.ts';
+import { addFlashCommand } from './cli/commands/flash.ts';
+import { addFleetCommands } from './cli/commands/fleet/command.ts';
+import { addGatewayCommands } from './cli/commands/gateway/command.ts';
+import { addJobsCommands } from './cli/commands/jobs/command.ts';
+import { addKvCommands } from './cli/commands/kv/command.ts';
+import { addLockCommand } from './cli/commands/lock/command.ts';
+import { addPubCommand } from './cli/commands/pub/command.ts';
+import { addQueryCommand } from './cli/commands/query/command.ts';
+import { addRolloutCommands } from './cli/commands/rollout/command.ts';
+import { addShadowCommands } from './cli/commands/shadow/command.ts';
+import { addShardsCommands } from './cli/commands/shards/command.ts';
+import { addShimCommand } from './cli/commands/shim.ts';
+import { addSimCommand } from './cli/commands/sim/command.ts';
+import { addStatusCommand } from './cli/commands/status/command.ts';
+import { addStoreCommands } from './cli/commands/store/command.ts';
+import { addSubCommand } from './cli/commands/sub/command.ts';
+import { addTimeCommands } from './cli/commands/time/command.ts';
+import { addTopCommand } from './cli/commands/top/command.ts';
+import { addUpCommand } from './cli/commands/up/command.ts';
+import { configOption, overrideExits, run } from './core/command/options.ts';
 import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
 import { VERSION } from './core/version.ts';
-import { addSimCommand } from './device-sim/command.ts';
-import { addShimCommand } from './firmware-shim/command.ts';
-import { addFlashCommand } from './firmware-shim/flash/command.ts';
-import { addArtifactCommands } from './gateway/cli/artifact-commands.ts';
-import { addAuditCommands } from './gateway/cli/audit-commands.ts';
-import { addDeadLetterCommands } from './gateway/cli/dead-letter-commands.ts';
-import { addDetectCommand } from './gateway/cli/detect-command.ts';
-import { addFleetCommands } from './gateway/cli/fleet-commands.ts';
-import { addGatewayCommands } from './gateway/cli/gateway-commands.ts';
-import { addJobsCommands } from './gateway/cli/jobs-commands.ts';
-import { addKvCommands } from './gateway/cli/kv-commands.ts';
-import { addLockCommand } from './gateway/cli/lock-command.ts';
-import { addQueryCommand } from './gateway/cli/query-command.ts';
-import { addRolloutCommands } from './gateway/cli/rollout-commands.ts';
-import { addShadowCommands } from './gateway/cli/shadow-commands.ts';
-import { addShardsCommands } from './gateway/cli/shards-commands.ts';
-import { addStoreCommands } from './gateway/cli/store-commands.ts';
-import { addTimeCommands } from './gateway/cli/time-commands.ts';
 
 /*
  * The command line. Each command is loaded when it is called, so that `lattice pub` does not pay for the broker.
@@ -57,7 +57,7 @@ another holds the lock, 5 a lock was lost, or a card is half written.`,
 
 /** What parts that know no gateways do for the operator stands in the ledger as well. */
 const entered: Entered = async (data, act, deed) =>
-  (await import('./gateway/cli/operator-ledger.ts')).enteredIfHeard(data, act, deed);
+  (await import('./cli/clients/audit-log.ts')).enteredIfHeard(data, act, deed);
 
 addUpCommand(program, import.meta.filename);
 

@@ -23,14 +23,13 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   {
     name: 'long-no-hot-path',
     include: [BROKER],
-    exclude: ['test/broker/{crowding,federation-port}.*'],
     env: { LATTICE_TEST_HOT_PATH: '0' },
   },
   // The broker tests again, with the clients spread over three federated brokers.
   {
     name: 'long-three-brokers',
     include: [BROKER],
-    exclude: ['test/broker/{crash,crowding,federation-port,links,store,system-topics}.*'],
+    exclude: ['test/broker/{crash,links,store,system-topics}.*'],
     env: { LATTICE_TEST_BROKERS: '3' },
   },
   { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'], ...SERIAL },

@@ -1,22 +1,20 @@
-import { Authenticator } from '../core/identity/index.ts';
+import { Authenticator } from '../core/auth/index.ts';
 import { listenError } from '../core/process/index.ts';
+import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
 import { HLC_COUNTS, repeat, type Timer } from '../core/time/index.ts';
-import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/wire/index.ts';
-import { followRetainedAccounts } from './access/index.ts';
-import { Balancer, clientUrls, followHealths, loopBusyMeter } from './balance/index.ts';
 import { Bridges } from './bridge/index.ts';
-import { BrokerBridgePort } from './bridge-port.ts';
-import { type BrokerData, type BrokerDataDeps, openBrokerData } from './broker-data.ts';
-import type { BrokerConfig } from './config.ts';
+import type { BrokerConfig } from './config/config.ts';
 import { Counters } from './counters.ts';
-import { Crowding } from './crowding.ts';
 import { createFederation, type FederationOptions, type LinkFederation } from './federation/index.ts';
-import { BrokerFederationPort } from './federation-port.ts';
-import { HEALTH_WINDOWS, type HealthSources, measureHealth } from './health.ts';
-import { HotPath } from './hot/index.ts';
-import { LinkGaps } from './link-gaps.ts';
-import { LossLog } from './loss-log.ts';
-import { MetricsServer } from './metrics/index.ts';
+import { Balancer, clientUrls, followHealths, loopBusyMeter } from './load-balancing/index.ts';
+import { HEALTH_WINDOWS, type HealthSources, measureHealth } from './monitoring/health.ts';
+import { LinkGaps } from './monitoring/link-gaps.ts';
+import { LossLog } from './monitoring/loss-log.ts';
+import { MetricsServer } from './monitoring/metrics/index.ts';
+import { SystemTopics } from './monitoring/system-topics.ts';
+import { followRetainedAccounts } from './mqtt/auth/index.ts';
+import { Crowding } from './mqtt/backpressure.ts';
+import { HotPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
   Ingress,
@@ -26,12 +24,14 @@ import {
   Roaming,
   ShareDispatch,
   Switchboard,
-} from './mqtt/index.ts';
-import { clientIdOf } from './sessions/index.ts';
-import { ShareRouter } from './shares/index.ts';
-import type { BatchMessage, Session, ShareTarget } from './state/index.ts';
-import { type BrokerStore, renewIncarnation } from './store/index.ts';
-import { SystemTopics } from './system-topics.ts';
+} from './mqtt/server/index.ts';
+import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
+import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
+import type { BatchMessage, Session, ShareTarget } from './persistence/state/index.ts';
+import { clientIdOf } from './session-migration/index.ts';
+import { BrokerBridgePort } from './wiring/bridge-port.ts';
+import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
+import { BrokerFederationPort } from './wiring/federation-port.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
   /** Joins the broker with others. Default: the links of broker/federation/. */

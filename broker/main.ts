@@ -4,8 +4,8 @@ import { hostService } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { createBroker } from './broker.ts';
-import { brokerConfigSchema } from './config.ts';
-import { BrokerTime } from './time/index.ts';
+import { brokerConfigSchema } from './config/config.ts';
+import { BrokerTime } from './wiring/time/index.ts';
 
 /** Runs one broker as this process until it is told to stop. Resolves with the exit code. */
 export async function runBroker(configFile: string): Promise<number> {

@@ -1,5 +1,5 @@
-import { builtInMethods, CallDesk, MemoryCallRecords } from '../core/device-calls/index.ts';
-import type { Link } from '../core/device-link/index.ts';
+import { builtInMethods, CallDesk, MemoryCallRecords } from '../core/device/calls/index.ts';
+import type { Link } from '../core/device/link/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import type { DevicePlan } from './plan.ts';
 import type { SimDevice } from './sim-device.ts';

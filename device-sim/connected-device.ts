@@ -4,7 +4,7 @@ import {
   type DeviceLinkEvents,
   type Link,
   SHADOW_HEARD,
-} from '../core/device-link/index.ts';
+} from '../core/device/link/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import type { Random } from '../core/random/index.ts';
 import type { Clock } from '../core/time/index.ts';

@@ -1,4 +1,4 @@
-import { derivedPassword } from '../core/identity/index.ts';
+import { derivedPassword } from '../core/auth/index.ts';
 import type { Scenario } from './scenario.ts';
 
 export interface Credentials {

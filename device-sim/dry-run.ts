@@ -1,5 +1,5 @@
+import { meshTopic } from '../core/protocol/index.ts';
 import { seededRandom } from '../core/random/index.ts';
-import { meshTopic } from '../core/wire/index.ts';
 import { aheadMs, type Stamp } from './clock/index.ts';
 import type { FaultNote } from './faults/index.ts';
 import { type DevicePlan, planDevices } from './plan.ts';

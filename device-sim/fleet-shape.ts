@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { isMeshName } from '../core/wire/index.ts';
+import { isMeshName } from '../core/protocol/index.ts';
 import { clockFaultSchema } from './clock/index.ts';
 import { faultsSchema } from './faults/index.ts';
 import { DEFAULT_METRICS, metricsSchema } from './generators/metrics.ts';

@@ -1,4 +1,4 @@
-import { ConnectGate, type DeviceLinkEvents, type Link } from '../core/device-link/index.ts';
+import { ConnectGate, type DeviceLinkEvents, type Link } from '../core/device/link/index.ts';
 import type { LatticeError } from '../core/errors/index.ts';
 import { type Random, seededRandom, systemRandom } from '../core/random/index.ts';
 import { type Clock, delay, systemClock, waitAtMost } from '../core/time/index.ts';

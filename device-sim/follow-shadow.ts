@@ -1,4 +1,4 @@
-import { type Link, ShadowClient } from '../core/device-link/index.ts';
+import { type Link, ShadowClient } from '../core/device/link/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import type { SimDevice } from './sim-device.ts';
 import type { SimUpdates } from './updates/index.ts';

@@ -1,4 +1,4 @@
-import type { Gap } from '../core/wire/index.ts';
+import type { Gap } from '../core/protocol/index.ts';
 import type { MadeReading } from './reading-stream.ts';
 import type { Counted } from './summary/index.ts';
 

@@ -1,6 +1,6 @@
+import type { DeviceMeta } from '../core/protocol/index.ts';
 import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
-import type { DeviceMeta } from '../core/wire/index.ts';
 import type { ClockFault } from './clock/index.ts';
 import type { Fault } from './faults/index.ts';
 import {

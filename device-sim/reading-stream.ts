@@ -1,4 +1,4 @@
-import { encodeReading, type MetricValue } from '../core/wire/index.ts';
+import { encodeReading, type MetricValue } from '../core/protocol/index.ts';
 import type { Stamp } from './clock/index.ts';
 import { DeviceFaults, type FaultNote } from './faults/index.ts';
 import type { DevicePlan } from './plan.ts';

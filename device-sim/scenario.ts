@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
-import { brokerUrlSchema, isMeshName } from '../core/wire/index.ts';
+import { brokerUrlSchema, isMeshName } from '../core/protocol/index.ts';
 import { deviceIds, fleetSchema, metricsOf, nameSchema } from './fleet-shape.ts';
 import { networkSchema } from './network/index.ts';
 import { budgetsSchema } from './summary/index.ts';

@@ -1,6 +1,6 @@
-import type { Link } from '../core/device-link/index.ts';
+import type { Link } from '../core/device/link/index.ts';
+import type { MetricValue } from '../core/protocol/index.ts';
 import type { Clock, Timer } from '../core/time/index.ts';
-import type { MetricValue } from '../core/wire/index.ts';
 import type { Stamp } from './clock/index.ts';
 import type { FaultNote } from './faults/index.ts';
 import { Outbox, type OutboxEntry } from './outbox.ts';

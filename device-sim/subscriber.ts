@@ -1,7 +1,7 @@
 import { connect, type IClientOptions, type MqttClient } from 'mqtt';
-import { connectError } from '../core/device-link/index.ts';
+import { connectError } from '../core/device/link/index.ts';
+import { meshFilter } from '../core/protocol/index.ts';
 import { type Clock, delay } from '../core/time/index.ts';
-import { meshFilter } from '../core/wire/index.ts';
 
 export interface SubscriberOptions {
   site: string;

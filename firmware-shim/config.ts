@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { artifactNameSchema, hashSchema } from '../core/artifacts/index.ts';
-import { timeServerSchema } from '../core/mesh-clock/index.ts';
-import { brokerUrlSchema, isMeshName, isMetricName, metricOf } from '../core/wire/index.ts';
+import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
+import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
+import { brokerUrlSchema, isMeshName, isMetricName, metricOf } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
 import { BACKFILL_ORDERS } from './spans.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
-import type { Link } from '../core/device-link/index.ts';
+import type { Link } from '../core/device/link/index.ts';
 import { errnoOf, LatticeError } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../core/time/index.ts';

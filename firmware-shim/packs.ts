@@ -1,4 +1,4 @@
-import { encodeSenml, type ReadingJson } from '../core/wire/index.ts';
+import { encodeSenml, type ReadingJson } from '../core/protocol/index.ts';
 import type { Span } from './spans.ts';
 
 /** A message to be published, with the positions of the log that it is about. */

@@ -1,5 +1,5 @@
-import type { DurableLog } from '../core/log/index.ts';
-import type { Values } from '../core/wire/index.ts';
+import type { Values } from '../core/protocol/index.ts';
+import type { DurableLog } from '../core/wal/index.ts';
 import type { LiveReadings } from './live-readings.ts';
 import { encodeRecord, type Stamps } from './time/index.ts';
 

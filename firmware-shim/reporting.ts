@@ -1,4 +1,4 @@
-import type { MetricValue, Values } from '../core/wire/index.ts';
+import type { MetricValue, Values } from '../core/protocol/index.ts';
 import type { Settings } from './settings.ts';
 
 /** How long a value that stays within its dead-band is not told, where nothing else is set: who has just connected waits so long for it. */

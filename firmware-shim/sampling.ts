@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../core/errors/index.ts';
+import type { Values } from '../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
-import type { Values } from '../core/wire/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';
 import type { Recorder } from './recorder.ts';

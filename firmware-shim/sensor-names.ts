@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
-import { READING_LIMITS } from '../core/wire/index.ts';
+import { READING_LIMITS } from '../core/protocol/index.ts';
 
 const savedSchema = z.array(z.tuple([z.string(), z.string()]));
 

@@ -1,5 +1,5 @@
+import { type MetricValue, metricOf } from '../core/protocol/index.ts';
 import { type Clock, delay } from '../core/time/index.ts';
-import { type MetricValue, metricOf } from '../core/wire/index.ts';
 import { readDisk } from './drivers/disk.ts';
 import type { Driver, Sample } from './drivers/driver.ts';
 import { readHwmon } from './drivers/hwmon.ts';

@@ -1,9 +1,16 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
-import type { Refusal } from '../core/device-link/index.ts';
+import type { Refusal } from '../core/device/link/index.ts';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
-import { isObject, isSame, type MetricValue, mergePatch, type ShadowState, type Values } from '../core/wire/index.ts';
+import {
+  isObject,
+  isSame,
+  type MetricValue,
+  mergePatch,
+  type ShadowState,
+  type Values,
+} from '../core/protocol/index.ts';
 import { BACKFILL_ORDERS } from './spans.ts';
 
 const intervalMs = z.int().min(100).max(86_400_000);

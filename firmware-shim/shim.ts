@@ -1,14 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device-link/index.ts';
+import { derivedPassword } from '../core/auth/index.ts';
+import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device/link/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
-import { derivedPassword } from '../core/identity/index.ts';
-import { openLog } from '../core/log/index.ts';
+import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
 import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
 import { VERSION } from '../core/version.ts';
-import type { DeviceMeta, ShadowState } from '../core/wire/index.ts';
+import { openLog } from '../core/wal/index.ts';
 import { newBootId, openBoots } from './boots.ts';
 import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';

@@ -1,16 +1,16 @@
 import { z } from 'zod';
-import { accountSchema } from '../core/identity/index.ts';
-import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName } from '../core/wire/index.ts';
-import { agreementSchema } from './agreement/index.ts';
-import { anomaliesConfigSchema } from './anomalies/index.ts';
-import { artifactsConfigSchema } from './artifacts/index.ts';
-import { bufferConfigSchema } from './buffer/index.ts';
-import { clockConfigSchema } from './clock/index.ts';
-import { stateConfigSchema } from './fleet-state/index.ts';
-import { jobsConfigSchema } from './jobs/index.ts';
-import { membershipConfigSchema } from './membership/index.ts';
-import { retentionConfigSchema } from './rollups/index.ts';
-import { storeTargetSchema } from './store/index.ts';
+import { accountSchema } from '../core/auth/index.ts';
+import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName } from '../core/protocol/index.ts';
+import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
+import { clockConfigSchema } from './clock-sync/index.ts';
+import { agreementSchema } from './cluster/bootstrap/index.ts';
+import { membershipConfigSchema } from './cluster/membership/index.ts';
+import { artifactsConfigSchema } from './devices/artifacts/index.ts';
+import { stateConfigSchema } from './devices/live-state/index.ts';
+import { retentionConfigSchema } from './jobs/rollups/index.ts';
+import { jobsConfigSchema } from './jobs/scheduler/index.ts';
+import { storeTargetSchema } from './outputs/index.ts';
+import { bufferConfigSchema } from './pipeline/buffer/index.ts';
 
 const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);

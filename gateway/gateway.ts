@@ -2,13 +2,11 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
+import { Authenticator, derivedPassword } from '../core/auth/index.ts';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
-import { Authenticator, derivedPassword } from '../core/identity/index.ts';
-import { type DurableLog, openLog } from '../core/log/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
-import { delay, repeat, type Timer } from '../core/time/index.ts';
 import {
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
@@ -18,17 +16,19 @@ import {
   parseShardTopic,
   shardsOwnedBy,
   sumAccounts,
-} from '../core/wire/index.ts';
+} from '../core/protocol/index.ts';
+import { delay, repeat, type Timer } from '../core/time/index.ts';
+import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { createApi } from './api/index.ts';
-import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './buffer/index.ts';
+import { GatewayTopics } from './clock-sync/time-topics.ts';
+import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig } from './config.ts';
-import { KeptLetters } from './dead-letters/index.ts';
 import { gatewayHealth } from './health.ts';
-import { MeshClient } from './ingest/index.ts';
-import { withMembership } from './membership/index.ts';
-import { type Recovered, recover } from './progress/index.ts';
-import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './store/index.ts';
-import { GatewayTopics } from './time-topics.ts';
+import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
+import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
+import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
+import { KeptLetters } from './pipeline/dead-letters/index.ts';
+import { MeshClient } from './pipeline/ingest/index.ts';
 import {
   bufferDirectoryOf,
   checkGatewayFormats,

@@ -1,4 +1,4 @@
-import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/wire/index.ts';
+import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/protocol/index.ts';
 
 /** A gateway's status in the form that is published and stored. */
 export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealth {

@@ -19,11 +19,13 @@ const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron)
 // stripTypeScriptTypes() warns that it is experimental.
 process.removeAllListeners('warning');
 process.chdir(join(import.meta.dirname, '..'));
-const folders = [...new Set(globSync('*/*.ts', { exclude: NOT_SOURCE }).map((file) => dirname(file)))];
+const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
 // Taken first, so that an edit during the build leaves it stale.
 const sources = globSync(['lattice.ts', 'package{,-lock}.json', ...folders.map((folder) => `${folder}/**`)]);
 const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint(path)]));
-const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts'], { exclude: NOT_SOURCE });
+const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts', 'core/{clock-sync,device,net}/*/index.ts'], {
+  exclude: NOT_SOURCE,
+});
 
 rmSync('dist', { recursive: true, force: true });
 const { output } = await build({

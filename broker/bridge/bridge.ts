@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import type { BridgeState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { backoffMs, type Clock, delay, waitAtMost } from '../../core/time/index.ts';
-import type { BridgeState } from '../../core/wire/index.ts';
-import type { BridgeConfig } from './config.ts';
+import type { BridgeConfig } from '../config/bridge.ts';
 import { BridgeConnection } from './connection.ts';
 import { UnacceptableVersion } from './faults.ts';
 import { Inbox } from './inbox.ts';

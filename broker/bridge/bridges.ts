@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
+import type { BridgeState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { BridgeState } from '../../core/wire/index.ts';
+import type { BridgeConfig } from '../config/bridge.ts';
 import { Bridge } from './bridge.ts';
-import type { BridgeConfig } from './config.ts';
 import { LoopBreaker } from './loop-guard.ts';
 import type { BridgePort } from './port.ts';
 

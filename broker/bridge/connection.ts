@@ -1,8 +1,8 @@
 import mqtt, { type IClientOptions, type IConnackPacket, type IPublishPacket, type MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { acknowledgeWhenDurable } from '../../core/mqtt/index.ts';
-import type { StoredSubscription } from '../state/index.ts';
-import type { BridgeConfig } from './config.ts';
+import { acknowledgeWhenDurable } from '../../core/net/mqtt/index.ts';
+import type { BridgeConfig } from '../config/bridge.ts';
+import type { StoredSubscription } from '../persistence/state/index.ts';
 import { connectFault } from './faults.ts';
 import type { InMessage } from './inbox.ts';
 import type { EchoMemory } from './loop-guard.ts';

@@ -1,4 +1,4 @@
-import { topicFault } from '../access/index.ts';
+import { topicFault } from '../mqtt/auth/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';

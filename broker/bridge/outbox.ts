@@ -1,4 +1,4 @@
-import type { Attendant } from '../mqtt/index.ts';
+import type { Attendant } from '../mqtt/server/index.ts';
 import {
   createDelivery,
   type Delivery,
@@ -7,7 +7,7 @@ import {
   ownMessage,
   type Qos,
   type Session,
-} from '../state/index.ts';
+} from '../persistence/state/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';

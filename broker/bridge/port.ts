@@ -1,5 +1,5 @@
-import type { Attendant, BridgedMessage } from '../mqtt/index.ts';
-import type { DeliveryId, Session, StoredSubscription } from '../state/index.ts';
+import type { Attendant, BridgedMessage } from '../mqtt/server/index.ts';
+import type { DeliveryId, Session, StoredSubscription } from '../persistence/state/index.ts';
 
 /** What a broker offers to its bridges. They know nothing else of it. */
 export interface BridgePort {

@@ -1,6 +1,6 @@
-import { filterCovers, filterMatches } from '../../core/wire/index.ts';
-import type { StoredSubscription } from '../state/index.ts';
-import type { BridgeRoute } from './config.ts';
+import { filterCovers, filterMatches } from '../../core/protocol/index.ts';
+import type { BridgeRoute } from '../config/bridge.ts';
+import type { StoredSubscription } from '../persistence/state/index.ts';
 
 type Side = 'localPrefix' | 'remotePrefix';
 

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { BridgeConfig } from './config.ts';
+import type { BridgeConfig } from '../config/bridge.ts';
 
 /** What a bridge proves itself with, and knows the other broker by. Never logged. */
 export interface BridgeSecrets {

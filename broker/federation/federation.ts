@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
-import { Strangers } from '../../core/connections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { Strangers } from '../../core/net/connections/index.ts';
+import type { LinkState, StreamState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { LinkState, StreamState } from '../../core/wire/index.ts';
 import { type LinkLimits, linkLimits } from './limits.ts';
 import { Link, type LinkPeer } from './link.ts';
 import { FederationNode } from './node.ts';

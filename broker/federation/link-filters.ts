@@ -1,4 +1,4 @@
-import { filterMatches } from '../../core/wire/index.ts';
+import { filterMatches } from '../../core/protocol/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;
 

@@ -1,5 +1,5 @@
-import type { DurableLog } from '../../core/log/index.ts';
-import type { LinkState, StreamState } from '../../core/wire/index.ts';
+import type { LinkState, StreamState } from '../../core/protocol/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
 
 /** Who of a share group gets a message: a broker, and there one client. */
 export interface ShareTarget {

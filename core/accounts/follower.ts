@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { z } from 'zod';
+import { derivedPassword } from '../auth/index.ts';
 import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
 import { jsonFields, makePrivateDirectory, unknownVersion, writeFileAtomic } from '../files/index.ts';
-import { derivedPassword } from '../identity/index.ts';
+import { meshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
-import { meshTopic } from '../wire/index.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 

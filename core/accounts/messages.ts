@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import { type AccountDirectory, accountTopic, decodeAccount } from '../auth/index.ts';
 import { messageOf } from '../errors/index.ts';
-import { type AccountDirectory, accountTopic, decodeAccount } from '../identity/index.ts';
-import { deviceAccessSchema, meshFilter, parseMeshTopic } from '../wire/index.ts';
+import { deviceAccessSchema, meshFilter, parseMeshTopic } from '../protocol/index.ts';
 
 export interface AccountScope {
   site: string;

@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
 import { LatticeError } from '../errors/index.ts';
-import { BROKERS_TOPIC } from '../wire/index.ts';
+import { BROKERS_TOPIC } from '../protocol/index.ts';
 
 /**
  * Subscribes and resolves with the retained messages, by topic. MQTT does not mark their end, but a Lattice broker sends them

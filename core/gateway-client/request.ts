@@ -1,4 +1,4 @@
-import { basicAuthHeader } from '../identity/index.ts';
+import { basicAuthHeader } from '../auth/index.ts';
 
 export interface GatewayRequest {
   /** Sent as HTTP Basic authentication. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { fnv1a, SHARD_COUNT, shardPreference } from '../wire/index.ts';
+import { fnv1a, SHARD_COUNT, shardPreference } from '../protocol/index.ts';
 
 /** Embedded stores that share the data: each point is in some of them, and each of them answers for all. */
 export const storeGroupSchema = z.strictObject({

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { basicAuthHeader } from '../identity/index.ts';
+import { basicAuthHeader } from '../auth/index.ts';
 import type { Clock } from '../time/index.ts';
 import { storeGroupSchema } from './placement.ts';
 

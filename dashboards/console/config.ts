@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { accountSchema } from '../../core/identity/index.ts';
-import { isMeshName } from '../../core/wire/index.ts';
+import { accountSchema } from '../../core/auth/index.ts';
+import { isMeshName } from '../../core/protocol/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'letters, digits, dot, dash and underscore, at most 64');
 const port = z.int().min(0).max(65_535);

@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
-import { Authenticator, derivedPassword } from '../../core/identity/index.ts';
+import { Authenticator, derivedPassword } from '../../core/auth/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';

@@ -1,6 +1,6 @@
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import type { Panel } from '@grafana/grafana-foundation-sdk/dashboard';
-import type { GatewayHealth } from '../../core/wire/index.ts';
+import type { GatewayHealth } from '../../core/protocol/index.ts';
 import { type ChartSpec, chart, type PanelSpec, type StateSpec, stat, timeline } from './panels.ts';
 
 /** What the store has of a gateway's health. */

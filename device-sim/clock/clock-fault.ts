@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { PPM } from '../../core/mesh-time/index.ts';
+import { PPM } from '../../core/clock-sync/mesh-time/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 
 /** What is wrong with a device's clock; its plan keeps it, so the truth can be told from its stamps. */

@@ -1,5 +1,5 @@
+import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import type { MetricValue } from '../../core/wire/index.ts';
 import { type Spell, SpellTrack, spells } from '../spells.ts';
 import type { Fault } from './schema.ts';
 

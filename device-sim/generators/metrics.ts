@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { isMetricName } from '../../core/wire/index.ts';
+import { isMetricName } from '../../core/protocol/index.ts';
 
 const noise = z.strictObject({
   sd: z.number().min(0).describe("Standard deviation, in the metric's unit."),

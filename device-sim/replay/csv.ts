@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parse } from 'csv-parse/sync';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { isMetricName, type MetricValue } from '../../core/wire/index.ts';
+import { isMetricName, type MetricValue } from '../../core/protocol/index.ts';
 
 /** A table of numbers over time, a column per metric. */
 export interface Recording {

@@ -1,4 +1,4 @@
-import type { MetricValue } from '../../core/wire/index.ts';
+import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Spell } from '../spells.ts';
 
 /**

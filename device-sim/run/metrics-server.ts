@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { metricsPage } from '../../core/http/index.ts';
+import { metricsPage } from '../../core/net/http/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import type { Fleet } from '../fleet.ts';
 import { fillMetrics } from '../summary/index.ts';

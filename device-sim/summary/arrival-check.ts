@@ -1,4 +1,4 @@
-import { identityOf, parseMeshTopic } from '../../core/wire/index.ts';
+import { identityOf, parseMeshTopic } from '../../core/protocol/index.ts';
 import type { Counted } from './reading-counts.ts';
 
 /** Readings on their way that are remembered; those beyond it are not checked. */

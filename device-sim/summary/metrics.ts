@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge } from '../../core/http/index.ts';
+import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import type { Summary } from './fleet-stats.ts';
 import type { Percentiles } from './latencies.ts';
 

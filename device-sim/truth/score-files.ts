@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { alertSchema, parseMeshTopic } from '../../core/wire/index.ts';
+import { alertSchema, parseMeshTopic } from '../../core/protocol/index.ts';
 import { type DeviceAlert, score, scoreText } from './score.ts';
 import { type FaultTruth, truthSchema } from './truth.ts';
 

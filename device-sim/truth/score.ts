@@ -1,4 +1,4 @@
-import type { Alert } from '../../core/wire/index.ts';
+import type { Alert } from '../../core/protocol/index.ts';
 import type { FaultTruth } from './truth.ts';
 
 /** An alert with whom it is about. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { artifactNameSchema, artifactVersionSchema, hashSchema } from '../../core/artifacts/index.ts';
+import { artifactNameSchema, artifactVersionSchema, hashSchema } from '../../core/device/artifacts/index.ts';
 
 /** A release that goes wrong on some of the devices. */
 const faultSchema = z.strictObject({

@@ -4,7 +4,7 @@ import {
   type Slot,
   type SlotWriter,
   type UpdateState,
-} from '../../core/updates/index.ts';
+} from '../../core/device/updates/index.ts';
 
 /** The releases of a simulated device: it remembers how much of them it has, and not the bytes. */
 export class MemoryReleases implements ReleaseStore {

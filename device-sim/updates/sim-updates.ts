@@ -1,9 +1,9 @@
-import { siteArtifactKey } from '../../core/artifacts/index.ts';
-import type { Refusal } from '../../core/device-link/index.ts';
+import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import type { Refusal } from '../../core/device/link/index.ts';
+import { runningVersion, stepUpdate, Updater, type UpdateState } from '../../core/device/updates/index.ts';
+import type { Json, ShadowState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { runningVersion, stepUpdate, Updater, type UpdateState } from '../../core/updates/index.ts';
-import type { Json, ShadowState } from '../../core/wire/index.ts';
 import type { UpdatesConfig } from './config.ts';
 import { MemoryReleases } from './memory-releases.ts';
 

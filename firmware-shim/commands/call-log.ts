@@ -1,7 +1,7 @@
-import type { CallRecords } from '../../core/device-calls/index.ts';
-import { openLog, type SegmentedLog } from '../../core/log/index.ts';
+import type { CallRecords } from '../../core/device/calls/index.ts';
+import { type DeviceReply, deviceReplySchema } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { type DeviceReply, deviceReplySchema } from '../../core/wire/index.ts';
+import { openLog, type SegmentedLog } from '../../core/wal/index.ts';
 
 /** Thousands of answers; the oldest are forgotten. */
 const BYTES_MAX = 1024 * 1024;

@@ -1,4 +1,4 @@
-import type { MetricName } from '../../core/wire/index.ts';
+import type { MetricName } from '../../core/protocol/index.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 
 /** One value of one sensor. A sensor that does not answer gives no sample: never a stale value. */

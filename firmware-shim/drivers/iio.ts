@@ -1,4 +1,4 @@
-import type { MetricName } from '../../core/wire/index.ts';
+import type { MetricName } from '../../core/protocol/index.ts';
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
 import type { Driver, Sample } from './driver.ts';
 

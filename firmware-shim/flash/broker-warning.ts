@@ -1,5 +1,5 @@
 import { isIP, isIPv4 } from 'node:net';
-import type { Endpoints, Machine } from '../../core/mesh/index.ts';
+import type { Endpoints, Machine } from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, isWildcard } from '../../core/net/index.ts';
 
 /** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */

@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
-import { bytes } from '../../core/cli/output.ts';
-import { type Prompter, TerminalPrompter } from '../../core/cli/prompter.ts';
+import { bytes } from '../../core/command/output.ts';
+import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
 import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts';

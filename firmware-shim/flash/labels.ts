@@ -1,5 +1,5 @@
 import { renderSVG } from 'uqr';
-import { MESH_ROOT } from '../../core/wire/index.ts';
+import { MESH_ROOT } from '../../core/protocol/index.ts';
 import type { NodeIdentity } from './plan/identity.ts';
 
 /** A page to print: a label for each device, with its topics as a QR code. There is no secret on it. */

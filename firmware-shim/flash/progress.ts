@@ -1,4 +1,4 @@
-import { bytes, duration } from '../../core/cli/output.ts';
+import { bytes, duration } from '../../core/command/output.ts';
 import { systemClock } from '../../core/time/index.ts';
 
 const PARTS_WITHOUT_TERMINAL = 10;

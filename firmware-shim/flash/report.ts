@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises';
-import { bytes } from '../../core/cli/output.ts';
+import { bytes } from '../../core/command/output.ts';
 import { labelSheet } from './labels.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';

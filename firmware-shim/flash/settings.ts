@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { siteArtifactKey } from '../../core/artifacts/index.ts';
-import type { Prompter } from '../../core/cli/prompter.ts';
+import { issuedPassword } from '../../core/auth/index.ts';
+import type { Prompter } from '../../core/command/prompter.ts';
+import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { issuedPassword } from '../../core/identity/index.ts';
 import {
   deviceBrokerUrls,
   type Endpoints,
@@ -12,10 +12,10 @@ import {
   readSecrets,
   SITE,
   thisMachine,
-} from '../../core/mesh/index.ts';
+} from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../core/net/index.ts';
+import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { brokerUrlSchema, isMeshName } from '../../core/wire/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { pskOf, type Wifi } from './plan/wifi.ts';
@@ -127,7 +127,7 @@ async function secretsOf(
   };
 }
 
-/** The number of a password that is made now, see core/identity/issued-passwords.ts. */
+/** The number of a password that is made now, see core/auth/issued-passwords.ts. */
 function issueNow(): number {
   return Math.floor(systemClock.wallMs() / 1_000);
 }

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { MetricValue } from '../../core/wire/index.ts';
+import type { MetricValue } from '../../core/protocol/index.ts';
 
 /** One line of InfluxDB line protocol, https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/ */
 export interface Line {

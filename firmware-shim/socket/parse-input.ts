@@ -6,7 +6,7 @@ import {
   parseReading,
   type Values,
   valuesOf,
-} from '../../core/wire/index.ts';
+} from '../../core/protocol/index.ts';
 import { type Line, parseLine } from './line-protocol.ts';
 
 /**

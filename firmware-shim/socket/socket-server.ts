@@ -3,7 +3,7 @@ import { chmod, lstat, mkdir, open, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { READING_LIMITS } from '../../core/wire/index.ts';
+import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from './line-splitter.ts';
 
 /**

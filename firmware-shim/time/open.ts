@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../core/clock-sync/mesh-clock/index.ts';
+import type { FollowerNote } from '../../core/clock-sync/mesh-time/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import type { DurableLog } from '../../core/log/index.ts';
-import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../core/mesh-clock/index.ts';
-import type { FollowerNote } from '../../core/mesh-time/index.ts';
+import { READING_LIMITS, type TopicKind } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
-import { READING_LIMITS, type TopicKind } from '../../core/wire/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
 import type { ShimConfig } from '../config.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 import { readLives, writeLives } from './lives-file.ts';

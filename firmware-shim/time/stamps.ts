@@ -1,6 +1,6 @@
-import type { FollowedClock } from '../../core/mesh-clock/index.ts';
+import type { FollowedClock } from '../../core/clock-sync/mesh-clock/index.ts';
+import { READING_LIMITS } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { READING_LIMITS } from '../../core/wire/index.ts';
 import { asItStands, type Moment, meshStampOf, momentOf, restamped, type Stamp } from './record.ts';
 import { type Life, momentIn, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 

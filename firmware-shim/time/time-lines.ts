@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { PPM, shownAt } from '../../core/mesh-time/index.ts';
-import { READING_LIMITS } from '../../core/wire/index.ts';
+import { PPM, shownAt } from '../../core/clock-sync/mesh-time/index.ts';
+import { READING_LIMITS } from '../../core/protocol/index.ts';
 
 /*
  * What became known of the time in each life of the machine, so that a reading that was taken before its time was known can be stamped

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { siteArtifactKey } from '../../core/artifacts/index.ts';
+import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, systemClock } from '../../core/time/index.ts';
-import { Updater } from '../../core/updates/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { asItRuns, isRelease, launchRelease } from './launch.ts';
 import { ReleaseFolder } from './release-folder.ts';

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { stepUpdate, type UpdateState } from '../../core/device/updates/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../core/time/index.ts';
-import { stepUpdate, type UpdateState } from '../../core/updates/index.ts';
 import type { ReleaseFolder } from './release-folder.ts';
 
 /*

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { CHUNK_BYTES, chunkHash } from '../../core/artifacts/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { CHUNK_BYTES, chunkHash } from '../../core/device/artifacts/index.ts';
 import {
   NEW_DEVICE,
   type ReleaseStore,
   type Slot,
   type SlotWriter,
   type UpdateState,
-} from '../../core/updates/index.ts';
+} from '../../core/device/updates/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
 import { nodeSlotFs, type SlotFs } from './slot-fs.ts';
 
 /*

@@ -6,10 +6,10 @@ import {
   CHUNK_BYTES,
   hashSchema,
   releaseSchema,
-} from '../../core/artifacts/index.ts';
+} from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Artifact, Artifacts } from '../artifacts/index.ts';
-import type { Rollouts } from '../rollouts/index.ts';
+import type { Artifact, Artifacts } from '../devices/artifacts/index.ts';
+import type { Rollouts } from '../devices/rollouts/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

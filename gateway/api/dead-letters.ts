@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { recordPoint, recordText } from '../buffer/index.ts';
-import type { Choice, KeptLetter, ReplayResult } from '../dead-letters/index.ts';
+import { recordPoint, recordText } from '../pipeline/buffer/index.ts';
+import type { Choice, KeptLetter, ReplayResult } from '../pipeline/dead-letters/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { isMeshName } from '../../core/wire/index.ts';
-import type { Sites } from '../sites/index.ts';
+import { isMeshName } from '../../core/protocol/index.ts';
+import type { Sites } from '../devices/multi-site/index.ts';
 import { requireOperator } from './require-operator.ts';
 
 /** What the routes need of the sites. */

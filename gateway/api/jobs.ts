@@ -1,5 +1,5 @@
 import type { FastifyPluginAsync } from 'fastify';
-import type { JobsView } from '../jobs/index.ts';
+import type { JobsView } from '../jobs/scheduler/index.ts';
 import { answerErrors } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

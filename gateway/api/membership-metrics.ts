@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge } from '../../core/http/index.ts';
-import { type MembershipStatus, memberStateSchema } from '../../core/wire/index.ts';
+import { addCounter, addGauge } from '../../core/net/http/index.ts';
+import { type MembershipStatus, memberStateSchema } from '../../core/protocol/index.ts';
 
 const HELP: Record<string, string> = {
   sent: 'SWIM messages sent',

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
-import { addGauge } from '../../core/http/index.ts';
-import type { GatewayStatus, ShardsStatus } from '../../core/wire/index.ts';
+import { addGauge } from '../../core/net/http/index.ts';
+import type { GatewayStatus, ShardsStatus } from '../../core/protocol/index.ts';
 import { fillMembershipMetrics } from './membership-metrics.ts';
 import { fillStateMetrics } from './state-metrics.ts';
 import { fillRepairMetrics, fillStoreMetrics } from './store-metrics.ts';

@@ -1,6 +1,6 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import type { Answer } from '../queries/index.ts';
+import type { Answer } from '../analytics/queries/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 
 export type QueryAnswerer = (text: string) => Answer;

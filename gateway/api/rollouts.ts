@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { artifactNameSchema, artifactVersionSchema } from '../../core/artifacts/index.ts';
-import type { Rollouts } from '../rollouts/index.ts';
+import { artifactNameSchema, artifactVersionSchema } from '../../core/device/artifacts/index.ts';
+import type { Rollouts } from '../devices/rollouts/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

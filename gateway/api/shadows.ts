@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { isMeshName, parseShadowRequest, SHADOW_BYTES_MAX } from '../../core/wire/index.ts';
-import { type Shadows, shadowStatusOf } from '../shadows/index.ts';
+import { isMeshName, parseShadowRequest, SHADOW_BYTES_MAX } from '../../core/protocol/index.ts';
+import { type Shadows, shadowStatusOf } from '../devices/shadows/index.ts';
 import { requireOperator } from './require-operator.ts';
 
 /** What the routes need of the shadows. */

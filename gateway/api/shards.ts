@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
-import { SHARD_WEIGHT_MAX, type ShardsView } from '../../core/wire/index.ts';
+import { SHARD_WEIGHT_MAX, type ShardsView } from '../../core/protocol/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import { addCounter } from '../../core/http/index.ts';
+import { addCounter } from '../../core/net/http/index.ts';
 
 /** Puts into a registry what the fleet's statistics lack, by the cause. */
 export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Record<string, number>>): void {

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge } from '../../core/http/index.ts';
-import type { GatewayStatus } from '../../core/wire/index.ts';
+import { addCounter, addGauge } from '../../core/net/http/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
 
 /** What a gateway knows of each store that it copies to. */
 export function fillStoreMetrics(registry: Registry, stores: NonNullable<GatewayStatus['stores']>): void {

@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge } from '../../core/http/index.ts';
+import { addCounter, addGauge } from '../../core/net/http/index.ts';
+import { type ClockMemberStatus, type ClockStatus, clockStatusSchema, isMaster } from '../../core/protocol/index.ts';
 import type { HlcClock } from '../../core/time/index.ts';
-import { type ClockMemberStatus, type ClockStatus, clockStatusSchema, isMaster } from '../../core/wire/index.ts';
 
 /** Puts how the clock of the gateway of this name goes into a registry. What is not known has no series, rather than a 0. */
 export function fillTimeMetrics(registry: Registry, gateway: string, time: ClockStatus): void {

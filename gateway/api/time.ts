@@ -1,5 +1,5 @@
 import type { FastifyPluginAsync } from 'fastify';
-import { type ClockStatus, type TimeTarget, timeTargetSchema } from '../../core/wire/index.ts';
+import { type ClockStatus, type TimeTarget, timeTargetSchema } from '../../core/protocol/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 

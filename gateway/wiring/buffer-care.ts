@@ -2,11 +2,11 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
-import type { DurableLog } from '../../core/log/index.ts';
 import { repeat, type Timer } from '../../core/time/index.ts';
-import { BufferBounds, type BufferBoundsOptions } from '../bounds/index.ts';
-import { Scrubber, segmentBytesOf } from '../buffer/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
+import { BufferBounds, type BufferBoundsOptions } from '../pipeline/overflow/index.ts';
 
 const LOOK_MS = 1_000;
 

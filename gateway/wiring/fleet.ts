@@ -1,5 +1,4 @@
 import type { Registry } from 'prom-client';
-import type { DurableLog } from '../../core/log/index.ts';
 import {
   type DeviceMeta,
   isShadowKind,
@@ -8,16 +7,17 @@ import {
   type StateStatus,
   shardOf,
   type Values,
-} from '../../core/wire/index.ts';
+} from '../../core/protocol/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
+import { type Answer, answerQuery, parseQuery } from '../analytics/queries/index.ts';
+import { countLeftOver, Gatherer, Statistics } from '../analytics/statistics/index.ts';
 import { fillStatisticsMetrics } from '../api/index.ts';
+import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
-import { FleetState, SiteLink } from '../fleet-state/index.ts';
-import { type Answer, answerQuery, parseQuery } from '../queries/index.ts';
-import type { DeviceEntry } from '../registry/index.ts';
-import { outcomeIn, Rollouts } from '../rollouts/index.ts';
-import { ShadowService, type Shadows } from '../shadows/index.ts';
-import type { SharedState } from '../state/index.ts';
-import { countLeftOver, Gatherer, Statistics } from '../statistics/index.ts';
+import { FleetState, SiteLink } from '../devices/live-state/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
+import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { DeviceNotes } from './readings.ts';
 import type { SiteParts } from './site.ts';

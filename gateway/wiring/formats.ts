@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { checkJsonVersion } from '../../core/files/index.ts';
-import { checkLogFormat } from '../../core/log/index.ts';
+import { checkLogFormat } from '../../core/wal/index.ts';
+import { checkRaftFormat } from '../cluster/consensus/index.ts';
+import { unknownCommandFormat, unknownSnapshotFormat } from '../cluster/coordination/state/index.ts';
+import { checkStateFormat } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { checkRaftFormat } from '../consensus/index.ts';
-import { unknownCommandFormat, unknownSnapshotFormat } from '../coordination/state/index.ts';
-import { unknownLetterFormat } from '../dead-letters/index.ts';
-import { PROGRESS_VERSIONS } from '../progress/index.ts';
-import { unknownMirroredFormat } from '../shards/index.ts';
-import { checkStateFormat } from '../state/index.ts';
+import { PROGRESS_VERSIONS } from '../pipeline/checkpoint/index.ts';
+import { unknownLetterFormat } from '../pipeline/dead-letters/index.ts';
+import { unknownMirroredFormat } from '../pipeline/shards/index.ts';
 import { bufferDirectoryOf } from './buffer-care.ts';
 import { progressFileOf } from './readings.ts';
 

@@ -1,13 +1,18 @@
 import { join } from 'node:path';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
-import type { DurableLog } from '../../core/log/index.ts';
+import { type GatewayStatus, type ReadingAccount, shardOf, valuesOf } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
-import { type GatewayStatus, type ReadingAccount, shardOf, valuesOf } from '../../core/wire/index.ts';
-import { wholeAccount } from '../account/index.ts';
-import { Alerts } from '../anomalies/index.ts';
-import { type BufferRecord, isCounted, type Readable, RecentRecords } from '../buffer/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
+import { Alerts } from '../analytics/anomalies/index.ts';
+import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import type { FleetState } from '../devices/live-state/index.ts';
+import { DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
+import { wholeAccount } from '../pipeline/accounting/index.ts';
+import { type BufferRecord, isCounted, type Readable, RecentRecords } from '../pipeline/buffer/index.ts';
+import { type GatewayProgress, ProgressSaver, type Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type Choice,
   DeadLetters,
@@ -15,11 +20,8 @@ import {
   type KeptLetters,
   type ReplayResult,
   replay,
-} from '../dead-letters/index.ts';
-import type { FleetState } from '../fleet-state/index.ts';
-import { Intake, type IntakeOptions, keyOf } from '../ingest/index.ts';
-import { type GatewayProgress, ProgressSaver, type Recovered } from '../progress/index.ts';
-import { DeviceRegistry, Discovery } from '../registry/index.ts';
+} from '../pipeline/dead-letters/index.ts';
+import { Intake, type IntakeOptions, keyOf } from '../pipeline/ingest/index.ts';
 import {
   BehindNotices,
   type BehindNoticesOptions,
@@ -28,9 +30,7 @@ import {
   type RejectedRecord,
   Replicator,
   RewriteProbes,
-} from '../replication/index.ts';
-import type { Gatherer } from '../statistics/index.ts';
-import { Placement, type TimeSeriesStore } from '../store/index.ts';
+} from '../pipeline/replication/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
 
@@ -224,7 +224,7 @@ export class Readings {
     tally.noteDrained();
   }
 
-  /** What stores refused; see gateway/dead-letters. */
+  /** What stores refused; see gateway/pipeline/dead-letters. */
   get letters(): Pick<KeptLetters, 'list' | 'size'> {
     return this.#options.letters;
   }

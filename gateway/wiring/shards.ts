@@ -1,11 +1,18 @@
 import { join } from 'node:path';
-import { openLog } from '../../core/log/index.ts';
+import type { ShardsStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { ShardsStatus } from '../../core/wire/index.ts';
-import { gatheringOf } from '../buffer/index.ts';
+import { openLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { MeshClient } from '../ingest/index.ts';
-import { LoadMeter, loadMap, ShardService, StandByLog, TakenOver, TransportWatermarks } from '../shards/index.ts';
+import { gatheringOf } from '../pipeline/buffer/index.ts';
+import type { MeshClient } from '../pipeline/ingest/index.ts';
+import {
+  LoadMeter,
+  loadMap,
+  ShardService,
+  StandByLog,
+  TakenOver,
+  TransportWatermarks,
+} from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';

@@ -1,17 +1,17 @@
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
 import type { Clock } from '../../core/time/index.ts';
-import { type Agreement, openAgreement } from '../agreement/index.ts';
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
-import { Artifacts, keepAddressesAnnounced, reachableUrls } from '../artifacts/index.ts';
-import { ClockService, type TimeTopics } from '../clock/index.ts';
+import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
+import { type LedgerAuthor, loadOrCreateSigningKey } from '../cluster/audit-log/index.ts';
+import { type Agreement, openAgreement } from '../cluster/bootstrap/index.ts';
+import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { type LedgerAuthor, loadOrCreateSigningKey } from '../ledger/index.ts';
-import { type Membership, openMembership } from '../membership/index.ts';
-import { SiteDuties, type SiteDutiesOptions } from '../site-duties.ts';
-import { openSites, type Sites } from '../sites/index.ts';
-import type { TimeSeriesStore } from '../store/index.ts';
+import { Artifacts, keepAddressesAnnounced, reachableUrls } from '../devices/artifacts/index.ts';
+import { openSites, type Sites } from '../devices/multi-site/index.ts';
+import type { TimeSeriesStore } from '../outputs/index.ts';
 import type { GatewayDeps } from './deps.ts';
+import { SiteDuties, type SiteDutiesOptions } from './site-duties.ts';
 
 /** What the duties have to know of this gateway's own readings. */
 type OwnReadings = Pick<SiteDutiesOptions, 'touched' | 'missed'>;

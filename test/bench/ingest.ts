@@ -1,6 +1,6 @@
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SITE } from '../../core/mesh/index.ts';
+import { SITE } from '../../core/local-mesh/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { Generator } from './ingest/generator.ts';
 import { startLattice } from './ingest/lattice.ts';

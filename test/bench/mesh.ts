@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { Endpoints } from '../../core/mesh/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../core/time/index.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { rounded } from './figures.ts';

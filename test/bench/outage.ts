@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { hashPassword } from '../../core/identity/index.ts';
+import { hashPassword } from '../../core/auth/index.ts';
 import { GATEWAY_SEMI_SPACE_MIB, smallProcess } from '../../core/process/index.ts';
 import { freePort } from '../support/free-port.ts';
 import { ENTRY } from '../support/mesh.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { queryStore } from '../../core/cli/store-query.ts';
+import { queryStore } from '../../cli/clients/store-query.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';

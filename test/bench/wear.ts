@@ -1,9 +1,9 @@
 import { readFile, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openLog } from '../../core/log/index.ts';
 import { delay, systemClock } from '../../core/time/index.ts';
-import { bufferConfigSchema, encodeRecord, logOptionsOf } from '../../gateway/buffer/index.ts';
+import { openLog } from '../../core/wal/index.ts';
+import { bufferConfigSchema, encodeRecord, logOptionsOf } from '../../gateway/pipeline/buffer/index.ts';
 import { rounded } from './figures.ts';
 import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { issuedPassword } from '../../core/identity/index.ts';
-import { deadLetterSchema } from '../../core/wire/index.ts';
+import { issuedPassword } from '../../core/auth/index.ts';
+import { deadLetterSchema } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, credentials, itOfOneBroker, OPERATOR, SITE_KEY, startBroker } from './support/harness.ts';
 import { MemoryLog } from './support/memory-log.ts';

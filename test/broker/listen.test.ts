@@ -7,7 +7,7 @@ import { generate, parser } from 'mqtt-packet';
 import { expect, it } from 'vitest';
 import { WebSocket } from 'ws';
 import { brokerConfigSchema } from '../../broker/index.ts';
-import { brokerHealthSchema } from '../../core/wire/index.ts';
+import { brokerHealthSchema } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { cleanup, connect, itOfOneBroker, OPERATOR, startBroker, testConfig } from './support/harness.ts';

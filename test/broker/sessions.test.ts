@@ -4,7 +4,7 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { generate, type IPublishPacket, type Packet, parser } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { decodeRecord } from '../../broker/state/index.ts';
+import { decodeRecord } from '../../broker/persistence/state/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, VirtualClock } from '../../core/time/index.ts';
 import { eventually } from '../support/eventually.ts';

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { type BrokerStore, openIncarnation } from '../../broker/store/index.ts';
+import { type BrokerStore, openIncarnation } from '../../broker/persistence/journal/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { HLC_COUNTS, VirtualClock } from '../../core/time/index.ts';
@@ -75,8 +75,8 @@ describe('the store', () => {
   it('puts no checkpoint in place of the last one that the disk has taken in part only', async () => {
     const folder = await newFolder();
     const script = `
-      import { writeCheckpoint } from '${new URL('../../broker/store/checkpoint-file.ts', import.meta.url)}';
-      import { BrokerState } from '${new URL('../../broker/state/index.ts', import.meta.url)}';
+      import { writeCheckpoint } from '${new URL('../../broker/persistence/journal/checkpoint-file.ts', import.meta.url)}';
+      import { BrokerState } from '${new URL('../../broker/persistence/state/index.ts', import.meta.url)}';
       const state = new BrokerState('b', ${JSON.stringify(BOUNDS)});
       const retained = { topic: 't', payload: Buffer.alloc(100_000), qos: 1, stampMs: 1, stampBroker: 'b' };
       state.retained.merge(retained);

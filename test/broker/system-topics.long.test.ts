@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SystemTopics } from '../../broker/system-topics.ts';
-import { linkStateSchema, streamStateSchema } from '../../core/wire/index.ts';
+import { SystemTopics } from '../../broker/monitoring/system-topics.ts';
+import { linkStateSchema, streamStateSchema } from '../../core/protocol/index.ts';
 import { brokerHealth } from '../dashboards/support/mesh.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, credentials, startBroker } from './support/harness.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createFederation } from '../../broker/federation/index.ts';
-import { basicAuthHeader } from '../../core/identity/index.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePorts } from '../support/free-port.ts';
 import { ShiftedClock } from '../support/shifted-clock.ts';

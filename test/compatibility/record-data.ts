@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
-import { gatewayStatus } from '../../core/cli/gateway-api.ts';
-import { derivedPassword, issuedPassword } from '../../core/identity/index.ts';
+import { gatewayStatus } from '../../cli/clients/gateway-api.ts';
+import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { isRunning, TestMesh } from '../support/mesh.ts';
 import {

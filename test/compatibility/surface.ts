@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Registry } from 'prom-client';
 import type { z } from 'zod';
 import type * as errors from '../../core/errors/index.ts';
-import type { METRICS } from '../../core/wire/metrics.ts';
+import type { METRICS } from '../../core/protocol/metrics.ts';
 import type { fillMetrics } from '../../device-sim/summary/metrics.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { codeOf } from '../../core/errors/index.ts';
-import type { Point } from '../../core/wire/index.ts';
-import type { StoreConfig, TimeSeriesStore } from '../../gateway/store/index.ts';
+import type { Point } from '../../core/protocol/index.ts';
+import type { StoreConfig, TimeSeriesStore } from '../../gateway/outputs/index.ts';
 import { writtenStoreTests } from './written-store.ts';
 
 /** A driver and a server that it writes to. */

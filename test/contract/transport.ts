@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
-import type { GatewayIdentity, PeerDown, Transport } from '../../gateway/transport/index.ts';
+import type { GatewayIdentity, PeerDown, Transport } from '../../gateway/cluster/transport/index.ts';
 import { eventually } from '../support/eventually.ts';
 
 /** Gateways that can be told of each other. */

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { codeOf } from '../../core/errors/index.ts';
-import type { Point } from '../../core/wire/index.ts';
-import type { Rewrites, StoreConfig, TimeSeriesStore } from '../../gateway/store/index.ts';
+import type { Point } from '../../core/protocol/index.ts';
+import type { Rewrites, StoreConfig, TimeSeriesStore } from '../../gateway/outputs/index.ts';
 import { FaultyProxy } from './proxy.ts';
 
 /** Longer than a test may run. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { parseMeshTopic, parseReading } from '../../core/wire/index.ts';
+import { parseMeshTopic, parseReading } from '../../core/protocol/index.ts';
 import { type DryReading, dryRun, parseScenario } from '../../device-sim/index.ts';
 
 async function readings(seed: number, stop: object): Promise<DryReading[]> {

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { deviceMetaSchema, gapSchema } from '../../core/wire/index.ts';
+import { deviceMetaSchema, gapSchema } from '../../core/protocol/index.ts';
 import { createFleet, type Fleet, parseScenario } from '../../device-sim/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { PlainBroker } from '../support/plain-broker.ts';

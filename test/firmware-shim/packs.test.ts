@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseSenml } from '../../core/wire/index.ts';
+import { parseSenml } from '../../core/protocol/index.ts';
 import { type Item, Packer } from '../../firmware-shim/packs.ts';
 
 const NOW_MS = 1_800_000_000_000;

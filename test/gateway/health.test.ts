@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type GatewayStatus, gatewayHealthSchema, sumAccounts } from '../../core/wire/index.ts';
-import { recordPoint } from '../../gateway/buffer/index.ts';
+import { type GatewayStatus, gatewayHealthSchema, sumAccounts } from '../../core/protocol/index.ts';
 import { gatewayHealth } from '../../gateway/health.ts';
+import { recordPoint } from '../../gateway/pipeline/buffer/index.ts';
 import { clockStatus, NEW_YEAR_MS, unsynchronised } from '../support/clocks.ts';
 
 function status(time?: GatewayStatus['time']): GatewayStatus {

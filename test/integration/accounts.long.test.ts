@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { readRetained } from '../../core/accounts/index.ts';
-import { basicAuthHeader, releasePassword } from '../../core/identity/index.ts';
+import { basicAuthHeader, releasePassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice, run, TestMesh } from '../support/mesh.ts';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { gatewayShards, gatewayStatus } from '../../core/cli/gateway-api.ts';
-import type { ShardsView } from '../../core/wire/index.ts';
+import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
+import type { ShardsView } from '../../core/protocol/index.ts';
 import { cutOff, cuttable } from '../support/cut-off.ts';
 import { eventually } from '../support/eventually.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';

@@ -1,8 +1,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../core/cli/store-query.ts';
-import { basicAuthHeader } from '../../core/identity/index.ts';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { processOf } from '../support/process-of.ts';

@@ -1,4 +1,4 @@
-import { runWorld } from '../gateway/transactions/core/world.ts';
+import { runWorld } from '../gateway/cluster/transactions/core/world.ts';
 import type { RunOptions, RunResult } from './run.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { ClockMemberStatus, ClockStatus, NamedClock } from '../../core/wire/index.ts';
+import type { ClockMemberStatus, ClockStatus, NamedClock } from '../../core/protocol/index.ts';
 
 /** 2026-01-01T00:00:00Z. */
 export const NEW_YEAR_MS = 1_767_225_600_000;

@@ -1,4 +1,4 @@
-import { type LogFs, nodeLogFs } from '../../core/log/index.ts';
+import { type LogFs, nodeLogFs } from '../../core/wal/index.ts';
 
 /** The real disk, on which what is done to a path fails as long as `failureOf` names an errno for it. */
 export class FailingDisk {

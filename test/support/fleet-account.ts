@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
-import type { MeshStatus } from '../../core/cli/status.ts';
-import { queryStore } from '../../core/cli/store-query.ts';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import type { MeshStatus } from '../../cli/commands/status/status.ts';
 import { eventually } from './eventually.ts';
 import { lattice, type TestMesh } from './mesh.ts';
 

@@ -11,7 +11,7 @@ import type {
   Transaction,
   TransactionResult,
   WatchBatch,
-} from '../../gateway/coordination/index.ts';
+} from '../../gateway/cluster/coordination/index.ts';
 import {
   type Command,
   type CommandResult,
@@ -19,7 +19,7 @@ import {
   encodeRequest,
   Lessor,
   rangeIncludes,
-} from '../../gateway/coordination/state/index.ts';
+} from '../../gateway/cluster/coordination/state/index.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
 const TICK_MS = 10;

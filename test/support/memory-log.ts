@@ -1,4 +1,4 @@
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../core/log/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../core/wal/index.ts';
 
 /** A DurableLog in memory whose syncs can be held back or made to fail, to see what waits for them. */
 export class MemoryLog implements DurableLog {

@@ -7,7 +7,7 @@ import type {
   OperationResult,
   Transaction,
   TransactionResult,
-} from '../../gateway/coordination/types.ts';
+} from '../../gateway/cluster/coordination/types.ts';
 
 /** The keys of one site's group, in memory, by the words of the port; no leases, watches or history. */
 export class MemorySite {

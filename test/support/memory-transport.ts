@@ -1,6 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, HlcClock } from '../../core/time/index.ts';
-import { newCounters } from '../../gateway/transport/counters.ts';
+import { newCounters } from '../../gateway/cluster/transport/counters.ts';
 import {
   type ByteSource,
   type GatewayIdentity,
@@ -9,8 +9,8 @@ import {
   type PeerState,
   peerIdOf,
   type Transport,
-} from '../../gateway/transport/index.ts';
-import { Listeners } from '../../gateway/transport/listeners.ts';
+} from '../../gateway/cluster/transport/index.ts';
+import { Listeners } from '../../gateway/cluster/transport/listeners.ts';
 
 /** Gateways in one process. Frames take delayMs of the clock each way; cuts are one-way or both ways, and are noticed at once. */
 export class MemoryNetwork {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { type Endpoints, endpointsSchema } from '../../core/mesh/index.ts';
+import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts';
 import { freePortBase } from './free-port.ts';
 
 export const ENTRY = fileURLToPath(new URL('../../lattice.ts', import.meta.url));

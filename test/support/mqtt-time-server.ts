@@ -1,7 +1,7 @@
 import mqtt, { type MqttClient } from 'mqtt';
+import { meshFilter } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { meshFilter } from '../../core/wire/index.ts';
-import { type MeshAt, MqttAnswers } from '../../gateway/clock/devices/index.ts';
+import { type MeshAt, MqttAnswers } from '../../gateway/clock-sync/devices/index.ts';
 
 /** What a gateway does for devices over MQTT, by itself: a client of a broker that answers every question for the time. */
 export class MqttTimeServer {

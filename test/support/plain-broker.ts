@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { Aedes } from 'aedes';
-import { parseMeshTopic, parseReading, parseSenml } from '../../core/wire/index.ts';
+import { parseMeshTopic, parseReading, parseSenml } from '../../core/protocol/index.ts';
 import { freePort } from './free-port.ts';
 
 /** What a broker took for one device. */

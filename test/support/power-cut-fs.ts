@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { LogFile, LogFs } from '../../core/log/index.ts';
 import type { Random } from '../../core/random/index.ts';
+import type { LogFile, LogFs } from '../../core/wal/index.ts';
 
 /*
  * A disk in memory that keeps a journal of what was asked of it, so that a test can cut the power after any step and see

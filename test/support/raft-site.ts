@@ -2,12 +2,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import type { LogFs } from '../../core/log/index.ts';
 import { seededRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { GroupNode, type GroupNodeOptions } from '../../gateway/consensus/index.ts';
-import { GroupMachine, RaftCoordinator } from '../../gateway/coordination/drivers/raft/index.ts';
-import { TcpTransport } from '../../gateway/transport/index.ts';
+import type { LogFs } from '../../core/wal/index.ts';
+import { GroupNode, type GroupNodeOptions } from '../../gateway/cluster/consensus/index.ts';
+import { GroupMachine, RaftCoordinator } from '../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { TcpTransport } from '../../gateway/cluster/transport/index.ts';
 import { eventually } from './eventually.ts';
 import { ShiftedClock } from './shifted-clock.ts';
 

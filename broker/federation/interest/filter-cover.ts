@@ -1,5 +1,5 @@
-import { parseShareFilter } from '../../../core/wire/index.ts';
-import { FilterTree } from '../../filters/index.ts';
+import { parseShareFilter } from '../../../core/protocol/index.ts';
+import { FilterTree } from '../../topic-filters/index.ts';
 import { isPrivate } from '../private-topics.ts';
 
 /** Difference between two sets of filters. */

@@ -1,5 +1,5 @@
-import { parseShareFilter, shardOfTopic, shardTopic } from '../../../core/wire/index.ts';
-import { FilterTree } from '../../filters/index.ts';
+import { parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
+import { FilterTree } from '../../topic-filters/index.ts';
 
 /** Who wants a topic. */
 export interface TopicRoute {

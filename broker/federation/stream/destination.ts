@@ -1,4 +1,4 @@
-import type { LogCursor } from '../../../core/log/index.ts';
+import type { LogCursor } from '../../../core/wal/index.ts';
 
 export interface DestinationOptions {
   node: string;

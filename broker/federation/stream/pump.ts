@@ -1,5 +1,5 @@
-import type { DurableLog } from '../../../core/log/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
+import type { DurableLog } from '../../../core/wal/index.ts';
 
 export interface PumpOptions {
   journal: DurableLog;

@@ -1,6 +1,6 @@
 import { createHmac, hkdfSync } from 'node:crypto';
+import { equalSecrets } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { equalSecrets } from '../../../core/identity/index.ts';
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
 import { LINK_PROTOCOL_VERSION, linkProtocolError } from './protocol.ts';
 

@@ -1,8 +1,8 @@
 import { connect, type MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
-import { readPublishes } from '../../../core/mqtt/index.ts';
+import { readPublishes } from '../../../core/net/mqtt/index.ts';
+import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { meshFilter, type TopicKind } from '../../../core/wire/index.ts';
 
 /** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'deadletter', 'removed'];

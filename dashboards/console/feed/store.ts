@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { HttpClient, queryOnce } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { MEASUREMENTS } from '../../../core/wire/index.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;

@@ -13,7 +13,7 @@ export interface Asset {
 }
 
 const WEB_DIR = fileURLToPath(new URL('../web/', import.meta.url));
-const METRICS_FILE = fileURLToPath(new URL('../../../core/wire/metrics.ts', import.meta.url));
+const METRICS_FILE = fileURLToPath(new URL('../../../core/protocol/metrics.ts', import.meta.url));
 
 const CONTENT_TYPES: Record<string, string> = {
   '.html': 'text/html; charset=utf-8',
@@ -35,7 +35,7 @@ export function loadAssets(): Map<string, Asset> {
     if (extname(name) in CONTENT_TYPES) assets.set(`/${name}`, readAsset(join(WEB_DIR, name)));
   }
   // The page shows units out of the one metric table.
-  assets.set('/core/wire/metrics.ts', readAsset(METRICS_FILE));
+  assets.set('/core/protocol/metrics.ts', readAsset(METRICS_FILE));
   const uplot = dirname(createRequire(import.meta.url).resolve('uplot'));
   assets.set('/vendor/uplot.js', readAsset(join(uplot, 'uPlot.esm.js')));
   assets.set('/vendor/uplot.css', readAsset(join(uplot, 'uPlot.min.css')));

@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
+import { type Authenticator, equalSecrets, parseBasicAuth } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type Authenticator, equalSecrets, parseBasicAuth } from '../../../core/identity/index.ts';
 import type { Sessions } from './sessions.ts';
 
 /** Devices and gateways have accounts too, but no business here. */

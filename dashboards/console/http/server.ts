@@ -2,8 +2,8 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { isMeshName, isMetricName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { isMeshName, isMetricName } from '../../../core/wire/index.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import type { ApiFault, History, MeshSnapshot } from '../model/types.ts';

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
-import { type Account, derivedPassword, equalSecrets } from '../../../core/identity/index.ts';
+import { type Account, derivedPassword, equalSecrets } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
 const SESSION_MS = 12 * 3_600_000;

@@ -1,4 +1,4 @@
-import type { DeadLetter } from '../../../core/wire/index.ts';
+import type { DeadLetter } from '../../../core/protocol/index.ts';
 import type { DeadLetterRow } from './types.ts';
 
 /** Older ones go; the total goes on counting. */

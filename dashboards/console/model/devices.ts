@@ -1,4 +1,4 @@
-import { type DeviceMeta, type MetricValue, type Reading, valuesOf } from '../../../core/wire/index.ts';
+import { type DeviceMeta, type MetricValue, type Reading, valuesOf } from '../../../core/protocol/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceShow, DeviceState } from './types.ts';

@@ -12,7 +12,7 @@ import {
   parseMeshTopic,
   parseReading,
   type ReadingAccount,
-} from '../../../core/wire/index.ts';
+} from '../../../core/protocol/index.ts';
 import { DeadLetterList } from './dead-letters.ts';
 import { DeviceTable, type Instant } from './devices.ts';
 import { Overdue } from './overdue.ts';

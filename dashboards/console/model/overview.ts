@@ -1,4 +1,4 @@
-import type { ClockFault, ReadingAccount } from '../../../core/wire/index.ts';
+import type { ClockFault, ReadingAccount } from '../../../core/protocol/index.ts';
 import type { AccountRow, GatewayRow, Overview } from './types.ts';
 
 /** The account of the whole mesh, as its gateways told it last. `overdue` comes from the course of the sums. */

@@ -1,4 +1,10 @@
-import { clockFaults, clockRows, masterOf, type NamedClock, timeReferenceSchema } from '../../../core/wire/index.ts';
+import {
+  clockFaults,
+  clockRows,
+  masterOf,
+  type NamedClock,
+  timeReferenceSchema,
+} from '../../../core/protocol/index.ts';
 import type { TimeOverview } from './types.ts';
 
 /** How the clocks of the gateways that answer go; null when none takes part in the time of the mesh. */

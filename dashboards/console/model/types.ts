@@ -4,7 +4,7 @@ import type {
   ClockRow,
   ReadingAccount,
   TimeReferenceStatus,
-} from '../../../core/wire/index.ts';
+} from '../../../core/protocol/index.ts';
 
 /**
  * What the console's server tells the page: plain JSON, the same types on both sides. Durations and ages are in the unit

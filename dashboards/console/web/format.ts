@@ -1,4 +1,4 @@
-import { type Metric, metricOf } from '../../../core/wire/metrics.ts';
+import { type Metric, metricOf } from '../../../core/protocol/metrics.ts';
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 

@@ -1,4 +1,4 @@
-import { MEASUREMENTS } from '../../../core/wire/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { board, storeVariable } from '../board.ts';
 import { chart, stat, table, texts } from '../panels.ts';
 

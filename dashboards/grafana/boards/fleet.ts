@@ -1,4 +1,4 @@
-import { MEASUREMENTS, METRICS } from '../../../core/wire/index.ts';
+import { MEASUREMENTS, METRICS } from '../../../core/protocol/index.ts';
 import { board, storeVariable } from '../board.ts';
 import { chart, stat, table } from '../panels.ts';
 

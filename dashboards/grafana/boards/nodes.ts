@@ -1,4 +1,4 @@
-import { type BrokerHealth, MEASUREMENTS } from '../../../core/wire/index.ts';
+import { type BrokerHealth, MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { board, storeVariable } from '../board.ts';
 import { type GatewayField, nodePanels } from '../node-panels.ts';
 

@@ -1,4 +1,4 @@
-import { MEASUREMENTS } from '../../../core/wire/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { board, storeVariable } from '../board.ts';
 import { type GatewayField, nodePanels } from '../node-panels.ts';
 import { chart } from '../panels.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { bytes } from '../../../core/cli/output.ts';
+import { bytes } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 
 /** Columns that lsblk of util-linux 2.33 and newer has. */

@@ -1,11 +1,11 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isMeshName } from '../../../core/wire/index.ts';
-import { REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../coordination/drivers/http/index.ts';
-import type { CallOptions, KeyRange, ReadOptions } from '../../coordination/index.ts';
-import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from '../../coordination/state/index.ts';
-import { addressSchema } from '../../transport/index.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
+import { REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
+import type { CallOptions, KeyRange, ReadOptions } from '../../cluster/coordination/index.ts';
+import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from '../../cluster/coordination/state/index.ts';
+import { addressSchema } from '../../cluster/transport/index.ts';
 import { checked } from './answers.ts';
 
 const whole = z.coerce.number().int().min(0);

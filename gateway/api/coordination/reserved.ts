@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { KeyRange, Transaction } from '../../coordination/index.ts';
+import type { KeyRange, Transaction } from '../../cluster/coordination/index.ts';
 
 /** The mesh's own keys: the ledger, disks, jobs, the configuration of the fleet, transactions. */
 const RESERVED_PREFIX = 'lattice/';

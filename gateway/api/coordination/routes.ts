@@ -1,11 +1,7 @@
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { AgreementStatus } from '../../../core/wire/index.ts';
-import type { Agreement } from '../../agreement/index.ts';
-import { ENTRY_HEADER } from '../../coordination/drivers/http/index.ts';
-import type { CallOptions, Coordinator } from '../../coordination/index.ts';
-import { transactionSchema } from '../../coordination/state/index.ts';
 import {
   type Act,
   checkedAppend,
@@ -13,7 +9,11 @@ import {
   type LedgerAuthor,
   ledgeredTransaction,
   ledgerLines,
-} from '../../ledger/index.ts';
+} from '../../cluster/audit-log/index.ts';
+import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import { ENTRY_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
+import type { CallOptions, Coordinator } from '../../cluster/coordination/index.ts';
+import { transactionSchema } from '../../cluster/coordination/state/index.ts';
 import { answerErrors, checked } from './answers.ts';
 import {
   callHeaders,

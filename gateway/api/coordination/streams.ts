@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { HEARTBEAT_MS, type WatchLine } from '../../coordination/drivers/http/index.ts';
-import type { Coordinator, KeyRange } from '../../coordination/index.ts';
+import { HEARTBEAT_MS, type WatchLine } from '../../cluster/coordination/drivers/http/index.ts';
+import type { Coordinator, KeyRange } from '../../cluster/coordination/index.ts';
 import { describeError } from './answers.ts';
 
 /** Values as NDJSON. What is not read is not asked for. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectAsync } from 'mqtt';
 import { stringify } from 'yaml';
-import { hashPassword } from '../../../core/identity/index.ts';
+import { hashPassword } from '../../../core/auth/index.ts';
 import { BROKER_SEMI_SPACE_MIB, Supervised } from '../../../core/process/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { endWithParent } from '../processes.ts';

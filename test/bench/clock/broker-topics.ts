@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
-import { derivedPassword } from '../../../core/identity/index.ts';
+import { derivedPassword } from '../../../core/auth/index.ts';
+import { meshTopic } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { meshTopic } from '../../../core/wire/index.ts';
-import type { TimeTopics } from '../../../gateway/clock/index.ts';
-import { MeshClient } from '../../../gateway/ingest/index.ts';
-import { GatewayTopics } from '../../../gateway/time-topics.ts';
+import type { TimeTopics } from '../../../gateway/clock-sync/index.ts';
+import { GatewayTopics } from '../../../gateway/clock-sync/time-topics.ts';
+import { MeshClient } from '../../../gateway/pipeline/ingest/index.ts';
 import { SITE, SITE_KEY } from './member-spec.ts';
 
 /** A gateway's connection to its broker, as it has it for readings, for messages about time alone. Resolves when it is subscribed. */

@@ -1,4 +1,4 @@
-import type { MeshReading } from '../../../gateway/clock/index.ts';
+import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 
 export const SITE = 'bench';
 export const SITE_KEY = 'the site key of a benchmark';

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { seededRandom, systemRandom } from '../../../core/random/index.ts';
 import { delay, repeat } from '../../../core/time/index.ts';
-import { ClockService, clockConfigSchema, type TimeTopics } from '../../../gateway/clock/index.ts';
-import { NtpServer } from '../../../gateway/clock/ntp/index.ts';
-import { TcpTransport } from '../../../gateway/transport/index.ts';
+import { ClockService, clockConfigSchema, type TimeTopics } from '../../../gateway/clock-sync/index.ts';
+import { NtpServer } from '../../../gateway/clock-sync/ntp/index.ts';
+import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
 import { type FromMember, type MemberSpec, SITE, SITE_KEY, type ToMember } from './member-spec.ts';
 import { Sampler } from './sampler.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MeshReading } from '../../../gateway/clock/index.ts';
+import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { Sampler } from './sampler.ts';
 
 describe('a sampler of a mesh clock', () => {

@@ -1,5 +1,5 @@
-import { SLEW_DEFAULTS } from '../../../core/mesh-time/index.ts';
-import type { MeshReading } from '../../../gateway/clock/index.ts';
+import { SLEW_DEFAULTS } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { type ClockFaults, SAMPLE_MS, type Sample } from './member-spec.ts';
 
 /** Doubles of today's time in ms are a quarter of a microsecond apart. */

@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AgreementStatus } from '../../../core/wire/index.ts';
-import type { Agreement } from '../../../gateway/agreement/index.ts';
-import type { Coordinator } from '../../../gateway/coordination/index.ts';
-import type { Transport } from '../../../gateway/transport/index.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
+import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 
 type LeadershipListener = (fencingToken: number | undefined) => void;
 

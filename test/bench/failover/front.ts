@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { GroupNode } from '../../../gateway/consensus/index.ts';
-import type { Coordinator } from '../../../gateway/coordination/index.ts';
+import type { GroupNode } from '../../../gateway/cluster/consensus/index.ts';
+import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 
 /**
  * The two calls of etcd's JSON gateway that the benchmarks make, answered by one of our members, so that one client drives both.

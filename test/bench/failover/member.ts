@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { systemRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { GroupNode } from '../../../gateway/consensus/index.ts';
-import { GroupMachine, RaftCoordinator } from '../../../gateway/coordination/drivers/raft/index.ts';
-import { TcpTransport } from '../../../gateway/transport/index.ts';
+import { GroupNode } from '../../../gateway/cluster/consensus/index.ts';
+import { GroupMachine, RaftCoordinator } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
 import { blockHalfOfTheTime } from './blocked.ts';
 import { listenAsEtcd } from './front.ts';
 import type { MemberSpec } from './member-spec.ts';

@@ -1,4 +1,4 @@
-import { queryStore } from '../../../core/cli/store-query.ts';
+import { queryStore } from '../../../cli/clients/store-query.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Store } from './side.ts';
 

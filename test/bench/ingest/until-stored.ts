@@ -1,8 +1,8 @@
 import { connectAsync } from 'mqtt';
-import { queryStore } from '../../../core/cli/store-query.ts';
-import { SITE } from '../../../core/mesh/index.ts';
+import { queryStore } from '../../../cli/clients/store-query.ts';
+import { SITE } from '../../../core/local-mesh/index.ts';
+import { encodeReading, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { encodeReading, meshTopic } from '../../../core/wire/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { Side } from './side.ts';
 

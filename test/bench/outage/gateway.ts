@@ -1,14 +1,14 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import pino from 'pino';
-import { openLog } from '../../../core/log/index.ts';
 import { systemRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { encodeRecord, logOptionsOf } from '../../../gateway/buffer/index.ts';
+import { openLog } from '../../../core/wal/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/config.ts';
-import { KeptLetters } from '../../../gateway/dead-letters/index.ts';
-import { recover } from '../../../gateway/progress/index.ts';
-import { createStore } from '../../../gateway/store/index.ts';
+import { createStore } from '../../../gateway/outputs/index.ts';
+import { encodeRecord, logOptionsOf } from '../../../gateway/pipeline/buffer/index.ts';
+import { recover } from '../../../gateway/pipeline/checkpoint/index.ts';
+import { KeptLetters } from '../../../gateway/pipeline/dead-letters/index.ts';
 import { Readings } from '../../../gateway/wiring/index.ts';
 
 /* The part of a gateway that copies its buffer to the store, with a buffer that is full of readings. A process of its own for its memory's sake. */

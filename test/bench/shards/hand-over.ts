@@ -1,6 +1,6 @@
-import { gatewayShards, gatewayStatus } from '../../../core/cli/gateway-api.ts';
-import { queryStore } from '../../../core/cli/store-query.ts';
-import { type ShardsView, shardOf } from '../../../core/wire/index.ts';
+import { gatewayShards, gatewayStatus } from '../../../cli/clients/gateway-api.ts';
+import { queryStore } from '../../../cli/clients/store-query.ts';
+import { type ShardsView, shardOf } from '../../../core/protocol/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { processOf } from '../../support/process-of.ts';
 

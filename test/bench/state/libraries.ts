@@ -1,8 +1,8 @@
 import * as automerge from '@automerge/automerge';
 import { LoroDoc, LoroMap, type VersionVector } from 'loro-crdt';
 import * as Y from 'yjs';
-import { State } from '../../../gateway/state/core/index.ts';
-import { decodeMessage, encodeMessage } from '../../../gateway/state/sync/index.ts';
+import { State } from '../../../gateway/cluster/crdt/core/index.ts';
+import { decodeMessage, encodeMessage } from '../../../gateway/cluster/crdt/sync/index.ts';
 import type { Update } from './workload.ts';
 
 /** A replica of a library's, as the benchmark drives it. */

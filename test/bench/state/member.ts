@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import pino from 'pino';
 import { systemRandom } from '../../../core/random/index.ts';
 import { HlcClock, systemClock } from '../../../core/time/index.ts';
-import { GatewayLink } from '../../../gateway/fleet-state/gateway-link.ts';
-import { SharedState } from '../../../gateway/state/index.ts';
-import { TcpTransport } from '../../../gateway/transport/index.ts';
+import { SharedState } from '../../../gateway/cluster/crdt/index.ts';
+import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
+import { GatewayLink } from '../../../gateway/devices/live-state/gateway-link.ts';
 import { apart, initial } from './workload.ts';
 
 export interface MemberSpec {

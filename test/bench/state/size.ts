@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import pino from 'pino';
 import { systemRandom } from '../../../core/random/index.ts';
 import { HlcClock, systemClock } from '../../../core/time/index.ts';
-import { SharedState } from '../../../gateway/state/index.ts';
+import { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { percentile } from '../figures.ts';
 
 export interface SizeResult {

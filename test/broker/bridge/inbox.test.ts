@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { bridgesSchema } from '../../../broker/bridge/config.ts';
 import { Inbox, type InMessage } from '../../../broker/bridge/inbox.ts';
 import { EchoMemory, LoopBreaker } from '../../../broker/bridge/loop-guard.ts';
 import { BridgeCounters, type BridgePort } from '../../../broker/bridge/port.ts';
 import { Routes } from '../../../broker/bridge/routes.ts';
+import { bridgesSchema } from '../../../broker/config/bridge.ts';
 
 const MESSAGE: InMessage = { topic: 'far/a', payload: Buffer.from('on'), qos: 1, retain: false, path: [] };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { bridgesSchema } from '../../../broker/bridge/config.ts';
 import { Routes } from '../../../broker/bridge/routes.ts';
+import { bridgesSchema } from '../../../broker/config/bridge.ts';
 
 const URL = 'mqtt://127.0.0.1:1883';
 

@@ -4,7 +4,7 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { brokerHealthSchema, linkGapSchema, meshTopic } from '../../../core/wire/index.ts';
+import { brokerHealthSchema, linkGapSchema, meshTopic } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { cleanup, connect, OPERATOR, SITE } from '../support/harness.ts';
 import { type BrokerProcess, startProcess } from '../support/process.ts';

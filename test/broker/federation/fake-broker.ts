@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../../../broker/federation/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type DurableLog, openLog } from '../../../core/log/index.ts';
+import { filterMatches, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { filterMatches, shardOfTopic, shardTopic } from '../../../core/wire/index.ts';
+import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 
 interface StoredMessage extends Omit<FederatedMessage, 'payload'> {
   /** Latin-1, so that bytes of every value come back. */

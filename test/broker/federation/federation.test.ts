@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { shardOfTopic } from '../../../core/wire/index.ts';
+import { shardOfTopic } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { drained, interestKnown, linkOf, newBench, pair } from './mesh.ts';
 

@@ -4,7 +4,7 @@ import {
   derivedPassword,
   encodeAccount,
   issuedPassword,
-} from '../../../core/identity/index.ts';
+} from '../../../core/auth/index.ts';
 import { connect, SITE_KEY } from './harness.ts';
 
 /** Revokes the device's passwords up to issue 1, and returns the password of a card flashed afterwards. */

@@ -4,7 +4,7 @@ import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { pino } from 'pino';
 import { it, onTestFinished } from 'vitest';
 import { type Broker, type BrokerDeps, brokerConfigSchema, createBroker } from '../../../broker/index.ts';
-import { type Account, derivedPassword, hashPassword } from '../../../core/identity/index.ts';
+import { type Account, derivedPassword, hashPassword } from '../../../core/auth/index.ts';
 import { systemRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';

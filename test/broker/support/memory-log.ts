@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord } from '../../../core/log/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord } from '../../../core/wal/index.ts';
 
 /** A log in memory. `held` keeps appends from being synced until release(); `failWith` refuses them. */
 export class MemoryLog implements DurableLog {

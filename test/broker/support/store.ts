@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
-import { BrokerStore, type StoreOptions } from '../../../broker/store/index.ts';
-import type { DurableLog } from '../../../core/log/index.ts';
+import { BrokerStore, type StoreOptions } from '../../../broker/persistence/journal/index.ts';
 import { HlcClock, systemClock } from '../../../core/time/index.ts';
+import type { DurableLog } from '../../../core/wal/index.ts';
 import { MemoryLog } from './memory-log.ts';
 
 export const BOUNDS = {

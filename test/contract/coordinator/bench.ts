@@ -1,5 +1,5 @@
 import { codeOf, type ErrorCode } from '../../../core/errors/index.ts';
-import type { Coordinator, KeyRange, WatchBatch } from '../../../gateway/coordination/index.ts';
+import type { Coordinator, KeyRange, WatchBatch } from '../../../gateway/cluster/coordination/index.ts';
 
 /** A store and its clients. */
 export interface CoordinatorCluster {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Compare, Coordinator, Operation } from '../../../gateway/coordination/index.ts';
+import type { Compare, Coordinator, Operation } from '../../../gateway/cluster/coordination/index.ts';
 import type { Bench } from './bench.ts';
 
 export function transactionsContract(bench: Bench): void {

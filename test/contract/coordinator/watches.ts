@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { WatchBatch } from '../../../gateway/coordination/index.ts';
+import type { WatchBatch } from '../../../gateway/cluster/coordination/index.ts';
 import type { Bench } from './bench.ts';
 
 export function watchesContract(bench: Bench): void {

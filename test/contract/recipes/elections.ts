@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../core/errors/index.ts';
-import { Election, type Leader } from '../../../gateway/coordination/index.ts';
+import { Election, type Leader } from '../../../gateway/cluster/coordination/index.ts';
 import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';
 
 export function electionsContract(bench: RecipeBench): void {

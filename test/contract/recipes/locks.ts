@@ -8,7 +8,7 @@ import {
   lockPrefix,
   type Session,
   type TokenStore,
-} from '../../../gateway/coordination/index.ts';
+} from '../../../gateway/cluster/coordination/index.ts';
 import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';
 
 export function locksContract(bench: RecipeBench): void {

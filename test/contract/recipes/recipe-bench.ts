@@ -1,6 +1,6 @@
 import { seededRandom } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { type Coordinator, type RecipeDeps, Session } from '../../../gateway/coordination/index.ts';
+import { type Coordinator, type RecipeDeps, Session } from '../../../gateway/cluster/coordination/index.ts';
 import { Bench, type CoordinatorCluster } from '../coordinator/bench.ts';
 
 export interface RecipeCluster extends CoordinatorCluster {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { followAccounts } from '../../../core/accounts/index.ts';
-import { AccountDirectory, accountTopic } from '../../../core/identity/index.ts';
+import { AccountDirectory, accountTopic } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { removeDevice } from '../../broker/support/accounts.ts';
 import { connect, SITE_KEY, startBroker } from '../../broker/support/harness.ts';

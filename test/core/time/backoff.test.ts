@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ConnectGate } from '../../../core/device-link/index.ts';
+import { ConnectGate } from '../../../core/device/link/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { BACKOFF, backoffMs } from '../../../core/time/index.ts';
 

@@ -1,6 +1,6 @@
 import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { basicAuthHeader, derivedPassword } from '../../../core/identity/index.ts';
+import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
 import { Sessions } from '../../../dashboards/console/http/sessions.ts';

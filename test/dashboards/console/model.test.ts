@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
 import {
   deadLetter,
   type GatewayStatus,
   meshTopic,
   type ReadingAccount,
   type TopicKind,
-} from '../../../core/wire/index.ts';
+} from '../../../core/protocol/index.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
 import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
 import { type MeshEvent, MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { CounterRate, RateMeter } from '../../../dashboards/console/model/rates.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type BrokerHealth, deadLetter, meshTopic } from '../../../core/wire/index.ts';
+import { type BrokerHealth, deadLetter, meshTopic } from '../../../core/protocol/index.ts';
 import { clockStatus, meshClocks, unsynchronised } from '../../support/clocks.ts';
 import { eventually } from '../../support/eventually.ts';
 import { describeWithPeers } from '../../support/peers.ts';

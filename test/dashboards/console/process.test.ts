@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { basicAuthHeader, derivedPassword } from '../../../core/identity/index.ts';
+import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import type { ChildMessage } from '../../../core/process/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { History } from '../../../dashboards/console/model/types.ts';
-import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
-import { createStore, storeTargetSchema } from '../../../gateway/store/index.ts';
+import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { ACCESS_TOKEN, fleetOf, historyOf } from '../support/fleet.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 

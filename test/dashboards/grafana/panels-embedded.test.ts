@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe } from 'vitest';
-import { derivedPassword } from '../../../core/identity/index.ts';
+import { derivedPassword } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { type StoreService, startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
-import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/store/index.ts';
+import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 import { everyPanelHasData } from '../support/panel-suite.ts';
 

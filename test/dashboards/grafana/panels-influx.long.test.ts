@@ -1,8 +1,8 @@
 import { afterAll, beforeAll } from 'vitest';
 import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { InfluxStore } from '../../../gateway/store/influx/index.ts';
-import type { TimeSeriesStore } from '../../../gateway/store/types.ts';
+import { InfluxStore } from '../../../gateway/outputs/influx/index.ts';
+import type { TimeSeriesStore } from '../../../gateway/outputs/types.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Influxd, startInfluxd } from '../support/influxd.ts';
 import { everyPanelHasData } from '../support/panel-suite.ts';

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { derivedPassword } from '../../../core/identity/index.ts';
+import { derivedPassword } from '../../../core/auth/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { MEASUREMENTS } from '../../../core/wire/index.ts';
 import { fleet } from '../../../dashboards/grafana/boards/fleet.ts';
 import { queriesOf } from '../../../dashboards/grafana/check.ts';
-import { startStore, storeConfigSchema } from '../../../gateway/store/embedded/index.ts';
-import { createStore, storeTargetSchema } from '../../../gateway/store/index.ts';
+import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
+import { startStore, storeConfigSchema } from '../../../store/index.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 
 /** Twenty seconds into a minute. */

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
-import { hashPassword } from '../../../core/identity/index.ts';
+import { hashPassword } from '../../../core/auth/index.ts';
+import { encodeReading, meshTopic, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { encodeReading, meshTopic, type Point, ReadingPoint, storedMetrics } from '../../../core/wire/index.ts';
 import { type ConsoleConfig, consoleConfigSchema, startConsole } from '../../../dashboards/console/index.ts';
 import { SITE, SITE_KEY, type TestBroker, type TestGateway } from './mesh.ts';
 

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { Aedes } from 'aedes';
-import { basicAuthHeader, derivedPassword } from '../../../core/identity/index.ts';
-import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../../core/wire/index.ts';
+import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
+import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../../core/protocol/index.ts';
 
 export const SITE = 'home';
 export const SITE_KEY = 'a-site-key-for-tests-only';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkPanels } from '../../../dashboards/grafana/index.ts';
-import type { TimeSeriesStore } from '../../../gateway/store/types.ts';
+import type { TimeSeriesStore } from '../../../gateway/outputs/types.ts';
 import { meshPoints } from './points.ts';
 
 const SPAN_MS = 10 * 60_000;

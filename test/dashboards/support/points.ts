@@ -1,5 +1,5 @@
-import { type GatewayHealth, HEALTH_INTERVAL_MS, type Point } from '../../../core/wire/index.ts';
-import { recordPoint } from '../../../gateway/buffer/index.ts';
+import { type GatewayHealth, HEALTH_INTERVAL_MS, type Point } from '../../../core/protocol/index.ts';
+import { recordPoint } from '../../../gateway/pipeline/buffer/index.ts';
 import { fleetOf, historyOf } from './fleet.ts';
 import { brokerHealth, SITE } from './mesh.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseMeshTopic, parseReading, type Reading } from '../../../core/wire/index.ts';
+import { parseMeshTopic, parseReading, type Reading } from '../../../core/protocol/index.ts';
 import { dryRun, parseScenario, type Truth } from '../../../device-sim/index.ts';
 
 interface Run {

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseReading } from '../../../core/wire/index.ts';
+import { parseReading } from '../../../core/protocol/index.ts';
 import { dryRun, parseScenario } from '../../../device-sim/index.ts';
 
 describe('the replay of a CSV file', () => {

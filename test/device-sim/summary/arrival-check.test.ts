@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { encodeReading, meshTopic } from '../../../core/wire/index.ts';
+import { encodeReading, meshTopic } from '../../../core/protocol/index.ts';
 import { ArrivalCheck, exceededBudgets, FleetStats } from '../../../device-sim/summary/index.ts';
 
 function fixture() {

@@ -1,10 +1,10 @@
 import type { z } from 'zod';
-import { brokerConfigSchema } from '../../../broker/config.ts';
+import { brokerConfigSchema } from '../../../broker/config/config.ts';
 import { consoleConfigSchema } from '../../../dashboards/console/config.ts';
 import { scenarioSchema } from '../../../device-sim/scenario.ts';
 import { shimConfigSchema } from '../../../firmware-shim/config.ts';
 import { gatewayConfigSchema } from '../../../gateway/config.ts';
-import { storeConfigSchema } from '../../../gateway/store/embedded/config.ts';
+import { storeConfigSchema } from '../../../store/config.ts';
 import { code, linkTo, page, requireNone, table } from './page.ts';
 import { type Field, fieldsOf, jsonSchemaOf, typeOf } from './schema.ts';
 

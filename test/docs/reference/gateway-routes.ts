@@ -1,12 +1,14 @@
 import { z } from 'zod';
-import { manifestSchema, releaseSchema } from '../../../core/artifacts/manifest.ts';
+import { pageSchema as deadLetterPage } from '../../../cli/commands/dead-letter/dead-letters.ts';
+import { manifestSchema, releaseSchema } from '../../../core/device/artifacts/manifest.ts';
 import {
   clockStatusSchema,
   gatewayStatusSchema,
   shardsViewSchema,
   timeTargetSchema,
-} from '../../../core/wire/index.ts';
-import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/wire/shadow/document.ts';
+} from '../../../core/protocol/index.ts';
+import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/protocol/shadow/document.ts';
+import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { lackingSchema } from '../../../gateway/api/artifacts.ts';
 import * as requests from '../../../gateway/api/coordination/requests.ts';
 import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
@@ -16,17 +18,15 @@ import { requestSchema as rolloutRequest } from '../../../gateway/api/rollouts.t
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
 import { settlementSchema } from '../../../gateway/api/shadows.ts';
 import { weightSchema } from '../../../gateway/api/shards.ts';
-import type { CopiesReport } from '../../../gateway/artifacts/artifacts.ts';
-import { pageSchema as deadLetterPage } from '../../../gateway/cli/dead-letters.ts';
-import * as wire from '../../../gateway/coordination/drivers/http/wire.ts';
-import { transactionSchema } from '../../../gateway/coordination/state/commands.ts';
-import type { ReplayResult } from '../../../gateway/dead-letters/replay.ts';
-import { desiredSchema } from '../../../gateway/fleet/desired.ts';
-import { jobsViewSchema } from '../../../gateway/jobs/view.ts';
-import type { Answer } from '../../../gateway/queries/answer.ts';
-import type { DeviceEntry } from '../../../gateway/registry/device-registry.ts';
-import type { RolloutView } from '../../../gateway/rollouts/rollouts.ts';
-import type { RolledOut } from '../../../gateway/sites/roll-out.ts';
+import * as wire from '../../../gateway/cluster/coordination/drivers/http/wire.ts';
+import { transactionSchema } from '../../../gateway/cluster/coordination/state/commands.ts';
+import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.ts';
+import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
+import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/device-registry.ts';
+import type { RolloutView } from '../../../gateway/devices/rollouts/rollouts.ts';
+import { jobsViewSchema } from '../../../gateway/jobs/scheduler/view.ts';
+import type { ReplayResult } from '../../../gateway/pipeline/dead-letters/replay.ts';
 import { type Api, METRICS_ROUTE, outline } from './api.ts';
 
 const object = z.object({});

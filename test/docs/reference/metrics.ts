@@ -1,13 +1,13 @@
 import { Registry } from 'prom-client';
-import { fillMetrics as fillBrokerMetrics } from '../../../broker/metrics/metrics.ts';
+import { fillMetrics as fillBrokerMetrics } from '../../../broker/monitoring/metrics/metrics.ts';
 import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metrics.ts';
-import { Alerts } from '../../../gateway/anomalies/alerts.ts';
-import { anomaliesConfigSchema } from '../../../gateway/anomalies/config.ts';
+import { Alerts } from '../../../gateway/analytics/anomalies/alerts.ts';
+import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/config.ts';
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
 import { fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
 import { fillHlcMetrics } from '../../../gateway/api/time-metrics.ts';
-import { fillArtifactMetrics } from '../../../gateway/artifacts/metrics.ts';
-import { fillJobMetrics } from '../../../gateway/jobs/metrics.ts';
+import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
+import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
 import { code, page, requireNone, table } from './page.ts';
 
 type Fill = (registry: Registry, first: never, second: never) => void;

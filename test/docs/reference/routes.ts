@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { FENCE_HEADER } from '../../../core/wire/fence.ts';
+import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import type { ApiFault, DeviceList, History, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
-import type { Upkeep } from '../../../gateway/store/embedded/engine/types.ts';
-import * as group from '../../../gateway/store/embedded/group/requests.ts';
+import type { Upkeep } from '../../../store/engine/types.ts';
+import * as group from '../../../store/group/requests.ts';
 import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from './api.ts';
 import { GATEWAY } from './gateway-routes.ts';
 

@@ -8,7 +8,7 @@ import { parse, stringify } from 'yaml';
 import { systemClock } from '../../../core/time/index.ts';
 import { makePayload } from '../../../firmware-shim/flash/payload.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
-import type { MeshAt } from '../../../gateway/clock/devices/index.ts';
+import type { MeshAt } from '../../../gateway/clock-sync/devices/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { MqttTimeServer } from '../../support/mqtt-time-server.ts';
 import { describeWithPeers } from '../../support/peers.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { loadSecrets, saveEndpoints } from '../../../core/mesh/index.ts';
+import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { identitiesOf } from '../../../firmware-shim/flash/settings.ts';
 
 const prompter = { ask: async () => '', secret: async () => '', close() {} };

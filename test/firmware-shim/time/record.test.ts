@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseReading } from '../../../core/wire/index.ts';
+import { parseReading } from '../../../core/protocol/index.ts';
 import {
   asItStands,
   encodeRecord,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FollowedClock } from '../../../core/mesh-clock/index.ts';
+import { FollowedClock } from '../../../core/clock-sync/mesh-clock/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { encodeRecord } from '../../../firmware-shim/time/record.ts';

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { chunkHash } from '../../../core/artifacts/index.ts';
-import { runningVersion, stepUpdate, type UpdateEvent } from '../../../core/updates/index.ts';
+import { chunkHash } from '../../../core/device/artifacts/index.ts';
+import { runningVersion, stepUpdate, type UpdateEvent } from '../../../core/device/updates/index.ts';
 import { bundleShim } from '../../../firmware-shim/flash/shim-bundle.ts';
 import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts';
 import { cleanup, SITE, SITE_KEY } from '../../broker/support/harness.ts';
-import { UpdatingSite } from '../../gateway/rollouts/updating-site.ts';
+import { UpdatingSite } from '../../gateway/devices/rollouts/updating-site.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ENTRY, run } from '../../support/mesh.ts';
 

@@ -1,8 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { basicAuthHeader } from '../../../core/identity/index.ts';
+import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { beginLedger, createSigningKey, HEAD_KEY, ledgeredTransaction } from '../../../gateway/ledger/index.ts';
-import { HttpSite, OPERATOR, READER } from '../coordination/http-cluster.ts';
+import {
+  beginLedger,
+  createSigningKey,
+  HEAD_KEY,
+  ledgeredTransaction,
+} from '../../../gateway/cluster/audit-log/index.ts';
+import { HttpSite, OPERATOR, READER } from '../cluster/coordination/http-cluster.ts';
 
 let site: HttpSite;
 beforeAll(async () => {

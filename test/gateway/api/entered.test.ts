@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { basicAuthHeader } from '../../../core/identity/index.ts';
+import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
   createSigningKey,
@@ -7,8 +7,8 @@ import {
   type LedgerAuthor,
   ledgeredTransaction,
   ledgerLines,
-} from '../../../gateway/ledger/index.ts';
-import { HttpSite, OPERATOR, SITE_KEY } from '../coordination/http-cluster.ts';
+} from '../../../gateway/cluster/audit-log/index.ts';
+import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';
 
 const authors = new Map<string, LedgerAuthor>();
 let site: HttpSite;

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
-import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/identity/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
-import type { DeviceChange } from '../../../gateway/fleet/index.ts';
+import type { DeviceChange } from '../../../gateway/devices/desired-config/index.ts';
 
 const passwordHash = hashPassword('right');
 let api: ReturnType<typeof createApi>;

@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
-import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/identity/index.ts';
+import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
+import { type Answer, parseQuery } from '../../../gateway/analytics/queries/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
-import { type Answer, parseQuery } from '../../../gateway/queries/index.ts';
 
 let api: ReturnType<typeof createApi>;
 afterEach(() => api.close());

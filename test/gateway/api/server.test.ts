@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Authenticator, basicAuthHeader, derivedPassword, hashPassword } from '../../../core/identity/index.ts';
+import { Authenticator, basicAuthHeader, derivedPassword, hashPassword } from '../../../core/auth/index.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import type { GatewayStatus } from '../../../core/wire/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { clockStatus } from '../../support/clocks.ts';
 

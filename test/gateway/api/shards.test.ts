@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/identity/index.ts';
+import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
+import { type ShardsView, shardsViewSchema } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { type ShardsView, shardsViewSchema } from '../../../core/wire/index.ts';
 import { createApi, type ShardsApi } from '../../../gateway/api/index.ts';
 
 const passwordHash = hashPassword('right');

@@ -3,8 +3,8 @@ import type { AddressInfo } from 'node:net';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
-import type { Agreement } from '../../../gateway/agreement/index.ts';
 import { coordinationRoutes } from '../../../gateway/api/coordination/index.ts';
+import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../support/eventually.ts';
 
 /** As many as a gateway serves at once. */

@@ -1,4 +1,4 @@
-import type { MeshTime } from '../../../core/mesh-time/index.ts';
+import type { MeshTime } from '../../../core/clock-sync/mesh-time/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import {
   CLOCK_NODE_DEFAULTS,
@@ -8,7 +8,7 @@ import {
   ClockNode,
   clockMessageSchema,
   type SavedClock,
-} from '../../../gateway/clock/core/index.ts';
+} from '../../../gateway/clock-sync/core/index.ts';
 import type { Boot, DiskContents, Machine, ProcessEvent, ProcessId, Program } from '../world/index.ts';
 
 export type Wire =

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { SlewedClock } from '../../../core/mesh-time/index.ts';
+import { SlewedClock } from '../../../core/clock-sync/mesh-time/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { Master } from '../../../gateway/clock/core/master.ts';
+import { Master } from '../../../gateway/clock-sync/core/master.ts';
 import { SCENARIOS, scenarioOf, simulateClock } from './index.ts';
 
 const SEEDS = 4;

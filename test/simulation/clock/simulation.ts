@@ -1,6 +1,6 @@
-import { PPM } from '../../../core/mesh-time/index.ts';
+import { PPM } from '../../../core/clock-sync/mesh-time/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import type { SavedClock } from '../../../gateway/clock/core/index.ts';
+import type { SavedClock } from '../../../gateway/clock-sync/core/index.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';
 import { type Fault, faultSchedule, scheduleFaults } from '../world/faults/index.ts';

@@ -1,5 +1,5 @@
-import type { Applied } from '../../../gateway/consensus/replica/index.ts';
-import type { CommandResult } from '../../../gateway/coordination/state/index.ts';
+import type { Applied } from '../../../gateway/cluster/consensus/replica/index.ts';
+import type { CommandResult } from '../../../gateway/cluster/coordination/state/index.ts';
 import { Violation } from '../violation.ts';
 
 /** How the requests begin that a leader makes of its own accord. */

@@ -1,7 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { HardState, Snapshot } from '../../../gateway/consensus/raft/index.ts';
-import type { PersistBatch, Recovered } from '../../../gateway/consensus/replica/index.ts';
-import { decodeRecord, encodeRecord, type LogRecord, Replay } from '../../../gateway/consensus/storage/index.ts';
+import type { HardState, Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
+import type { PersistBatch, Recovered } from '../../../gateway/cluster/consensus/replica/index.ts';
+import {
+  decodeRecord,
+  encodeRecord,
+  type LogRecord,
+  Replay,
+} from '../../../gateway/cluster/consensus/storage/index.ts';
 import type { DiskContents, Machine } from '../world/index.ts';
 import type { Stored, Wire } from './types.ts';
 
@@ -33,7 +38,7 @@ interface Request {
 }
 
 /**
- * What gateway/consensus does to its disk, in requests to the simulated one: the order of DiskQueue and RaftStorage (one write
+ * What gateway/cluster/consensus does to its disk, in requests to the simulated one: the order of DiskQueue and RaftStorage (one write
  * at a time, what waits goes together; a leader's snapshot before the record of it; the log below is dropped last). What is read
  * back goes through the production decoder and Replay.
  */

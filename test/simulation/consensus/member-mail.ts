@@ -1,6 +1,6 @@
-import { decodeMessage, encodeMessage } from '../../../gateway/consensus/codec/index.ts';
-import type { Message, NodeId } from '../../../gateway/consensus/raft/index.ts';
-import type { Member, ReplicaEvent } from '../../../gateway/consensus/replica/index.ts';
+import { decodeMessage, encodeMessage } from '../../../gateway/cluster/consensus/codec/index.ts';
+import type { Message, NodeId } from '../../../gateway/cluster/consensus/raft/index.ts';
+import type { Member, ReplicaEvent } from '../../../gateway/cluster/consensus/replica/index.ts';
 import type { Machine } from '../world/index.ts';
 import { nameOf, processOf, type Stored, type Wire } from './types.ts';
 
@@ -19,7 +19,7 @@ export interface MemberMailOptions {
   tell: (event: ReplicaEvent) => void;
 }
 
-/** Raft's messages over the simulated network, as gateway/consensus/node/mail.ts has them go over the transport. */
+/** Raft's messages over the simulated network, as gateway/cluster/consensus/node/mail.ts has them go over the transport. */
 export class MemberMail {
   readonly #options: MemberMailOptions;
   readonly #streams = new Map<number, NodeId>();

@@ -1,7 +1,7 @@
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { Pace } from '../../../gateway/consensus/node/pace.ts';
-import type { Message, NodeId, Snapshot } from '../../../gateway/consensus/raft/index.ts';
+import { Pace } from '../../../gateway/cluster/consensus/node/pace.ts';
+import type { Message, NodeId, Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
 import {
   joinSnapshot,
   type Member,
@@ -13,9 +13,13 @@ import {
   type ReplicaOptions,
   type ReplicaStatus,
   splitSnapshot,
-} from '../../../gateway/consensus/replica/index.ts';
-import { type GroupMachine, type RangeQuery, requestKey } from '../../../gateway/coordination/drivers/raft/index.ts';
-import { encodeRequest } from '../../../gateway/coordination/state/index.ts';
+} from '../../../gateway/cluster/consensus/replica/index.ts';
+import {
+  type GroupMachine,
+  type RangeQuery,
+  requestKey,
+} from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { encodeRequest } from '../../../gateway/cluster/coordination/state/index.ts';
 import type { Boot, DiskContents, Machine, ProcessEvent, Program } from '../world/index.ts';
 import { LEADER_CLIENT } from './lease-watch.ts';
 import { CHECKPOINT_TIMER, MemberDisk, type MemberDiskOptions, RETRY_TIMER } from './member-disk.ts';
@@ -33,7 +37,7 @@ export interface MemberOptions
   /** Processes that the group begins with. */
   initial: readonly number[];
   observer: Observer;
-  /** Whether followers get more patient with a leader that is slow, as in gateway/consensus/node. */
+  /** Whether followers get more patient with a leader that is slow, as in gateway/cluster/consensus/node. */
   hasPace: boolean;
   /** See MemberMailOptions. */
   unreachableRate: number;
@@ -152,7 +156,7 @@ export class RunningMember implements Program<Wire> {
     }
   }
 
-  /** As gateway/consensus/node/boot.ts, with everybody at the beginning of the group sure of it. */
+  /** As gateway/cluster/consensus/node/boot.ts, with everybody at the beginning of the group sure of it. */
   #boot(): void {
     const { recovered, isNew } = this.#disk;
     const { initial } = this.#options;
@@ -270,7 +274,7 @@ export class RunningMember implements Program<Wire> {
         break;
       }
       case 'members': {
-        // It may have been on its way while that member was taken out. How a process begins anew then is gateway/consensus/node/member-life.ts,
+        // It may have been on its way while that member was taken out. How a process begins anew then is gateway/cluster/consensus/node/member-life.ts,
         // which has no part here.
         if (ask.changes.some(({ change, name }) => change === 'add' && this.#options.observer.isGone(name))) return;
         const id = `members-${this.#machine.random.next()}`;

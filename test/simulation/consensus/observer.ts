@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
-import type { Entry, HardState, NodeId, Snapshot } from '../../../gateway/consensus/raft/index.ts';
-import type { Applied, Member, PersistBatch, Recovered } from '../../../gateway/consensus/replica/index.ts';
+import type { Entry, HardState, NodeId, Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
+import type { Applied, Member, PersistBatch, Recovered } from '../../../gateway/cluster/consensus/replica/index.ts';
 import { Violation } from '../violation.ts';
 import { LeaseWatch } from './lease-watch.ts';
 import { addressOf } from './types.ts';

@@ -1,8 +1,8 @@
 import type { ErrorCode } from '../../../core/errors/index.ts';
-import type { Snapshot } from '../../../gateway/consensus/raft/index.ts';
-import type { MemberChange } from '../../../gateway/consensus/replica/index.ts';
-import type { Request } from '../../../gateway/coordination/state/index.ts';
-import type { Consistency } from '../../../gateway/coordination/types.ts';
+import type { Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
+import type { MemberChange } from '../../../gateway/cluster/consensus/replica/index.ts';
+import type { Request } from '../../../gateway/cluster/coordination/state/index.ts';
+import type { Consistency } from '../../../gateway/cluster/coordination/types.ts';
 
 /** What goes over the network of a simulated group. */
 export type Wire =

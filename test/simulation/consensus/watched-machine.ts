@@ -1,5 +1,5 @@
-import type { Applied } from '../../../gateway/consensus/replica/index.ts';
-import { GroupMachine } from '../../../gateway/coordination/drivers/raft/index.ts';
+import type { Applied } from '../../../gateway/cluster/consensus/replica/index.ts';
+import { GroupMachine } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
 
 /** The production machine, watched as it applies. */
 export class WatchedMachine extends GroupMachine {

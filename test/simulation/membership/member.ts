@@ -10,7 +10,7 @@ import {
   type SwimEvent,
   type SwimMessage,
   type SwimOptions,
-} from '../../../gateway/membership/core/index.ts';
+} from '../../../gateway/cluster/membership/core/index.ts';
 import { Violation } from '../violation.ts';
 import type { Boot, Machine, ProcessEvent, ProcessId, Program } from '../world/index.ts';
 
@@ -22,7 +22,7 @@ export interface Wire {
 export const nameOf = (process: ProcessId): string => `g${process}`;
 export const processOf = (name: string): ProcessId => Number(name.slice(1));
 
-/** What a datagram holds beside names of 64 letters, the key's tag and the counters (gateway/membership/wire). */
+/** What a datagram holds beside names of 64 letters, the key's tag and the counters (gateway/cluster/membership/wire). */
 const MESSAGE_BYTES_MAX = 960;
 /** Each so many messages goes through the codec, to look at its length and at what comes out. */
 const CODED_EVERY = 64;

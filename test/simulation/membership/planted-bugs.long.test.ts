@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import * as claims from '../../../gateway/membership/core/claim.ts';
-import { MEMBER_STATES, Swim, type SwimEvent } from '../../../gateway/membership/core/index.ts';
-import { LocalHealth } from '../../../gateway/membership/core/local-health.ts';
-import { Suspicion } from '../../../gateway/membership/core/suspicion.ts';
+import * as claims from '../../../gateway/cluster/membership/core/claim.ts';
+import { MEMBER_STATES, Swim, type SwimEvent } from '../../../gateway/cluster/membership/core/index.ts';
+import { LocalHealth } from '../../../gateway/cluster/membership/core/local-health.ts';
+import { Suspicion } from '../../../gateway/cluster/membership/core/suspicion.ts';
 import { type MembershipRunOptions, simulateMembership } from './index.ts';
 
-vi.mock('../../../gateway/membership/core/claim.ts', { spy: true });
+vi.mock('../../../gateway/cluster/membership/core/claim.ts', { spy: true });
 
 /** Small enough for a test, and enough to find what is planted; without a bug the same seeds pass. */
 const LOSSY = { scenario: 'lossy', changed: { gateways: 30, endMs: 6_000 } } as const;

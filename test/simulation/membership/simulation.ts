@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from '../../../core/random/index.ts';
-import type { MemberState, StateChange, SwimOptions } from '../../../gateway/membership/core/index.ts';
+import type { MemberState, StateChange, SwimOptions } from '../../../gateway/cluster/membership/core/index.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';
 import { type Fault, faultSchedule, scheduleFaults } from '../world/faults/index.ts';

@@ -1,5 +1,5 @@
 import { HlcClock } from '../../../core/time/index.ts';
-import { decodeDelta, encodeDelta } from '../../../gateway/state/codec/index.ts';
+import { decodeDelta, encodeDelta } from '../../../gateway/cluster/crdt/codec/index.ts';
 import {
   type Delta,
   type DeltaEntry,
@@ -10,7 +10,7 @@ import {
   State,
   sameVector,
   type VersionVector,
-} from '../../../gateway/state/core/index.ts';
+} from '../../../gateway/cluster/crdt/core/index.ts';
 import {
   decodeMessage,
   encodeMessage,
@@ -20,7 +20,7 @@ import {
   type SyncEffect,
   type SyncEvent,
   SyncNode,
-} from '../../../gateway/state/sync/index.ts';
+} from '../../../gateway/cluster/crdt/sync/index.ts';
 import type { DiskContents, Machine, ProcessEvent, ProcessId, Program } from '../world/index.ts';
 
 export interface Wire {

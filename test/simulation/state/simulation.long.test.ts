@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type Delta, NO_FLOOR, State } from '../../../gateway/state/core/index.ts';
-import { Stability } from '../../../gateway/state/sync/stability.ts';
+import { type Delta, NO_FLOOR, State } from '../../../gateway/cluster/crdt/core/index.ts';
+import { Stability } from '../../../gateway/cluster/crdt/sync/stability.ts';
 import { profileOf } from '../parts.ts';
 import { type StateRunOptions, simulateState } from './simulation.ts';
 

@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from '../../../core/random/index.ts';
-import type { Entry, Place, VersionVector } from '../../../gateway/state/core/index.ts';
-import { bytesOf } from '../../gateway/state/replicas.ts';
+import type { Entry, Place, VersionVector } from '../../../gateway/cluster/crdt/core/index.ts';
+import { bytesOf } from '../../gateway/cluster/crdt/replicas.ts';
 import type { RunOptions, RunResult } from '../run.ts';
 import { violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';

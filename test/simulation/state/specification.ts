@@ -1,4 +1,4 @@
-import { encodeDelta } from '../../../gateway/state/codec/index.ts';
+import { encodeDelta } from '../../../gateway/cluster/crdt/codec/index.ts';
 import {
   covers,
   dominates,
@@ -9,7 +9,7 @@ import {
   type State,
   type StateValue,
   type VersionVector,
-} from '../../../gateway/state/core/index.ts';
+} from '../../../gateway/cluster/crdt/core/index.ts';
 import { Violation } from '../violation.ts';
 
 interface Write {

@@ -1,6 +1,6 @@
 import { type IPublishPacket, parser } from 'mqtt-packet';
 import { expect, it } from 'vitest';
-import { parseReading } from '../../../../core/wire/index.ts';
+import { parseReading } from '../../../../core/protocol/index.ts';
 import { publishPacket } from './packet.ts';
 
 it('is a PUBLISH packet with a reading that a gateway takes', () => {

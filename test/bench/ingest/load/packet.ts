@@ -1,4 +1,4 @@
-import { encodeReading } from '../../../../core/wire/index.ts';
+import { encodeReading } from '../../../../core/protocol/index.ts';
 
 export interface DueReading {
   topic: Buffer;

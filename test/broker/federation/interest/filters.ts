@@ -5,7 +5,7 @@ import {
   parseShareFilter,
   shardOfTopic,
   shardTopic,
-} from '../../../../core/wire/index.ts';
+} from '../../../../core/protocol/index.ts';
 
 // Few levels, so that filters cover each other and topics match.
 const level = fc.constantFrom('a', 'a', 'a', 'b', 'b', '', '$x');

@@ -4,8 +4,8 @@ import type {
   FederationPort,
   RetainedEntry,
 } from '../../../../broker/federation/index.ts';
+import { filterMatches } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import { filterMatches } from '../../../../core/wire/index.ts';
 import { SimDisk, SimLog } from './sim-disk.ts';
 
 interface SimRecord {

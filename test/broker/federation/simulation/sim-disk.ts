@@ -1,5 +1,5 @@
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../../../core/log/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../../../core/wal/index.ts';
 
 const SYNC_MS = 1;
 

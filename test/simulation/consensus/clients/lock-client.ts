@@ -1,5 +1,5 @@
 import type { Timer } from '../../../../core/time/index.ts';
-import type { Command, CommandResult } from '../../../../gateway/coordination/state/index.ts';
+import type { Command, CommandResult } from '../../../../gateway/cluster/coordination/state/index.ts';
 import type { Boot, Machine, ProcessEvent, Program } from '../../world/index.ts';
 import type { Holder } from '../lock-watch.ts';
 import type { Stored, Wire } from '../types.ts';

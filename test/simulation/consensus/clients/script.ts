@@ -1,4 +1,4 @@
-import type { MemberChange } from '../../../../gateway/consensus/replica/index.ts';
+import type { MemberChange } from '../../../../gateway/cluster/consensus/replica/index.ts';
 import type { Boot } from '../../world/index.ts';
 import type { Stored, Wire } from '../types.ts';
 import { Caller } from './caller.ts';

@@ -1,7 +1,7 @@
-import { GroupMachine } from '../../../../gateway/coordination/drivers/raft/index.ts';
-import { AppliedRequests } from '../../../../gateway/coordination/state/applied-requests.ts';
-import { type CommandResult, Lessor } from '../../../../gateway/coordination/state/index.ts';
-import { LeaseTable } from '../../../../gateway/coordination/state/leases.ts';
+import { GroupMachine } from '../../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { AppliedRequests } from '../../../../gateway/cluster/coordination/state/applied-requests.ts';
+import { type CommandResult, Lessor } from '../../../../gateway/cluster/coordination/state/index.ts';
+import { LeaseTable } from '../../../../gateway/cluster/coordination/state/leases.ts';
 import type { Fault } from '../../world/faults/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { clientsFrom, PLAIN } from './aim.ts';

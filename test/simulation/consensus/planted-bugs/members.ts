@@ -1,7 +1,7 @@
-import { Changer } from '../../../../gateway/consensus/raft/confchange/index.ts';
-import { MajorityConfig } from '../../../../gateway/consensus/raft/quorum/index.ts';
-import { ProgressTracker } from '../../../../gateway/consensus/raft/tracker/index.ts';
-import { MemberBook, type MemberChange } from '../../../../gateway/consensus/replica/index.ts';
+import { Changer } from '../../../../gateway/cluster/consensus/raft/confchange/index.ts';
+import { MajorityConfig } from '../../../../gateway/cluster/consensus/raft/quorum/index.ts';
+import { ProgressTracker } from '../../../../gateway/cluster/consensus/raft/tracker/index.ts';
+import { MemberBook, type MemberChange } from '../../../../gateway/cluster/consensus/replica/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { addressOf, nameOf } from '../types.ts';
 import { clientsFrom, cutOffAgain, PLAIN, someOf } from './aim.ts';

@@ -1,7 +1,7 @@
-import { Raft } from '../../../../gateway/consensus/raft/raft.ts';
-import { ReadOnly } from '../../../../gateway/consensus/raft/read-only.ts';
-import { Reads } from '../../../../gateway/consensus/replica/reads.ts';
-import { Requests } from '../../../../gateway/consensus/replica/requests.ts';
+import { Raft } from '../../../../gateway/cluster/consensus/raft/raft.ts';
+import { ReadOnly } from '../../../../gateway/cluster/consensus/raft/read-only.ts';
+import { Reads } from '../../../../gateway/cluster/consensus/replica/reads.ts';
+import { Requests } from '../../../../gateway/cluster/consensus/replica/requests.ts';
 import type { Scenario } from '../scenario.ts';
 import { clientsFrom, cutOffAgain, PLAIN, someOf } from './aim.ts';
 import { type PlantedBug, replace, replaceGetter } from './plant.ts';

@@ -1,5 +1,5 @@
-import { RaftLog } from '../../../../gateway/consensus/raft/log/index.ts';
-import { MajorityConfig } from '../../../../gateway/consensus/raft/quorum/index.ts';
+import { RaftLog } from '../../../../gateway/cluster/consensus/raft/log/index.ts';
+import { MajorityConfig } from '../../../../gateway/cluster/consensus/raft/quorum/index.ts';
 import { deposedLeader, PLAIN } from './aim.ts';
 import { type PlantedBug, replace } from './plant.ts';
 

@@ -1,6 +1,6 @@
-import { Unstable } from '../../../../gateway/consensus/raft/log/unstable.ts';
-import type { PersistBatch } from '../../../../gateway/consensus/replica/index.ts';
-import { type LogRecord, Replay } from '../../../../gateway/consensus/storage/index.ts';
+import { Unstable } from '../../../../gateway/cluster/consensus/raft/log/unstable.ts';
+import type { PersistBatch } from '../../../../gateway/cluster/consensus/replica/index.ts';
+import { type LogRecord, Replay } from '../../../../gateway/cluster/consensus/storage/index.ts';
 import { MemberDisk, type MemberDiskOptions } from '../index.ts';
 import { RESTLESS } from '../scenario.ts';
 import { deposedLeader, PLAIN } from './aim.ts';

@@ -1,0 +1,209 @@
+import { z } from 'zod';
+import { accountSchema } from '../../core/auth/index.ts';
+import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
+import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
+import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
+import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
+import { bridgesSchema } from './bridge.ts';
+
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore');
+const port = z.int().min(0).max(65_535);
+const KIB = 1_024;
+const MIB = 1_024 * KIB;
+const HOUR_MS = 3_600_000;
+
+const limitsSchema = z.strictObject({
+  packetBytesMax: z
+    .int()
+    .min(256)
+    .max(MIB)
+    .default(256 * KIB)
+    .describe('Largest MQTT packet, header included; a larger one closes the connection.'),
+  connectPacketBytesMax: z
+    .int()
+    .min(256)
+    .max(MIB)
+    .default(64 * KIB)
+    .describe('Largest CONNECT packet, which arrives before authentication.'),
+  connectionsMax: z.int().min(1).default(5_000).describe('Open TCP and WebSocket connections; more are closed.'),
+  strangersMax: z.int().min(1).default(1_024).describe('Unauthenticated connections; more are closed.'),
+  connectTimeoutMs: z.int().min(10).default(10_000).describe('Time a new connection has to send CONNECT.'),
+  drainTimeoutMs: z.int().min(10).default(2_000).describe('Timeout for a client that has stopped reading.'),
+  tcpKeepaliveMs: z.int().min(1_000).default(60_000).describe('Idle time before TCP keepalive probes.'),
+  sessionQueueMessagesMax: z
+    .int()
+    .min(1)
+    .default(100_000)
+    .describe(
+      'Queued messages per session, at about 0.5 KiB of memory each plus their bytes. A full queue drops QoS 0 first, then the oldest message, even if acknowledged (SESSION_QUEUE_FULL). A connected gateway applies backpressure first; size it for the longest gateway outage.',
+    ),
+  sessionQueueBytesMax: z
+    .int()
+    .min(KIB)
+    .default(64 * MIB)
+    .describe('Queued topic and payload bytes per session, with the same drop policy.'),
+  sessionExpiryMs: z
+    .int()
+    .min(1_000)
+    .default(7 * 24 * HOUR_MS)
+    .describe('Offline time after which a persistent session expires; a broker restart resets the timer.'),
+  sessionsMax: z.int().min(1).default(20_000).describe('Persistent sessions; one account may hold 90% of them.'),
+  sessionsPerAccountMax: z.int().min(1).default(1_000).describe('Persistent sessions per operator or reader.'),
+  sessionsPerMachineMax: z.int().min(1).default(16).describe('Persistent sessions per machine account.'),
+  inflightMessagesMax: z
+    .int()
+    .min(1)
+    .max(60_000)
+    .default(1_000)
+    .describe('Unacknowledged QoS 1 and 2 deliveries per client; the rest stay queued.'),
+  inflightInboundMax: z
+    .int()
+    .min(1)
+    .max(60_000)
+    .default(1_000)
+    .describe('QoS 2 messages from one client that await PUBREL; one more closes the connection.'),
+  subscriptionsPerClientMax: z.int().min(1).default(1_000).describe('Topic filters per client.'),
+  retainedMessagesMax: z.int().min(1).default(100_000).describe('Retained topics; more are only routed.'),
+  tombstonesMax: z.int().min(0).default(10_000).describe('Tombstones kept for deleted retained messages.'),
+  tombstoneAgeMsMax: z
+    .int()
+    .min(0)
+    .default(24 * HOUR_MS)
+    .describe('How long a tombstone stops peers from restoring a deleted retained message.'),
+});
+
+/** A topic filter of MQTT. */
+const filters = z.array(z.string().min(1).max(1_024)).max(1_000);
+
+/** Another broker: an address as a URL, or host and port for plain TCP. */
+const linkPeerSchema = z
+  .strictObject({
+    id: meshName.describe('Id of the remote broker.'),
+    url: linkAddressSchema.optional().describe('Link URL: lattice://, lattices:// (TLS), ws:// or wss://.'),
+    host: z.string().min(1).optional().describe('Host for plain TCP, instead of `url`.'),
+    port: port.min(1).optional().describe('Port for plain TCP, instead of `url`.'),
+    exports: filters.optional().describe('Topic filters that may leave over this link. Default: all.'),
+    imports: filters.optional().describe('Topic filters that may enter over this link. Default: all.'),
+  })
+  .transform(({ id, url, host, port: portNumber, exports, imports }, context): LinkPeer => {
+    const address = url ?? (host === undefined || portNumber === undefined ? undefined : plain(host, portNumber));
+    if (address === undefined) context.addIssue({ code: 'custom', message: 'needs url, or host and port' });
+    return { id, address, exports, imports };
+  });
+
+function plain(host: string, portNumber: number): LinkAddress {
+  return { host, port: portNumber, isTls: false, isWebSocket: false, path: '/' };
+}
+
+const linksSchema = z.strictObject({
+  listen: z
+    .union([
+      linkAddressSchema,
+      z
+        .strictObject({
+          host: z.string().default('127.0.0.1').describe('Address to bind.'),
+          port: port.describe('TCP port; 0 picks a free one.'),
+        })
+        .transform((at) => plain(at.host, at.port)),
+    ])
+    .optional()
+    .describe('Listener for links: a link URL, or host and port.'),
+  tls: linkTlsSchema.optional().describe('TLS files for lattices:// and wss:// links.'),
+  peers: z.array(linkPeerSchema).default([]).describe('Brokers to link to; each must list this one too.'),
+  uplinks: z.array(linkPeerSchema).default([]).describe('Brokers to dial as a leaf node, which relays nothing.'),
+  acceptsLeaves: z.boolean().default(true).describe('Accept leaf nodes that have the site key.'),
+  compresses: z.boolean().default(true).describe('Compress link traffic.'),
+  interestWaitMsMax: z.int().min(0).default(500).describe('SUBACK wait for a subscription to propagate.'),
+  backlogAgeMsMax: z
+    .int()
+    .min(1_000)
+    .default(7 * 24 * HOUR_MS)
+    .describe('How long messages are kept for an offline broker.'),
+});
+
+/** The configuration of one broker process, as YAML. Unknown keys are faults. */
+export const brokerConfigSchema = z.strictObject({
+  id: meshName.describe('Broker id, unique in the mesh.'),
+  site: meshName.describe('Site name, as used in topics.'),
+  dataDir: z.string().min(1).describe("Directory for this broker's journal and checkpoint."),
+  listen: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: port.describe('TCP port; 0 picks a free one.'),
+      wsPort: port.optional().describe('Port for MQTT over WebSocket. Default: disabled.'),
+      advertise: z
+        .array(brokerUrlSchema)
+        .min(1)
+        .max(BROKER_URLS_MAX)
+        .optional()
+        .describe("URLs announced to clients. Default: the listener's, unless it binds all interfaces."),
+    })
+    .describe('MQTT listener.'),
+  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  links: linksSchema.prefault({}).describe('Federation with other Lattice brokers.'),
+  metrics: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: port.describe('TCP port; 0 picks a free one.'),
+    })
+    .optional()
+    .describe('HTTP listener for Prometheus /metrics and /health. Default: disabled.'),
+  bridges: bridgesSchema.describe('Bridges to other MQTT brokers. Run each on one broker only, or messages repeat.'),
+  hotPath: z.boolean().default(true).describe('Route plain PUBLISH packets on the fast path, bypassing Aedes.'),
+  limits: limitsSchema.prefault({}).describe('Resource limits and timeouts.'),
+  clock: z
+    .strictObject({
+      aheadMsMax: z
+        .int()
+        .min(1_000)
+        .default(HLC_AHEAD_MS_MAX)
+        .describe(
+          "How far a peer's timestamps may be ahead, beyond the clock uncertainty. Later messages are delivered but not retained (HLC_STAMP_FUTURE).",
+        ),
+    })
+    .prefault({})
+    .describe('Hybrid logical clock.'),
+  sessions: z
+    .strictObject({
+      claimTimeoutMs: z
+        .int()
+        .min(10)
+        .max(10_000)
+        .default(500)
+        .describe('How long CONNECT waits for other brokers to release the client id.'),
+      transferTimeoutMs: z
+        .int()
+        .min(10)
+        .max(60_000)
+        .default(5_000)
+        .describe('How long delivery waits for a migrating session; the rest follows later.'),
+      moveFiresWill: z.boolean().default(false).describe('Publish the will when a client changes broker.'),
+    })
+    .prefault({})
+    .describe('Session migration between brokers.'),
+  time: z
+    .strictObject({
+      servers: z.array(timeServerSchema).min(1).max(16).describe('Gateway UDP time services, as host:port.'),
+    })
+    .optional()
+    .describe('Synchronization to mesh time. Default: use the system clock.'),
+  journal: z
+    .strictObject({
+      bytesMax: z
+        .int()
+        .min(MIB)
+        .default(1_024 * MIB)
+        .describe('Disk limit. The oldest segment is dropped, with any backlog for offline links.'),
+      segmentBytes: z
+        .int()
+        .min(64 * KIB)
+        .default(16 * MIB)
+        .describe('Size of a segment file, capped at an eighth of `bytesMax`.'),
+    })
+    .prefault({})
+    .describe('Write-ahead journal.'),
+});
+
+export type BrokerConfig = z.output<typeof brokerConfigSchema>;
+export type BrokerLimits = BrokerConfig['limits'];

@@ -1,0 +1,16 @@
+import { hostPort, isWildcard } from '../../core/net/index.ts';
+import { BROKER_URLS_MAX } from '../../core/protocol/index.ts';
+
+export interface Listening {
+  host: string;
+  port: number;
+  wsPort?: number | undefined;
+  advertise?: readonly string[] | undefined;
+}
+
+/** Where clients reach a broker: as configured, else where it listens; nothing when that is every interface. */
+export function clientUrls({ host, port, wsPort, advertise }: Listening): string[] {
+  if (advertise !== undefined) return advertise.slice(0, BROKER_URLS_MAX);
+  if (host === '' || isWildcard(host)) return [];
+  return [`mqtt://${hostPort(host, port)}`, ...(wsPort === undefined ? [] : [`ws://${hostPort(host, wsPort)}`])];
+}

@@ -1,0 +1,191 @@
+import { SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
+import { FilterTree } from '../../topic-filters/index.ts';
+import { Deque } from './deque.ts';
+import type { Qos } from './message.ts';
+
+/** A retained message with the stamp that decides between two. An empty payload is a tombstone. */
+export interface Retained {
+  topic: string;
+  payload: Buffer;
+  qos: Qos;
+  stampMs: number;
+  stampBroker: string;
+  /** The session of the bridge through which it came in, which is not told of it. */
+  via?: string | undefined;
+}
+
+/** Told of each entry, tombstones included, that has left and that has come. */
+export type RetainedListener = (gone: Retained | undefined, come: Retained | undefined) => void;
+
+/** Stamps above aboveMs, up to fromMs, are not to be believed; fromMs was in truth toMs. */
+export interface StampsPutBack {
+  aboveMs: number;
+  fromMs: number;
+  toMs: number;
+}
+
+export interface RetainedBounds {
+  messagesMax: number;
+  tombstonesMax: number;
+}
+
+/**
+ * Retained messages: a last-writer-wins map by (stampMs, stampBroker), so merging in any order, any number of times,
+ * comes to the same. Deletions are kept as tombstones, bounded by count and age, so that a peer which missed one does not
+ * bring the message back.
+ */
+export class RetainedStore {
+  readonly #bounds: RetainedBounds;
+  readonly #entries = new Map<string, Retained>();
+  /** By shard, since gateways ask for one shard after the other; the last has what is in none. */
+  readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
+  readonly #tombstones = new Deque<Retained>();
+  #liveCount = 0;
+  #refused = 0;
+  #latestStampMs = 0;
+  /** Tombstones with an earlier stamp were forgotten for their age. */
+  #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
+  readonly #listeners = new Set<RetainedListener>();
+
+  constructor(bounds: RetainedBounds) {
+    this.#bounds = bounds;
+  }
+
+  /** Messages that a subscriber would get; tombstones left out. */
+  get size(): number {
+    return this.#liveCount;
+  }
+
+  get tombstones(): number {
+    return this.#entries.size - this.#liveCount;
+  }
+
+  /** How many were not retained, since the bound was reached. */
+  get refused(): number {
+    return this.#refused;
+  }
+
+  /** The greatest stamp that was merged, 0 before the first. */
+  get latestStampMs(): number {
+    return this.#latestStampMs;
+  }
+
+  /** Returns what ends it. */
+  onChange(listener: RetainedListener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Whether an entry would win over what is there. */
+  wins(entry: Pick<Retained, 'topic' | 'stampMs' | 'stampBroker'>): boolean {
+    const present = this.#entries.get(entry.topic);
+    if (present === undefined) return true;
+    return entry.stampMs !== present.stampMs
+      ? entry.stampMs > present.stampMs
+      : entry.stampBroker > present.stampBroker;
+  }
+
+  /** Whether the bound leaves room for an entry. */
+  hasRoomFor({ topic, payload }: { topic: string; payload: Uint8Array }): boolean {
+    if (payload.length === 0 || this.#liveCount < this.#bounds.messagesMax) return true;
+    return (this.#entries.get(topic)?.payload.length ?? 0) > 0;
+  }
+
+  /**
+   * Whether an entry is a tombstone that was forgotten here, or would be at once, and that deletes nothing here. Two brokers that took such
+   * ones from each other would keep them for ever, and tell their subscribers each time.
+   */
+  isForgotten({ topic, payload, stampMs }: { topic: string; payload: Uint8Array; stampMs: number }): boolean {
+    if (payload.length > 0 || this.#entries.has(topic)) return false;
+    if (stampMs < this.#forgottenBeforeMs) return true;
+    const isFull = this.#tombstones.size >= this.#bounds.tombstonesMax;
+    return isFull && stampMs <= (this.#tombstones.peek()?.stampMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Keeps the entry if it wins; says whether it did. */
+  merge(entry: Retained): boolean {
+    this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
+    if (!this.wins(entry)) return false;
+    const before = this.#entries.get(entry.topic);
+    const wasLive = before !== undefined && before.payload.length > 0;
+    const isLive = entry.payload.length > 0;
+    if (!this.hasRoomFor(entry)) {
+      this.#refused += 1;
+      return false;
+    }
+    // Deletions stand in their order, by which a restart finds the oldest.
+    if (!isLive) this.#entries.delete(entry.topic);
+    this.#entries.set(entry.topic, entry);
+    this.#tell(before, entry);
+    if (isLive) this.#treeOf(entry.topic).set(entry.topic, entry);
+    else if (wasLive) this.#treeOf(entry.topic).delete(entry.topic);
+    this.#liveCount += (isLive ? 1 : 0) - (wasLive ? 1 : 0);
+    if (!isLive) this.#bury(entry);
+    return true;
+  }
+
+  /**
+   * Moves stamps above aboveMs back, all by as much as brings fromMs to toMs, and makes this broker their writer: a wall clock
+   * was wrong until now. So they keep their order and distances, the latest becomes as old as it is, and what others wrote
+   * meanwhile lies where it belongs among them.
+   */
+  putBack({ aboveMs, fromMs, toMs }: StampsPutBack, brokerId: string): void {
+    for (const entry of this.#entries.values()) {
+      if (entry.stampMs <= aboveMs || entry.stampMs > fromMs) continue;
+      const before = { ...entry };
+      entry.stampMs -= fromMs - toMs;
+      entry.stampBroker = brokerId;
+      this.#tell(before, entry);
+    }
+    if (this.#latestStampMs > aboveMs) this.#latestStampMs = toMs;
+  }
+
+  /** Forgets tombstones that are older than the bound. */
+  forgetTombstones(olderThanMs: number): void {
+    this.#forgottenBeforeMs = olderThanMs;
+    for (let oldest = this.#tombstones.peek(); oldest !== undefined; oldest = this.#tombstones.peek()) {
+      if (this.#entries.get(oldest.topic) === oldest) {
+        if (oldest.stampMs >= olderThanMs) return;
+        this.#forget(oldest);
+      }
+      this.#tombstones.shift();
+    }
+  }
+
+  *matching(filter: string): Generator<Retained> {
+    if (/[+#]/.test(filter)) for (const tree of this.#live) yield* tree.matchedBy(filter);
+    else yield* this.#treeOf(filter).matchedBy(filter);
+  }
+
+  /** Those of the devices of one shard, 0 to 63. */
+  matchingIn(shard: number, filter: string): Generator<Retained> {
+    return (this.#live[shard] as FilterTree<Retained>).matchedBy(filter);
+  }
+
+  /** All of them, tombstones included. */
+  entries(): IterableIterator<Retained> {
+    return this.#entries.values();
+  }
+
+  #tell(gone: Retained | undefined, come: Retained | undefined): void {
+    for (const listener of this.#listeners) listener(gone, come);
+  }
+
+  #treeOf(topic: string): FilterTree<Retained> {
+    return this.#live[shardOfTopic(topic) ?? SHARD_COUNT] as FilterTree<Retained>;
+  }
+
+  #bury(tombstone: Retained): void {
+    this.#tombstones.push(tombstone);
+    // The line also holds tombstones that a later message replaced, so it is bounded by itself.
+    while (this.#tombstones.size > this.#bounds.tombstonesMax) {
+      const oldest = this.#tombstones.shift();
+      if (oldest !== undefined && this.#entries.get(oldest.topic) === oldest) this.#forget(oldest);
+    }
+  }
+
+  #forget(tombstone: Retained): void {
+    this.#entries.delete(tombstone.topic);
+    this.#tell(tombstone, undefined);
+  }
+}

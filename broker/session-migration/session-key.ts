@@ -1,0 +1,19 @@
+import { isMeshName } from '../../core/protocol/index.ts';
+
+/** MQTT forbids U+0000 in user names and client ids [MQTT-1.5.3-2], so no client can spell another account's key. */
+const SEPARATOR = '\0';
+
+/**
+ * Scopes a client id to its account. After authentication, every `clientId` inside the broker (Aedes, journal, wills, claims,
+ * session moves) is this key. The ids `username` and `username/…` name their account already and are their own keys, so the
+ * sessions of shims and gateways also move to and from brokers that do not scope client ids.
+ */
+export function sessionKey(username: string, clientId: string): string {
+  const namesAccount = isMeshName(username) && clientId.split('/', 1)[0] === username;
+  return namesAccount ? clientId : `${username}${SEPARATOR}${clientId}`;
+}
+
+/** The id that the client sent, for logs, error messages and `$SYS`. */
+export function clientIdOf(key: string): string {
+  return key.slice(key.indexOf(SEPARATOR) + 1);
+}

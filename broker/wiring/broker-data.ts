@@ -1,0 +1,91 @@
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import type { Random } from '../../core/random/index.ts';
+import { type Clock, HlcClock } from '../../core/time/index.ts';
+import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
+import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
+import type { BrokerConfig } from '../config/config.ts';
+import { DrainMark } from '../load-balancing/index.ts';
+import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
+import { unknownRecordFormat } from '../persistence/state/index.ts';
+import { clientIdOf, sessionKey } from '../session-migration/index.ts';
+
+export interface BrokerDataDeps {
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /**
+   * How far the wall time of `clock` may be from the truth, in ms. Infinity while that is not known, as after a start without a
+   * battery clock: then stamps are neither refused nor moved back. Default: 0, the machine's clock is taken for right.
+   */
+  clockUncertaintyMs?: () => number;
+  /** Opens the journal. Default: the segmented log on disk. */
+  openJournal?: (options: LogOptions) => Promise<DurableLog>;
+}
+
+/** What the data folder held. */
+export interface BrokerData {
+  store: BrokerStore;
+  incarnation: string;
+  drainMark: DrainMark;
+  wasDraining: boolean;
+}
+
+/** A record is a packet and a header of JSON, in which a topic may be escaped to several times its length. */
+const RECORD_BYTES_EXTRA = 512 * 1_024;
+/** Of any broker: one that takes less itself would refuse what another sends for ever, and get nothing that follows. */
+const PACKET_BYTES_MAX = 1_024 * 1_024;
+
+/** Opens the data folder of a broker. Throws DATA_LOCKED, FORMAT_UNSUPPORTED or DISK_FAILED. */
+export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {
+  const { clock, random, log } = deps;
+  const { limits, journal } = config;
+  const openJournal = deps.openJournal ?? ((options: LogOptions) => openLog(options, { clock }));
+  const directory = join(config.dataDir, 'journal');
+  await checkCheckpointFormat(config.dataDir);
+  await checkLogFormat(directory);
+  const durableLog = await openJournal({
+    directory,
+    checkRecord: unknownRecordFormat,
+    bytesMax: journal.bytesMax,
+    segmentBytes: Math.min(journal.segmentBytes, Math.floor(journal.bytesMax / 8)),
+    atBound: 'drop-oldest',
+    recordBytesMax: RECORD_BYTES_EXTRA + 2 * PACKET_BYTES_MAX,
+  });
+  const { aheadMsMax } = config.clock;
+  const hlc = new HlcClock({ clock, aheadMsMax, uncertaintyMs: deps.clockUncertaintyMs });
+  hlc.onRefused = ({ peer, aheadMs }) =>
+    log.warn(
+      { code: 'HLC_STAMP_FUTURE', peer, aheadMs, aheadMsMax },
+      `the clock of "${peer}" is ahead of the one here, or the one here is behind; its stamps are refused`,
+    );
+  const store = await BrokerStore.open({
+    brokerId: config.id,
+    directory: config.dataDir,
+    log: durableLog,
+    bounds: {
+      queueMessagesMax: limits.sessionQueueMessagesMax,
+      queueBytesMax: limits.sessionQueueBytesMax,
+      messagesMax: limits.retainedMessagesMax,
+      tombstonesMax: limits.tombstonesMax,
+      ofSessions: new Map(
+        config.bridges.map(({ id, queueMessagesMax, queueBytesMax }) => {
+          return [`${BRIDGE_SESSION_PREFIX}${id}`, { messagesMax: queueMessagesMax, bytesMax: queueBytesMax }];
+        }),
+      ),
+    },
+    journalBytesMax: journal.bytesMax,
+    clock,
+    hlc,
+    logger: log,
+  });
+  // Migrates sessions that were stored under a bare client id. A bridge's session is its own account.
+  await store.rekeySessions(({ clientId, username }) =>
+    username === undefined || username.startsWith(BRIDGE_SESSION_PREFIX)
+      ? clientId
+      : sessionKey(username, clientIdOf(clientId)),
+  );
+  const incarnation = await openIncarnation(config.dataDir, random, store.isJournalNew || durableLog.isTailCut);
+  const drainMark = new DrainMark(config.dataDir);
+  return { store, incarnation, drainMark, wasDraining: await drainMark.isSet() };
+}

@@ -1,0 +1,35 @@
+import { errnoOf, LatticeError } from '../../core/errors/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../core/gateway-client/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
+
+/** More than a roll-out takes at most, with all that it waits for. */
+const TIMEOUT_MS = 30_000;
+
+/**
+ * Asks the first gateway that answers, and for a change, by POST with a body, the first that takes the connection. Undefined for what is not
+ * there. Throws UNREACHABLE and what the gateway says.
+ */
+export async function askGateways(endpoints: Endpoints, path: string, body?: object): Promise<unknown> {
+  const isChange = body !== undefined;
+  let fault: unknown;
+  for (const { http } of endpoints.gateways) {
+    const url = `${http}${path}`;
+    try {
+      const response = await gatewayRequest(url, { account: endpoints, body, timeoutMs: TIMEOUT_MS });
+      return await answerOf(response, isChange);
+    } catch (error) {
+      if (error instanceof LatticeError) {
+        // What one cannot tell another may; a change is not asked for twice.
+        if (isChange || error.code !== 'UNREACHABLE') throw error;
+        fault = error;
+      } else {
+        // Nothing has been asked yet; after any other failure the change may have been made.
+        const isRefused = errnoOf((error as Error).cause) === 'ECONNREFUSED';
+        if (isChange && !isRefused) throw lost(url, isChange, error);
+        fault = isRefused ? (fault ?? error) : lost(url, isChange, error);
+      }
+    }
+  }
+  if (fault instanceof LatticeError) throw fault;
+  throw new LatticeError('UNREACHABLE', 'No gateway of the mesh answers.', { cause: fault });
+}

@@ -1,0 +1,130 @@
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { makePrivateDirectory, removeIfThere, writeFileAtomic } from '../../core/files/index.ts';
+import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import { systemClock } from '../../core/time/index.ts';
+import {
+  type Act,
+  enrolAuthor,
+  type LedgerOptions,
+  ledgeredTransaction,
+  loadOrCreateSigningKey,
+  revokeLedgerAuthor,
+} from '../../gateway/cluster/audit-log/index.ts';
+import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
+import { openSite, type Site } from './site.ts';
+
+/** No gateway, or no majority of them, has answered. */
+const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
+
+/** Holds one file for each operation that was carried out while the gateways had no quorum. */
+const PENDING_DIRECTORY = 'audit-pending';
+
+/** The key of the site in a data folder, from which the root of its ledger follows. Throws USAGE. */
+export function siteKeyOf(dataDir: string): string {
+  const siteKey = readSecrets(dataDir)?.siteKey;
+  if (siteKey !== undefined) return siteKey;
+  throw new LatticeError('USAGE', `${dataDir} has no key of a site: name the data folder of the mesh by --data.`);
+}
+
+/**
+ * Does what the operator asks for and enters it in the site's ledger, before: nothing is done that does not stand there. What was
+ * refused then is entered too. The first act introduces the operator, whose key is made then, by the site's root key.
+ */
+export async function entered<T>(site: Site, act: Act, deed: (entry: number) => Promise<T>): Promise<T> {
+  return carriedOut(site, act, await enter(site, act), deed);
+}
+
+/**
+ * The same for what may not wait for the gateways: a stolen device is locked out, and a broker drained, also while none of them answers.
+ * The entry then waits in the data folder for enterPending.
+ */
+export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Promise<T>): Promise<T> {
+  // A mesh without gateways has no ledger.
+  if (loadEndpoints(resolve(data)).gateways.length === 0) return deed();
+  const site = openSite({ data, json: false });
+  let sequence: number;
+  try {
+    await assertAnyOnline(site);
+    sequence = await enter(site, act);
+  } catch (error) {
+    if (!UNHEARD.has(codeOf(error))) throw error;
+    process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
+    const result = await deed();
+    const performedMs = Math.round(systemClock.wallMs());
+    const directory = join(site.dataDir, PENDING_DIRECTORY);
+    await makePrivateDirectory(directory);
+    await writeFileAtomic(
+      join(directory, `${performedMs}-${process.pid}.json`),
+      JSON.stringify({ ...act, details: { ...act.details, performedMs } }),
+    );
+    return result;
+  }
+  return carriedOut(site, act, sequence, deed);
+}
+
+/** A revocation should not wait out the coordinator's retries when every gateway is down. Throws UNREACHABLE. */
+async function assertAnyOnline({ target }: Site): Promise<void> {
+  const signal = AbortSignal.timeout(3_000);
+  await Promise.any(target.gateways.map((url) => fetch(`${url}/health`, { signal }))).catch((cause: unknown) => {
+    throw new LatticeError('UNREACHABLE', 'No gateway responded.', { cause });
+  });
+}
+
+/** Appends the deferred entries, oldest first and at least once each. */
+export async function enterPending(site: Site): Promise<void> {
+  const directory = join(site.dataDir, PENDING_DIRECTORY);
+  if (!existsSync(directory)) return;
+  for (const name of (await readdir(directory)).filter((each) => each.endsWith('.json')).sort()) {
+    await append(site, JSON.parse(await readFile(join(directory, name), 'utf8')));
+    await removeIfThere(join(directory, name));
+  }
+}
+
+async function enter(site: Site, act: Act): Promise<number> {
+  await enterPending(site);
+  return append(site, act);
+}
+
+/** Resolves with the number of the entry. */
+async function append(site: Site, act: Act): Promise<number> {
+  const options = await ledgerOf(site);
+  await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
+  const standing = await ledgeredTransaction(options, act);
+  return standing.succeeded ? standing.entry.sequence : 0;
+}
+
+async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entry: number) => Promise<T>): Promise<T> {
+  try {
+    return await deed(sequence);
+  } catch (error) {
+    const details = { sequence, code: codeOf(error), reason: messageOf(error) };
+    // What went wrong is what the operator has to hear of, also when it cannot be entered.
+    await ledgeredTransaction(await ledgerOf(site), { act: `${act.act}.failed`, details }).catch(() => {});
+    throw error;
+  }
+}
+
+/** Takes the right to sign from somebody, a gateway or an operator. Throws COORDINATION_REJECTED when nobody of that name has it. */
+export async function revokeAuthor(site: Site, name: string): Promise<number> {
+  const options = await ledgerOf(site);
+  await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
+  const revoked = await revokeLedgerAuthor(options, name);
+  if (revoked.succeeded) return revoked.entry.sequence;
+  throw new LatticeError('COORDINATION_REJECTED', `${name} is no author of this ledger.`);
+}
+
+async function ledgerOf({ caller, coordinator, operator, dataDir }: Site): Promise<LedgerOptions> {
+  return {
+    clock: systemClock,
+    author: { name: operator, key: await loadOrCreateSigningKey(join(dataDir, 'operator.key')) },
+    group: {
+      get: (key, options) => coordinator.get(key, options),
+      // The gateways take nothing else there, where all other changes of the ledger are refused.
+      transaction: (body, options) =>
+        caller.call({ method: 'POST', path: 'ledger', body, kind: 'change' }, transactionAnswerSchema, options),
+    },
+  };
+}

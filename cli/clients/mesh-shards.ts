@@ -1,0 +1,25 @@
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
+import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
+import { gatewayShards, gatewayStatus } from './gateway-api.ts';
+
+/** What the gateways say of the shards: the newest map, and the status of each that answers. */
+export interface MeshShards {
+  map: ShardsView;
+  gateways: readonly GatewayStatus[];
+}
+
+/** By the gateway that has the newest map. Throws UNREACHABLE when none answers or none has one. */
+export async function meshShards(endpoints: Endpoints): Promise<MeshShards> {
+  const [views, statuses] = await Promise.all([
+    Promise.allSettled(endpoints.gateways.map((gateway) => gatewayShards(endpoints, gateway))),
+    Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway))),
+  ]);
+  const maps = views.flatMap((view) => (view.status === 'fulfilled' && view.value ? [view.value] : []));
+  const map = maps.toSorted((a, b) => b.epoch - a.epoch)[0];
+  if (map === undefined) {
+    const reasons = views.flatMap((view) => (view.status === 'rejected' ? [messageOf(view.reason)] : []));
+    throw new LatticeError('UNREACHABLE', reasons.join(' ') || 'The shards of this mesh never move.');
+  }
+  return { map, gateways: statuses.flatMap((status) => (status.status === 'fulfilled' ? [status.value] : [])) };
+}

@@ -1,0 +1,31 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { queryOnce, type Series } from '../../core/store-client/index.ts';
+
+const REQUEST_TIMEOUT_MS = 10_000;
+
+/**
+ * Asks the mesh's store as Grafana would: one InfluxQL statement over HTTP, times in epoch ms. Waits 10 s at most, or less
+ * when told so. Throws STORE_UNREACHABLE, STORE_AUTH, QUERY_SYNTAX.
+ */
+export async function queryStore(
+  endpoints: Pick<Endpoints, 'username' | 'password' | 'stores'> & { store: Pick<Endpoints['store'], 'url' | 'db'> },
+  statement: string,
+  timeoutMs = REQUEST_TIMEOUT_MS,
+): Promise<Series[]> {
+  const { store, stores = [], username, password } = endpoints;
+  const options = { username, password, timeoutMs: Math.ceil(Math.min(timeoutMs, REQUEST_TIMEOUT_MS)) };
+  const ask = async (url: string) => {
+    const { status, result } = await queryOnce({ url, ...options }, store.db, statement);
+    if (result === undefined) throw new LatticeError('STORE_UNREACHABLE', `${url} answered ${status} in another form.`);
+    return { status, ...result };
+  };
+  let answer = ask(store.url);
+  // Each of them answers for all.
+  for (const { url } of stores) if (url !== store.url) answer = answer.catch(() => ask(url));
+  const { status, error, series } = await answer;
+  if (status === 401) throw new LatticeError('STORE_AUTH', `${store.url} refused the operator's account.`);
+  if (status === 429) throw new LatticeError('AUTH_THROTTLED', `${store.url} is throttling logins.`);
+  if (error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${statement}: ${error}.`);
+  return series;
+}

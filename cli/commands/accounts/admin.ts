@@ -1,0 +1,141 @@
+import { join, resolve } from 'node:path';
+import type { MqttClient } from 'mqtt';
+import { z } from 'zod';
+import { accountFilters, applyAccountMessage, readRetained } from '../../../core/accounts/index.ts';
+import {
+  AccountDirectory,
+  type AccountRecord,
+  ADMIN_USERNAME,
+  accountSchema,
+  accountTopic,
+  derivedPassword,
+  encodeAccount,
+} from '../../../core/auth/index.ts';
+import { TerminalPrompter } from '../../../core/command/prompter.ts';
+import { loadConfig } from '../../../core/config/index.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
+import { isMeshName, isProbe } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { connectionLost, connectToBroker } from '../../clients/mqtt.ts';
+
+export interface AccountOptions {
+  data: string;
+  json: boolean;
+}
+
+/** Reads and writes a mesh's account records at every broker that is online, so a change does not wait for a link. */
+export class AccountAdmin {
+  readonly endpoints: Endpoints;
+  readonly siteKey: string;
+  readonly directory: AccountDirectory;
+  #clients: MqttClient[] = [];
+  #disconnects: Promise<never>[] = [];
+
+  private constructor(dataDir: string) {
+    this.endpoints = loadEndpoints(dataDir);
+    const secrets = readSecrets(dataDir);
+    if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
+    this.siteKey = secrets.siteKey;
+    const brokerConfig = join(dataDir, 'config', `${this.endpoints.brokers[0]?.id}.yaml`);
+    this.directory = new AccountDirectory(
+      loadConfig(brokerConfig, z.object({ accounts: z.array(accountSchema) })).accounts,
+    );
+  }
+
+  /** Runs a command and prints its result as JSON or text. Throws UNREACHABLE when no broker is online. */
+  static async run(
+    options: AccountOptions,
+    command: (admin: AccountAdmin) => Promise<{ json: unknown; text: string }>,
+  ): Promise<number> {
+    const admin = new AccountAdmin(resolve(options.data));
+    try {
+      await admin.#connect();
+      const { json, text } = await command(admin);
+      process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
+      return EXIT.ok;
+    } finally {
+      for (const client of admin.#clients) client.end();
+    }
+  }
+
+  /** Throws USAGE for an invalid or reserved name, ACCOUNT_EXISTS for one in use. */
+  assertAvailable(name: string): void {
+    assertName(name);
+    if (/^(console|store|(broker|gateway|store)-\d+)$/.test(name) || name === ADMIN_USERNAME || isProbe(name)) {
+      throw new LatticeError('USAGE', `The name ${name} is reserved for the mesh's own processes.`);
+    }
+    if (this.directory.users.has(name)) throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${name}.`);
+    if (this.directory.records.get(name)?.isRemoved === false) {
+      throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${name}.`);
+    }
+  }
+
+  /** Merges the change into the account's record, and resolves once that is durable at every online broker. */
+  async write(
+    name: string,
+    change: Partial<AccountRecord> & Pick<AccountRecord, 'role' | 'isRemoved'>,
+  ): Promise<AccountRecord> {
+    const updatedMs = Math.max(Math.round(systemClock.wallMs()), this.directory.updatedMs(name) + 1);
+    const record = { ...this.directory.records.get(name), ...change, updatedMs };
+    const topic = accountTopic(this.endpoints.site, name);
+    const payload = encodeAccount(this.siteKey, topic, record);
+    await this.publish(topic, payload, true);
+    // A broker at its limit acknowledges a retained message without keeping it.
+    if ((await this.retained([topic])).every((messages) => messages.get(topic)?.equals(payload))) return record;
+    const causes = 'another command changed it at the same time, or limits.retainedMessagesMax is reached';
+    throw new LatticeError('PUBLISH_REFUSED', `A broker did not keep the account ${name}: ${causes}.`);
+  }
+
+  async publish(topic: string, payload: Buffer | string, retain: boolean): Promise<void> {
+    await this.#atEach((client) => client.publishAsync(topic, payload, { qos: 1, retain }));
+  }
+
+  /** The matching retained messages of each online broker. */
+  retained(filters: readonly string[]): Promise<Map<string, Buffer>[]> {
+    return this.#atEach((client) => readRetained(client, filters));
+  }
+
+  #atEach<T>(request: (client: MqttClient) => Promise<T>): Promise<T[]> {
+    return Promise.race([Promise.all(this.#clients.map(request)), ...this.#disconnects]);
+  }
+
+  async #connect(): Promise<void> {
+    const { endpoints, siteKey, directory } = this;
+    const account = { username: ADMIN_USERNAME, password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME) };
+    const results = await Promise.allSettled(
+      endpoints.brokers.map((broker) => connectToBroker({ ...endpoints, ...account }, broker)),
+    );
+    this.#clients = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
+    this.#disconnects = this.#clients.map(connectionLost);
+    for (const { reason } of results.filter((result) => result.status === 'rejected')) {
+      if (this.#clients.length === 0) throw reason;
+      process.stderr.write(
+        `A broker is offline and gets account changes when its link is back. ${messageOf(reason)}\n`,
+      );
+    }
+    const { site } = endpoints;
+    for (const messages of await this.retained(accountFilters(site))) {
+      for (const [topic, payload] of messages) applyAccountMessage({ site, siteKey, directory }, topic, payload);
+    }
+  }
+}
+
+/** Throws USAGE. Names become topic levels, URL path segments and command arguments. */
+export function assertName(name: string): void {
+  if (isMeshName(name) && !/^\.+$/.test(name)) return;
+  throw new LatticeError(
+    'USAGE',
+    `${JSON.stringify(name)} is not a valid name: use 1 to 64 ASCII letters, digits, dots, dashes and underscores.`,
+  );
+}
+
+/** Asks on the terminal unless --yes was given. Throws REFUSED_FOR_SAFETY. */
+export async function confirmRemoval(name: string, yes: boolean): Promise<void> {
+  if (yes) return;
+  const prompter = new TerminalPrompter();
+  const question = `Remove ${name} and close its connections? [y/N] `;
+  const answer = process.stdin.isTTY ? await prompter.ask(question).finally(() => prompter.close()) : '';
+  if (!/^y(es)?$/i.test(answer))
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${name} was not removed; confirm with --yes.`);
+}

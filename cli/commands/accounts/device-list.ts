@@ -1,0 +1,86 @@
+import { duration, table } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { AccountAdmin, type AccountOptions, assertName } from './admin.ts';
+
+interface Device extends LiveDevice {
+  /** `derived`: flashed or simulated, with a password derived from the site key and no record. */
+  account: 'registered' | 'derived' | 'locked-out';
+  topic: string;
+}
+
+const HEADINGS = ['device', 'account', 'availability', 'last reading'];
+
+export function deviceList(options: AccountOptions): Promise<number> {
+  return AccountAdmin.run(options, async (admin) => {
+    const devices = await devicesOf(admin);
+    const text =
+      devices.length === 0 ? 'No devices yet. Add one: lattice device add NAME' : table(HEADINGS, devices.map(rowOf));
+    return { json: devices, text };
+  });
+}
+
+export function deviceShow(name: string, options: AccountOptions): Promise<number> {
+  return AccountAdmin.run(options, async (admin) => {
+    const device = (await devicesOf(admin)).find((each) => each.device === name);
+    if (device === undefined) throw notFound(name);
+    const sections = [table([...HEADINGS, 'topic'], [[...rowOf(device), device.topic]])];
+    for (const [heading, values] of Object.entries({ metric: device.metrics, property: device.meta ?? {} })) {
+      const rows = Object.entries(values).map(([key, value]) => [key, JSON.stringify(value)].map(printable));
+      if (rows.length > 0) sections.push(table([heading, 'value'], rows));
+    }
+    return { json: device, text: sections.join('\n\n') };
+  });
+}
+
+/** Whether the name is that of a registered device or of one that has published. Asks the gateways only as a last resort. */
+export async function isDevice(admin: AccountAdmin, name: string): Promise<boolean> {
+  if (admin.directory.users.has(name)) return false;
+  if (admin.directory.records.get(name)?.isRemoved === false) return true;
+  const retained = await admin.retained([meshTopic(admin.endpoints.site, name, 'meta')]);
+  return retained.some(({ size }) => size > 0) || (await devicesOf(admin)).some(({ device }) => device === name);
+}
+
+/** Throws USAGE, ACCOUNT_NOT_FOUND. */
+export async function assertDevice(admin: AccountAdmin, name: string): Promise<void> {
+  assertName(name);
+  if (!(await isDevice(admin, name))) throw notFound(name);
+}
+
+function notFound(name: string): LatticeError {
+  return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
+}
+
+/** Registered and locked-out devices, and those that the gateways have live state of, by name. */
+async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
+  const { site, gateways } = endpoints;
+  const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));
+  const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
+  if (lists.length === 0)
+    process.stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
+  const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
+  const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
+  const names = new Set([...live.keys(), ...directory.records.keys(), ...directory.lockOuts.keys()]);
+  return [...names].sort().flatMap((device): Device[] => {
+    const record = directory.records.get(device);
+    const isRegistered = record?.role === 'device' && !record.isRemoved;
+    const seenMs = live.get(device)?.lastSeenMs ?? 0;
+    // A card that is flashed after a removal or a lock-out brings the device back.
+    if (isProbe(device) || (record !== undefined && !isRegistered && seenMs <= record.updatedMs)) return [];
+    const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
+    const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : 'derived';
+    return [{ site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device) }];
+  });
+}
+
+function rowOf({ device, account, availability = '-', lastSeenMs }: Device): string[] {
+  const age = lastSeenMs === undefined ? '-' : `${duration(Math.max(0, systemClock.wallMs() - lastSeenMs))} ago`;
+  return [device, account, availability, age];
+}
+
+/** A device's text must not control the terminal. */
+function printable(text: string): string {
+  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD');
+}

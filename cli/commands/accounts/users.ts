@@ -1,0 +1,101 @@
+import { resolve } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
+import { type Account, generatePassword, hashPassword } from '../../../core/auth/index.ts';
+import { table } from '../../../core/command/output.ts';
+import { TerminalPrompter } from '../../../core/command/prompter.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { updateBuiltInUser } from '../../../core/local-mesh/index.ts';
+import { AccountAdmin, type AccountOptions, assertName, confirmRemoval } from './admin.ts';
+import { isDevice } from './device-list.ts';
+import type { Entered } from './lock-out.ts';
+
+interface PasswordOptions extends AccountOptions {
+  password?: string | undefined;
+  passwordStdin: boolean;
+}
+
+type User = Pick<Account, 'username' | 'role'>;
+
+export function userAdd(
+  username: string,
+  options: PasswordOptions & Pick<User, 'role'>,
+  entered: Entered,
+): Promise<number> {
+  return AccountAdmin.run(options, async (admin) => {
+    admin.assertAvailable(username);
+    if (await isDevice(admin, username))
+      throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
+    return setPassword(admin, 'user.add', { username, role: options.role }, options, entered);
+  });
+}
+
+export function userPasswd(username: string, options: PasswordOptions, entered: Entered): Promise<number> {
+  return AccountAdmin.run(options, (admin) =>
+    setPassword(admin, 'user.passwd', userOf(admin, username), options, entered),
+  );
+}
+
+export function userList(options: AccountOptions): Promise<number> {
+  return AccountAdmin.run(options, async ({ directory }) => {
+    const users = [...directory.users.values()].map(({ username, role }) => ({ username, role }));
+    users.sort((a, b) => a.username.localeCompare(b.username));
+    return { json: users, text: table(['user', 'role'], users.map(Object.values)) };
+  });
+}
+
+export function userRemove(
+  username: string,
+  options: AccountOptions & { yes: boolean },
+  entered: Entered,
+): Promise<number> {
+  return AccountAdmin.run(options, async (admin) => {
+    const user = userOf(admin, username);
+    if (username === admin.endpoints.username) {
+      const instead = `To revoke its password, run: lattice user passwd ${username}.`;
+      throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
+    }
+    await confirmRemoval(username, options.yes);
+    await entered(options.data, { act: 'user.remove', details: user }, async () => {
+      await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
+      await updateBuiltInUser(resolve(options.data), username, { isRemoved: true });
+    });
+    return { json: { username, isRemoved: true }, text: `Removed the user ${username}.` };
+  });
+}
+
+function userOf({ directory }: AccountAdmin, username: string): User {
+  assertName(username);
+  const role = directory.users.get(username)?.role;
+  if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
+  return { username, role };
+}
+
+async function setPassword(
+  admin: AccountAdmin,
+  act: 'user.add' | 'user.passwd',
+  user: User,
+  options: PasswordOptions,
+  entered: Entered,
+): Promise<{ json: unknown; text: string }> {
+  const { username, role } = user;
+  const chosen = options.passwordStdin ? await readPassword() : options.password;
+  const password = chosen ?? generatePassword();
+  if (password.length < 8 || password.length > 256 || /\p{Cc}/u.test(password)) {
+    throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
+  }
+  const passwordHash = await hashPassword(password);
+  await entered(options.data, { act, details: user }, async () => {
+    const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false });
+    await updateBuiltInUser(resolve(options.data), username, { password, passwordHash, updatedMs });
+  });
+  const text = act === 'user.add' ? `Added the user ${username} (${role}).` : `Changed the password of ${username}.`;
+  return chosen === undefined
+    ? { json: { ...user, password }, text: `${text}\nPassword: ${password}` }
+    : { json: user, text };
+}
+
+async function readPassword(): Promise<string> {
+  if (!process.stdin.isTTY) return (await readText(process.stdin)).replace(/\r?\n$/, '');
+  const prompter = new TerminalPrompter();
+  return prompter.secret('Password: ').finally(() => prompter.close());
+}

@@ -1,0 +1,216 @@
+import { type FileHandle, open } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { loadOrCreateSigningKey, type SigningKey } from '../../../core/auth/index.ts';
+import { table } from '../../../core/command/output.ts';
+import {
+  ARTIFACT_BYTES_MAX,
+  artifactNameSchema,
+  CHUNK_BYTES,
+  checkedManifest,
+  chunkHash,
+  type Manifest,
+  releaseSchema,
+  signRelease,
+  siteArtifactKey,
+} from '../../../core/device/artifacts/index.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import type { CopiesReport } from '../../../gateway/devices/artifacts/index.ts';
+import { entered, siteKeyOf } from '../../clients/audit-log.ts';
+import { openSite, printJson } from '../../clients/site.ts';
+import { askAnyGateway } from './requests.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+/** Chunks on their way at once. */
+const UPLOADS_MAX = 4;
+
+/** Signs a file and gives it to the gateways. Throws USAGE, UNREACHABLE, ARTIFACT_OUTDATED, ARTIFACT_STORE_FULL and others. */
+export async function putArtifact(
+  options: Options & { artifact: string; file: string; label?: string; key?: string },
+): Promise<number> {
+  const { data, file, label } = options;
+  const named = partsOf(options.artifact);
+  const { name } = named;
+  const endpoints = loadEndpoints(resolve(data));
+  const key = await keyOf(options);
+  const contents = await openContents(file);
+  try {
+    const { chunks, sizeBytes } = await hashesOf(contents, file);
+    const version = named.version ?? (await nextVersion(endpoints, name));
+    const release = signRelease({ name, version, sizeBytes, ...(label === undefined ? {} : { label }) }, chunks, key);
+    const uploaded = await upload(endpoints, contents, chunks);
+    const { root } = checkedManifest(release);
+    const details = { name, version, root, publicKey: key.publicKey };
+    const site = openSite({ data, json: options.json });
+    await entered(site, { act: 'artifact.put', details }, () => askAnyGateway(endpoints, '/releases', release));
+    const told = { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
+    if (options.json) printJson(told);
+    else {
+      const fewest =
+        uploaded.copiesMin === undefined ? '' : `, each on the disks of ${uploaded.copiesMin} gateways or more`;
+      process.stdout.write(
+        `${name}@${version} is there: ${sizeBytes} bytes in ${chunks.length} chunks, ${uploaded.sent} of them sent${fewest}.\n`,
+      );
+    }
+    return EXIT.ok;
+  } finally {
+    await contents.close();
+  }
+}
+
+export async function listArtifacts({ data, json, name }: Options & { name?: string }): Promise<number> {
+  type Listed = Manifest & { publicKey: string; atMs: number };
+  const all = ((await askAnyGateway(loadEndpoints(resolve(data)), '')) ?? []) as Listed[];
+  const found = all.filter((one) => name === undefined || one.name === name);
+  if (json) printJson(found);
+  else if (found.length === 0) process.stdout.write('There are no artifacts.\n');
+  else {
+    const rows = found.map((one) => [
+      ...[one.name, String(one.version), one.label ?? '', String(one.sizeBytes)],
+      ...[new Date(one.atMs).toISOString(), `${one.publicKey.slice(0, 16)}…`],
+    ]);
+    process.stdout.write(`${table(['NAME', 'VERSION', 'LABEL', 'BYTES', 'SINCE', 'SIGNED BY'], rows)}\n`);
+  }
+  return EXIT.ok;
+}
+
+/** Exit code 1 when its signature does not fit or a chunk is lost. Throws ARTIFACT_UNKNOWN, UNREACHABLE. */
+export async function verifyArtifact(options: Options & { artifact: string; publicKey?: string }): Promise<number> {
+  const { data, json } = options;
+  const dataDir = resolve(data);
+  const endpoints = loadEndpoints(dataDir);
+  const path = pathOf(options.artifact);
+  const release = releaseSchema.parse(await there(endpoints, path, options.artifact));
+  const trusted = options.publicKey ?? siteArtifactKey(siteKeyOf(dataDir)).publicKey;
+  const signature = signatureOf(() => checkedManifest(release, [trusted]));
+  const copies = (await there(endpoints, `${path}/check`, options.artifact, {})) as CopiesReport;
+  const isWhole = copies.copiesMin > 0;
+  if (json) printJson({ ...signature, ...copies, isWhole });
+  else {
+    const rows = copies.gateways.map(({ gateway, whole }) => [gateway, whole < 0 ? 'no answer' : String(whole)]);
+    const all = `Each of the ${copies.chunks} chunks is whole at ${copies.copiesMin} gateways or more.`;
+    const lines = [
+      signature.isSigned ? 'The signature fits.' : `THE SIGNATURE DOES NOT FIT: ${signature.reason}`,
+      isWhole ? all : 'CHUNKS ARE LOST: put the same file there again.',
+      table(['GATEWAY', 'WHOLE CHUNKS'], rows),
+    ];
+    process.stdout.write(`${lines.join('\n')}\n`);
+  }
+  return signature.isSigned && isWhole ? EXIT.ok : EXIT.failed;
+}
+
+export async function removeArtifact({ data, json, artifact }: Options & { artifact: string }): Promise<number> {
+  if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Name the version that is to go: NAME@VERSION.');
+  const endpoints = loadEndpoints(resolve(data));
+  const path = pathOf(artifact);
+  await there(endpoints, path, artifact);
+  const site = openSite({ data, json });
+  await entered(site, { act: 'artifact.remove', details: { artifact } }, () =>
+    askAnyGateway(endpoints, `${path}/remove`, {}),
+  );
+  if (json) printJson({ removed: artifact });
+  else process.stdout.write(`${artifact} is gone; its chunks go in an hour.\n`);
+  return EXIT.ok;
+}
+
+/** Prints the public key that devices have to trust. Throws REFUSED_FOR_SAFETY when others can read the private one. */
+export async function showArtifactKey(options: Options & { file?: string }): Promise<number> {
+  const { publicKey } = await keyOf({
+    data: options.data,
+    ...(options.file === undefined ? {} : { key: options.file }),
+  });
+  if (options.json) printJson({ publicKey });
+  else process.stdout.write(`${publicKey}\n`);
+  return EXIT.ok;
+}
+
+async function keyOf({ data, key }: { data: string; key?: string }): Promise<SigningKey> {
+  return key === undefined ? siteArtifactKey(siteKeyOf(resolve(data))) : loadOrCreateSigningKey(resolve(key));
+}
+
+async function openContents(file: string): Promise<FileHandle> {
+  try {
+    return await open(file);
+  } catch (cause) {
+    throw new LatticeError('USAGE', `${file} cannot be read: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+async function hashesOf(contents: FileHandle, file: string): Promise<{ chunks: string[]; sizeBytes: number }> {
+  const { size: sizeBytes } = await contents.stat();
+  if (sizeBytes === 0 || sizeBytes > ARTIFACT_BYTES_MAX) {
+    throw new LatticeError('USAGE', `${file} has ${sizeBytes} bytes; an artifact has 1 to ${ARTIFACT_BYTES_MAX}.`);
+  }
+  const chunks: string[] = [];
+  for (let at = 0; at < sizeBytes; at += CHUNK_BYTES) chunks.push(chunkHash(await chunkAt(contents, at)));
+  return { chunks, sizeBytes };
+}
+
+async function chunkAt(contents: FileHandle, position: number): Promise<Uint8Array<ArrayBuffer>> {
+  const chunk = new Uint8Array(CHUNK_BYTES);
+  let length = 0;
+  for (;;) {
+    const { bytesRead } = await contents.read(chunk, length, CHUNK_BYTES - length, position + length);
+    length += bytesRead;
+    if (bytesRead === 0 || length === CHUNK_BYTES) return chunk.subarray(0, length);
+  }
+}
+
+async function nextVersion(endpoints: Endpoints, name: string): Promise<number> {
+  const listed = ((await askAnyGateway(endpoints, '')) ?? []) as Manifest[];
+  return 1 + Math.max(0, ...listed.filter((one) => one.name === name).map(({ version }) => version));
+}
+
+/** Sends the chunks that gateways lack. */
+async function upload(
+  endpoints: Endpoints,
+  contents: FileHandle,
+  chunks: readonly string[],
+): Promise<{ sent: number; copiesMin?: number }> {
+  const answer = (await askAnyGateway(endpoints, '/lacking', { chunks })) as { chunks: string[] };
+  const lacking = [...new Set(answer.chunks)];
+  const copies: number[] = [];
+  const next = lacking.values();
+  const work = async (): Promise<void> => {
+    for (const chunk of next) {
+      const bytes = await chunkAt(contents, chunks.indexOf(chunk) * CHUNK_BYTES);
+      copies.push(((await askAnyGateway(endpoints, `/chunks/${chunk}`, bytes)) as { copies: number }).copies);
+    }
+  };
+  await Promise.all(Array.from({ length: UPLOADS_MAX }, work));
+  return { sent: lacking.length, ...(copies.length === 0 ? {} : { copiesMin: Math.min(...copies) }) };
+}
+
+/** NAME or NAME@VERSION. Throws USAGE. */
+export function partsOf(artifact: string): { name: string; version?: number } {
+  const [name = '', version] = artifact.split('@');
+  if (artifactNameSchema.safeParse(name).success) {
+    if (version === undefined) return { name };
+    if (/^[1-9]\d{0,9}$/.test(version)) return { name, version: Number(version) };
+  }
+  throw new LatticeError('USAGE', `"${artifact}" is neither NAME nor NAME@VERSION.`);
+}
+
+function pathOf(artifact: string): string {
+  const { name, version = 'newest' } = partsOf(artifact);
+  return `/releases/${name}/${version}`;
+}
+
+async function there(endpoints: Endpoints, path: string, artifact: string, body?: object): Promise<unknown> {
+  const found = await askAnyGateway(endpoints, path, body);
+  if (found !== undefined) return found;
+  throw new LatticeError('ARTIFACT_UNKNOWN', `There is no ${artifact}.`);
+}
+
+function signatureOf(check: () => Manifest): { isSigned: boolean; reason?: string } {
+  try {
+    check();
+    return { isSigned: true };
+  } catch (error) {
+    return { isSigned: false, reason: messageOf(error) };
+  }
+}

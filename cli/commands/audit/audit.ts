@@ -1,0 +1,109 @@
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { table } from '../../../core/command/output.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import {
+  type LedgerEntry,
+  ledgerError,
+  siteRootKey,
+  type Trust,
+  verifyLedgerBytes,
+  verifyLedgerFile,
+} from '../../../gateway/cluster/audit-log/index.ts';
+import { enterPending, revokeAuthor, siteKeyOf } from '../../clients/audit-log.ts';
+import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
+
+/** A gateway that has not begun to answer by then is left for the next. */
+const ANSWER_WITHIN_MS = 3_000;
+
+export interface AuditOptions extends SiteOptions {
+  file?: string | undefined;
+}
+
+/** Prints the entries of the ledger; with --json as they are kept, which is the form that `audit verify --file` takes. */
+export async function auditList(options: AuditOptions): Promise<number> {
+  if (options.file === undefined && options.gateway === undefined) {
+    await enterPending(openSite(options)).catch((error: unknown) => {
+      process.stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
+    });
+  }
+  const text = options.file === undefined ? await (await openLedger(options)).text() : await textOf(options.file);
+  if (options.json) {
+    process.stdout.write(text);
+    return EXIT.ok;
+  }
+  const entries = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as LedgerEntry]));
+  const rows = entries.map(({ sequence, atMs, author, act, details }) => [
+    String(sequence),
+    new Date(atMs).toISOString(),
+    author,
+    act,
+    JSON.stringify(details),
+  ]);
+  process.stdout.write(
+    rows.length === 0 ? 'The ledger is empty.\n' : `${table(['NO', 'AT', 'BY', 'ACT', 'DETAILS'], rows)}\n`,
+  );
+  return EXIT.ok;
+}
+
+export async function auditRevoke({ name, ...options }: SiteOptions & { name: string }): Promise<number> {
+  const sequence = await revokeAuthor(openSite(options), name);
+  if (options.json) printJson({ revoked: name, sequence });
+  else process.stdout.write(`What ${name} signs from now on is refused (entry ${sequence}).\n`);
+  return EXIT.ok;
+}
+
+export interface VerifyOptions extends AuditOptions {
+  /** That the ledger was begun with, in hexadecimal; what follows from the site's key in the data folder when left out. */
+  rootKey?: string | undefined;
+  /** The hash of the newest entry, where it is known: else a ledger that was cut short looks whole. */
+  headHash?: string | undefined;
+}
+
+/** Throws LEDGER_INVALID, naming the first bad entry. */
+export async function auditVerify(options: VerifyOptions): Promise<number> {
+  const { file, headHash } = options;
+  const unfit = [options.rootKey, headHash].find((hex) => hex !== undefined && !/^[0-9a-f]{64}$/.test(hex));
+  if (unfit !== undefined)
+    throw new LatticeError('USAGE', `${unfit} is no key and no hash: these have 64 digits, 0 to 9 and a to f.`);
+  const rootKey = options.rootKey ?? siteRootKey(siteKeyOf(resolve(options.data))).publicKey;
+  const trust: Trust = { rootKey, ...(headHash === undefined ? {} : { headHash }) };
+  const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyLedgerFile(file, trust);
+  if (options.json) printJson(verdict);
+  else if (verdict.ok) {
+    process.stdout.write(`${verdict.count} entries hold together; the newest is ${verdict.headHash}.\n`);
+  }
+  if (verdict.ok) return EXIT.ok;
+  if (!options.json) throw ledgerError(verdict);
+  return EXIT.failed;
+}
+
+async function verifyOwn(options: AuditOptions, trust: Trust) {
+  const { body } = await openLedger(options);
+  return verifyLedgerBytes(body as AsyncIterable<Uint8Array>, trust);
+}
+
+/** Of the first gateway that answers. */
+async function openLedger(options: AuditOptions): Promise<Response> {
+  const { caller, target } = openSite(options);
+  for (let asked = 1; ; asked++) {
+    const silent = new AbortController();
+    const timer = DEPS.clock.setTimer(ANSWER_WITHIN_MS, () => silent.abort());
+    try {
+      return await caller.open('ledger', {}, silent.signal);
+    } catch (error) {
+      const mayPass = codeOf(error) === 'COORDINATION_UNAVAILABLE' || codeOf(error) === 'COORDINATION_TIMEOUT';
+      if (!mayPass || asked >= target.gateways.length) throw error;
+    } finally {
+      timer.cancel();
+    }
+  }
+}
+
+async function textOf(file: string): Promise<string> {
+  try {
+    return await readFile(file, 'utf8');
+  } catch (cause) {
+    throw new LatticeError('DATA_UNUSABLE', `${file}: ${messageOf(cause)}.`, { cause });
+  }
+}

@@ -1,0 +1,120 @@
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { count, table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { printJson } from '../../clients/site.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+export const pageSchema = z.object({
+  total: z.number(),
+  letters: z.array(
+    z.object({
+      id: z.number(),
+      atMs: z.number(),
+      store: z.string(),
+      reason: z.string(),
+      measurement: z.string(),
+      tags: z.record(z.string(), z.string()),
+      record: z.unknown(),
+    }),
+  ),
+});
+const outcomeSchema = z.object({
+  stored: z.number().default(0),
+  refused: z.array(z.object({ id: z.number(), reason: z.string() })).default([]),
+  withoutStore: z.number().default(0),
+  discarded: z.number().default(0),
+});
+
+/** Prints what the stores refused, gateway by gateway. Throws UNREACHABLE. */
+export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
+  const endpoints = loadEndpoints(resolve(data));
+  const pages = await Promise.all(
+    endpoints.gateways.map(async (gateway) => ({
+      gateway: gateway.id,
+      ...pageSchema.parse(await askGateways(only(endpoints, gateway.id), `/dead-letters?limit=${limit}`)),
+    })),
+  );
+  if (json) {
+    printJson(pages);
+    return EXIT.ok;
+  }
+  const rows = pages.flatMap(({ gateway, letters }) =>
+    letters.map(({ id, atMs, measurement, tags, reason, store }) => [
+      `${gateway}/${id}`,
+      new Date(atMs).toISOString(),
+      `${measurement} ${Object.values(tags).join('/')}`,
+      reason,
+      store,
+    ]),
+  );
+  const total = pages.reduce((sum, page) => sum + page.total, 0);
+  const more = total > rows.length ? `${count(total)} in all; --limit shows more.\n` : '';
+  process.stdout.write(
+    rows.length === 0
+      ? 'No store has refused anything.\n'
+      : `${table(['ID', 'AT', 'POINT', 'REASON', 'STORE'], rows)}\n${more}`,
+  );
+  return EXIT.ok;
+}
+
+/** Has letters written again, or let go. Throws USAGE, UNREACHABLE. */
+export async function actOnDeadLetters(
+  act: 'replay' | 'discard',
+  { data, json, ids, all }: Options & { ids: string[]; all: boolean },
+): Promise<number> {
+  if (all === ids.length > 0) throw new LatticeError('USAGE', 'Name letters as GATEWAY/NUMBER, or say --all.');
+  const endpoints = loadEndpoints(resolve(data));
+  const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
+  const sum = { stored: 0, refused: [] as { id: string; reason: string }[], withoutStore: 0, discarded: 0 };
+  for (const [gateway, own] of chosen) {
+    const answer = await askGateways(only(endpoints, gateway), `/dead-letters/${act}`, { ids: own });
+    const outcome = outcomeSchema.parse(answer);
+    sum.stored += outcome.stored;
+    sum.withoutStore += outcome.withoutStore;
+    sum.discarded += outcome.discarded;
+    sum.refused.push(...outcome.refused.map(({ id, reason }) => ({ id: `${gateway}/${id}`, reason })));
+  }
+  if (json) printJson(sum);
+  else process.stdout.write(act === 'discard' ? `${count(sum.discarded)} are gone.\n` : replayText(sum));
+  return sum.refused.length + sum.withoutStore > 0 ? EXIT.failed : EXIT.ok;
+}
+
+function replayText({
+  stored,
+  refused,
+  withoutStore,
+}: {
+  stored: number;
+  refused: { id: string; reason: string }[];
+  withoutStore: number;
+}): string {
+  const lines = [`${count(stored)} are stored now.`];
+  if (refused.length > 0) lines.push(`${count(refused.length)} were refused again:`);
+  for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${reason}`);
+  if (withoutStore > 0) lines.push(`${count(withoutStore)} belong to stores that are not configured any more.`);
+  return `${lines.join('\n')}\n`;
+}
+
+const only = (endpoints: Endpoints, id: string): Endpoints => ({
+  ...endpoints,
+  gateways: endpoints.gateways.filter((gateway) => gateway.id === id),
+});
+
+function byGateway(ids: readonly string[], { gateways }: Endpoints): Map<string, number[]> {
+  const chosen = new Map<string, number[]>();
+  for (const id of ids) {
+    const [gateway = '', number = ''] = id.split('/');
+    if (!/^\d+$/.test(number) || !gateways.some((one) => one.id === gateway)) {
+      throw new LatticeError('USAGE', `${id} is no letter of this mesh; \`lattice dead-letter list\` shows their ids.`);
+    }
+    chosen.set(gateway, [...(chosen.get(gateway) ?? []), Number(number)]);
+  }
+  return chosen;
+}

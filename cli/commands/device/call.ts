@@ -1,0 +1,82 @@
+import { randomUUID } from 'node:crypto';
+import { resolve } from 'node:path';
+import { CALLER_HEARS, DeviceCaller } from '../../../core/device/calls/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { isObject, type Json, meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
+
+export interface DeviceCallOptions extends ConnectionOptions {
+  device: string;
+  method: string;
+  /** JSON. */
+  params?: string | undefined;
+  /** That of the data folder when left out. */
+  site?: string | undefined;
+  /** Of an earlier call that is asked again; left out: a new one. */
+  id?: string | undefined;
+  timeoutS: number;
+  json: boolean;
+}
+
+/**
+ * Asks a device to do something and prints its answer. Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED when the account may not,
+ * and as DeviceCaller does.
+ */
+export async function deviceCall(options: DeviceCallOptions): Promise<number> {
+  const { device, method, json, timeoutS, id = randomUUID() } = options;
+  const params = paramsIn(options.params);
+  const site = options.site ?? loadEndpoints(resolve(options.data)).site;
+  const commandTopic = meshTopic(site, device, 'cmd');
+  const client = await connectClient(options);
+  try {
+    let isAsked = false;
+    const lost = connectionLost(client).catch((cause: unknown) => {
+      // A broker that refuses a message closes the connection: MQTT 3.1.1 has no other way to say so.
+      if (!isAsked) throw cause;
+      throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection when it was to pass on the call.');
+    });
+    lost.catch(() => {});
+    const caller = new DeviceCaller({
+      clock: systemClock,
+      publish: async (payload) => {
+        isAsked = true;
+        await client.publishAsync(commandTopic, payload, { qos: 1 });
+        isAsked = false;
+      },
+    });
+    client.on('message', (topic, payload) => {
+      const kind = parseMeshTopic(topic)?.kind;
+      if (kind !== undefined) caller.heard(kind, payload.toString());
+    });
+    await subscribe(
+      client,
+      CALLER_HEARS.map((kind) => meshTopic(site, device, kind)),
+      1,
+    );
+    const result = await Promise.race([caller.call({ id, method, params }, timeoutS * 1_000), lost]);
+    process.stdout.write(`${json ? JSON.stringify({ device, id, result }) : textOf(result)}\n`);
+    return EXIT.ok;
+  } catch (error) {
+    if (!(error instanceof LatticeError) || !error.code.startsWith('DEVICE_')) throw error;
+    throw new LatticeError(error.code, `${device}, call ${id}: ${error.message}`, { cause: error });
+  } finally {
+    await client.endAsync(true);
+  }
+}
+
+function paramsIn(text = '{}'): Record<string, unknown> {
+  try {
+    const json = JSON.parse(text) as Json;
+    if (isObject(json)) return json;
+  } catch {}
+  throw new LatticeError('USAGE', `The arguments are a JSON object, such as '{"lines":20}', and not ${text}.`);
+}
+
+/** As a person reads it: texts and lines without their quotes. */
+function textOf(result: unknown): string {
+  if (typeof result === 'string') return result;
+  if (Array.isArray(result) && result.every((line) => typeof line === 'string')) return result.join('\n');
+  return JSON.stringify(result, null, 2);
+}

@@ -1,0 +1,16 @@
+import type { Command } from 'commander';
+import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+
+export function addDoctorCommand(program: Command): void {
+  program
+    .command('doctor')
+    .description('send a marked reading over every path and name the hop where it stopped')
+    .addOption(dataOption())
+    .option('--timeout-s <n>', 'seconds that a reading may take, 1 to 600', whole(1, 600), 10)
+    .addOption(jsonOption())
+    .addHelpText(
+      'after',
+      '\nHops: broker, rights, link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
+    )
+    .action(run(async (options) => (await import('./doctor.ts')).doctor(options)));
+}

@@ -1,0 +1,80 @@
+import { resolve } from 'node:path';
+import { table } from '../../../core/command/output.ts';
+import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { meshShards } from '../../clients/mesh-shards.ts';
+import { absences, bestAgreement } from '../../views/cluster-table.ts';
+import { ranges } from '../../views/shards-table.ts';
+import { type ProbeResult, probePaths } from './trace.ts';
+
+export interface DoctorOptions {
+  data: string;
+  timeoutS: number;
+  json: boolean;
+}
+
+/**
+ * Sends a marked reading over every path and says where one stopped. Exit code 1 when one did, the gateways cannot agree, one has a
+ * clock that cannot be relied on, or a shard has no stand-by.
+ */
+export async function doctor(options: DoctorOptions): Promise<number> {
+  const endpoints = loadEndpoints(resolve(options.data));
+  // Where shards never move, or nobody answers, hashing alone says which gateway a probe goes by.
+  const map = await meshShards(endpoints).catch(() => undefined);
+  const [results, statuses] = await Promise.all([
+    probePaths(endpoints, systemClock, options.timeoutS * 1000, map),
+    gatewayStatuses(endpoints),
+  ]);
+  const shards = shardFaults(map?.map);
+  const agreement = agreementFaults(statuses);
+  const time = clockFaults(statuses).map(({ text }) => `${text}; see \`lattice time\`.`);
+  const ok = results.every((result) => result.ok) && [agreement, time, shards].every(({ length }) => length === 0);
+  const text = [doctorText(results), ...agreement, ...time, ...shards].join('\n');
+  const told = { ok, paths: results, agreement, time, shards };
+  process.stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
+  return ok ? EXIT.ok : EXIT.failed;
+}
+
+/** Of those that answer; the others are named by the paths through them. */
+async function gatewayStatuses(endpoints: Endpoints): Promise<GatewayStatus[]> {
+  const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
+  return answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
+}
+
+/** What keeps the gateways from agreeing, in words. */
+function agreementFaults(statuses: readonly GatewayStatus[]): string[] {
+  const faults = absences(statuses);
+  const best = bestAgreement(statuses.flatMap(({ agreement }) => agreement ?? []));
+  if (best !== undefined && best.leader === undefined) {
+    const { what, remedy } = ERROR_CODES.COORDINATION_UNAVAILABLE;
+    faults.unshift(`The gateways have no leader. COORDINATION_UNAVAILABLE: ${what} ${remedy}`);
+  }
+  return faults;
+}
+
+/** Shards whose readings only one gateway has. A mesh of one gateway cannot do better. */
+function shardFaults(map: ShardsView | undefined): string[] {
+  const alone = map?.shards.filter(({ standBy }) => standBy === undefined) ?? [];
+  if (map === undefined || alone.length === 0 || map.members.length < 2) return [];
+  const { what, remedy } = ERROR_CODES.SHARDS_WITHOUT_STAND_BY;
+  const which = ranges(alone.map(({ shard }) => shard));
+  return [`Shards without a stand-by: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
+}
+
+function doctorText(results: readonly ProbeResult[]): string {
+  const rows = results.map(({ broker, gateway, ok, hop, reason, tookMs }) => [
+    broker,
+    gateway,
+    ok ? 'passed' : `STOPPED at ${hop}`,
+    ok ? `${Math.round(tookMs)} ms` : (reason ?? ''),
+  ]);
+  const lines = [table(['FROM', 'BY', 'RESULT', ''], rows)];
+  const codes = new Set(results.flatMap(({ code }) => (code === undefined ? [] : [code as ErrorCode])));
+  for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${ERROR_CODES[code].remedy}`);
+  if (results.every(({ ok }) => ok))
+    lines.push('Every path works: broker, rights, link, gateway, store, dashboard query.');
+  return lines.join('\n');
+}

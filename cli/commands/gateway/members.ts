@@ -1,0 +1,146 @@
+import { z } from 'zod';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import { delay } from '../../../core/time/index.ts';
+import type { MemberChange } from '../../../gateway/cluster/consensus/index.ts';
+import {
+  GatewaysCaller,
+  membersAnswerSchema,
+  type StatusAnswer,
+  statusAnswerSchema,
+} from '../../../gateway/cluster/coordination/drivers/http/index.ts';
+import { entered } from '../../clients/audit-log.ts';
+import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
+import { agreementText, bestAgreement } from '../../views/cluster-table.ts';
+
+/** A learner may have to be sent everything, and an election may come in between. */
+const CHANGE_TIMEOUT_MS = 15_000;
+const STATUS_TIMEOUT_MS = 3_000;
+const LOOK_EVERY_MS = 200;
+
+interface NamedOptions extends SiteOptions {
+  name: string;
+}
+
+/** Prints the members of the group and who leads. Exit code 1 when nobody does. */
+export async function listMembers(options: SiteOptions): Promise<number> {
+  const statuses = await statusesOf(openSite(options));
+  const best = bestAgreement(statuses) as StatusAnswer;
+  if (options.json) printJson(best);
+  else process.stdout.write(`${agreementText(statuses)}\n`);
+  return best.leader === undefined ? EXIT.failed : EXIT.ok;
+}
+
+/** What each gateway says that answers. Throws UNREACHABLE when none does. */
+async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
+  const answers = await Promise.allSettled(
+    target.gateways.map((gateway) =>
+      new GatewaysCaller({ ...target, gateways: [gateway] }, DEPS).call(
+        { method: 'GET', path: 'status', kind: 'read' },
+        statusAnswerSchema,
+        { timeoutMs: STATUS_TIMEOUT_MS },
+      ),
+    ),
+  );
+  const statuses = answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
+  const denied = answers.find((answer) => answer.status === 'rejected' && codeOf(answer.reason) === 'AUTH_FAILED');
+  if (denied?.status === 'rejected') throw denied.reason;
+  if (statuses.length === 0) {
+    const reasons = answers.map((answer) => (answer.status === 'rejected' ? messageOf(answer.reason) : ''));
+    throw new LatticeError('UNREACHABLE', reasons.join(' '));
+  }
+  return statuses;
+}
+
+/** The leader alone knows how far the others are. */
+async function leadersView(site: Site): Promise<StatusAnswer> {
+  return bestAgreement(await statusesOf(site)) as StatusAnswer;
+}
+
+/**
+ * It comes in as a learner, and votes once it has what the others have: a voter that cannot be reached, for a typing error perhaps, would
+ * count for a majority that may then be out of reach, and could not be taken out again.
+ */
+export async function addMember(options: NamedOptions & { address: string; learner: boolean }): Promise<number> {
+  const { name, address, learner } = options;
+  const change: MemberChange = { change: 'add', name, address, role: 'learner' };
+  const details = { name, address, role: learner ? 'learner' : 'voter' };
+  await changeMembers(options, { act: 'gateway.add', details, isTold: learner }, ({ members }) => {
+    const taken = members.find((member) => member.name === name || member.address === address);
+    if (taken === undefined) return change;
+    const reason = `${taken.name} is a member already, at ${taken.address}. One that has moved is removed first.`;
+    throw new LatticeError('MEMBER_CHANGE_REFUSED', reason);
+  });
+  if (learner) return EXIT.ok;
+  await caughtUp(openSite(options), { name, address });
+  return promoteMember(options);
+}
+
+export async function promoteMember(options: NamedOptions): Promise<number> {
+  const { name } = options;
+  return changeMembers(options, { act: 'gateway.promote', details: { name } }, ({ members }) => {
+    const member = members.find((each) => each.name === name);
+    if (member?.role !== 'learner' || member.address === undefined) {
+      const what = member === undefined ? 'no member of this group' : `a ${member.role} already`;
+      throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} is ${what}.`);
+    }
+    if (member.match === 0) {
+      throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} has not been heard at ${member.address} yet.`);
+    }
+    return { change: 'add', name, address: member.address, role: 'voter' };
+  });
+}
+
+/** Resolves when a learner holds all that was agreed on when this began. */
+async function caughtUp(site: Site, { name, address }: { name: string; address: string }): Promise<void> {
+  const deadlineMs = DEPS.clock.monotonicMs() + CHANGE_TIMEOUT_MS;
+  let wanted: number | undefined;
+  while (DEPS.clock.monotonicMs() < deadlineMs) {
+    const { members, commit } = await leadersView(site);
+    wanted ??= commit;
+    const match = members.find((member) => member.name === name)?.match;
+    if (match !== undefined && wanted !== undefined && match >= wanted) return;
+    await delay(DEPS.clock, LOOK_EVERY_MS);
+  }
+  const next = `lattice gateway promote ${name} when it does, or lattice gateway remove ${name}`;
+  const detail = `${name} is a learner now, and does not vote: it does not follow yet at ${address}. Is it running, and the address right? Then: ${next}.`;
+  throw new LatticeError('COORDINATION_TIMEOUT', detail);
+}
+
+export async function removeMember(options: NamedOptions): Promise<number> {
+  const { name } = options;
+  return changeMembers(options, { act: 'gateway.remove', details: { name } }, () => ({ change: 'remove', name }));
+}
+
+/** Resolves when the other leads. */
+export async function transferLead({ name, ...options }: NamedOptions): Promise<number> {
+  const site = openSite(options);
+  await entered(site, { act: 'gateway.transfer', details: { name } }, (entry) =>
+    site.caller.call({ method: 'POST', path: 'members/transfer', body: { name }, kind: 'once', entry }, z.unknown(), {
+      timeoutMs: CHANGE_TIMEOUT_MS,
+    }),
+  );
+  if (options.json) printJson({ leader: name });
+  else process.stdout.write(`${name} leads.\n`);
+  return EXIT.ok;
+}
+
+async function changeMembers(
+  options: SiteOptions,
+  { act, details, isTold = true }: { act: string; details: Record<string, string>; isTold?: boolean },
+  changeOf: (before: AgreementStatus) => MemberChange,
+): Promise<number> {
+  const site = openSite(options);
+  const change = changeOf(await leadersView(site));
+  const { members } = await entered(site, { act, details }, (entry) =>
+    site.caller.call(
+      { method: 'POST', path: 'members', body: { changes: [change] }, kind: 'once', entry },
+      membersAnswerSchema,
+      { timeoutMs: CHANGE_TIMEOUT_MS },
+    ),
+  );
+  if (!isTold) return EXIT.ok;
+  if (options.json) printJson({ members });
+  else process.stdout.write(`The members are ${members.map(({ name, role }) => `${name} (${role})`).join(', ')}.\n`);
+  return EXIT.ok;
+}

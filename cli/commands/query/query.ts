@@ -1,0 +1,63 @@
+import { resolve } from 'node:path';
+import { duration, table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { metricOf } from '../../../core/protocol/index.ts';
+import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { printJson } from '../../clients/site.ts';
+
+/** Asks any gateway about the whole fleet, and prints the answer and how fresh it is. Throws QUERY_INVALID and UNREACHABLE. */
+export async function query(options: { data: string; json: boolean }, words: string[]): Promise<number> {
+  const text = words.join(' ');
+  // What is no question is told without a mesh, too.
+  const asked = parseQuery(text);
+  const answer = await askGateways(loadEndpoints(resolve(options.data)), `/query?q=${encodeURIComponent(text)}`);
+  if (answer === undefined)
+    throw new LatticeError('UNREACHABLE', 'The gateways answer no questions; do they run this version?');
+  if (options.json) printJson(answer);
+  else process.stdout.write(`${answerText(answer as Answer, asked)}\n`);
+  return EXIT.ok;
+}
+
+export function answerText(answer: Answer, asked: Query): string {
+  const { rows, omitted, atMs, fromMs, relativeError, sources } = answer;
+  const lines = [rows.length === 0 ? 'Nothing is known of that.' : rowsText(answer, asked.source), ''];
+  if (omitted > 0) lines.push(`${omitted} more are left out; \`where\` and \`top\` narrow it.`);
+  const span = fromMs === undefined ? [] : [`of the last ${duration(atMs - fromMs)}`];
+  const error = relativeError === 0 ? [] : [`within ${(100 * relativeError).toFixed(1)} %`];
+  if (span.length + error.length > 0) lines.push(`Values ${[...span, ...error].join(', ')}.`);
+  const away = sources.filter(({ isAway }) => isAway);
+  const ago = ({ gateway, writtenMs }: Answer['sources'][number]): string =>
+    `${gateway} (heard ${duration(Math.max(0, atMs - writtenMs))} ago)`;
+  if (away.length > 0) lines.push(`AWAY, and known until then: ${away.map(ago).join(', ')}.`);
+  else lines.push(`Fresh from ${sources.length === 1 ? 'the only gateway' : `all ${sources.length} gateways`}.`);
+  return lines.join('\n');
+}
+
+function rowsText({ rows, atMs, relativeError }: Answer, source: Query['source']): string {
+  const isCount = !('metric' in source) || (source.kind === 'numbers' && source.aggregate.kind === 'count');
+  const text = (value: Row['value'], { metric }: Row): string => {
+    if (typeof value !== 'number') return String(value);
+    const named = isCount ? undefined : (metric ?? source.metric);
+    const symbol = named === undefined ? undefined : metricOf(named)?.symbol;
+    return `${Number(value.toPrecision(relativeError > 0 && !isCount ? 4 : 7))}${symbol ? ` ${symbol}` : ''}`;
+  };
+  const groups = GROUPS.filter((group) => rows.some((row) => row[group] !== undefined));
+  const columns: { heading: string; cell: (row: Row) => string | undefined }[] = [
+    ...groups.map((group) => ({ heading: group.toUpperCase(), cell: (row: Row) => row[group] })),
+    { heading: 'VALUE', cell: (row) => text(row.value, row) },
+    { heading: 'FROM', cell: (row) => (row.from === undefined ? undefined : text(row.from, row)) },
+    { heading: 'TO', cell: (row) => (row.to === undefined ? undefined : text(row.to, row)) },
+    { heading: 'READINGS', cell: ({ count }) => count?.toString() },
+    {
+      heading: 'HEARD',
+      cell: ({ seenMs }) => (seenMs === undefined ? undefined : `${duration(Math.max(0, atMs - seenMs))} ago`),
+    },
+  ];
+  const used = columns.filter(({ cell }) => rows.some((row) => cell(row) !== undefined));
+  return table(
+    used.map(({ heading }) => heading),
+    rows.map((row) => used.map(({ cell }) => cell(row) ?? '')),
+  );
+}

@@ -1,0 +1,92 @@
+import { resolve } from 'node:path';
+import { table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import type { RolloutView } from '../../../gateway/devices/rollouts/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { entered } from '../../clients/audit-log.ts';
+import { openSite, printJson } from '../../clients/site.ts';
+import { partsOf } from '../artifact/artifacts.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+export interface StartOptions extends Options {
+  artifact: string;
+  device?: string[];
+  site?: string[];
+  first?: string[];
+  waves: { share?: number; count?: number }[];
+  /** Percent. */
+  failingMax: number;
+  patienceS: number;
+}
+
+/** Throws ARTIFACT_UNKNOWN, ROLLOUT_BUSY, UNREACHABLE and as the gateway says. */
+export async function startRollout(options: StartOptions): Promise<number> {
+  const { data, json, device = ['*'], first = [], waves, failingMax, patienceS } = options;
+  const sites = options.site ?? [loadEndpoints(resolve(data)).site];
+  const at = (names: string[]): string[] => sites.flatMap((site) => names.map((name) => `${site}/${name}`));
+  const request = {
+    ...partsOf(options.artifact),
+    ...{ devices: at(device), first: at(first), waves, failingMax: failingMax / 100, patienceMs: patienceS * 1_000 },
+  };
+  print(json, await change({ data, json }, 'rollout.start', '', request));
+  return EXIT.ok;
+}
+
+/** Exit code 1 when one of those that are shown was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
+export async function showRollouts({ data, json, id }: Options & { id?: string }): Promise<number> {
+  const all = ((await askGateways(loadEndpoints(resolve(data)), '/rollouts')) ?? []) as RolloutView[];
+  const isShown = (one: RolloutView): boolean =>
+    id === undefined ? one === all.at(-1) || !['done', 'halted'].includes(one.phase) : one.id === id;
+  const shown = all.filter(isShown);
+  if (id !== undefined && shown.length === 0) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+  if (json) printJson(shown);
+  else process.stdout.write(shown.length === 0 ? 'There are no roll-outs.\n' : `${shown.map(textOf).join('\n\n')}\n`);
+  return shown.some(({ phase }) => phase === 'halted') ? EXIT.failed : EXIT.ok;
+}
+
+export async function changeRollout(options: Options & { id: string; change: 'halt' | 'resume' }): Promise<number> {
+  const path = `/${encodeURIComponent(options.id)}/${options.change}`;
+  print(options.json, await change(options, `rollout.${options.change}`, path, { id: options.id }));
+  return EXIT.ok;
+}
+
+/** Entered in the ledger before it is done. */
+async function change({ data, json }: Options, act: string, path: string, body: object): Promise<RolloutView> {
+  const site = openSite({ data, json });
+  const endpoints = loadEndpoints(site.dataDir);
+  const done = await entered(site, { act, details: { ...body } }, () =>
+    askGateways(endpoints, `/rollouts${path}`, body),
+  );
+  if (done !== undefined) return done as RolloutView;
+  throw new LatticeError('ROLLOUT_UNKNOWN', 'The gateways of this mesh hold no releases: they have no `agreement`.');
+}
+
+function print(json: boolean, view: RolloutView): void {
+  if (json) printJson(view);
+  else process.stdout.write(`${textOf(view)}\n`);
+}
+
+const PHASES: Record<RolloutView['phase'], string> = {
+  telling: 'under way',
+  watching: 'under way',
+  halting: 'is being halted',
+  halted: 'HALTED',
+  done: 'done',
+};
+
+function textOf({ id, name, version, phase, reason, wave, waves, failures }: RolloutView): string {
+  const rows = waves.map((one, at) => [
+    `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
+    ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),
+  ]);
+  return [
+    `${id}: ${name}@${version} ${PHASES[phase]}${reason === undefined ? '.' : `. ${reason}`}`,
+    table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'AWAY', 'WAITING'], rows),
+    ...failures.map(({ device, reason: why }) => `${device}: ${why}`),
+  ].join('\n');
+}

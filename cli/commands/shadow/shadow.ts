@@ -1,0 +1,92 @@
+import { once } from 'node:events';
+import { resolve } from 'node:path';
+import { table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
+import { parsedValue } from '../../arguments/value.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
+
+export interface ShadowOptions {
+  data: string;
+  json: boolean;
+  /** That of the data folder when left out. */
+  site?: string;
+}
+
+/** Exit code 1 when there is no shadow, or a conflict in it. */
+export async function shadowGet(options: ShadowOptions, device: string): Promise<number> {
+  const found = await ask(options, device);
+  print(options, found);
+  return found.conflicts === undefined ? EXIT.ok : EXIT.failed;
+}
+
+/** `pairs` are settings and values, in turn. Throws USAGE, UNREACHABLE and as the gateway says. */
+export async function shadowSet(options: ShadowOptions, device: string, pairs: string[]): Promise<number> {
+  if (pairs.length % 2 !== 0) throw new LatticeError('USAGE', 'Settings and values come in pairs: SETTING VALUE.');
+  const desired: [string, unknown][] = [];
+  for (let at = 0; at < pairs.length; at += 2)
+    desired.push([pairs[at] as string, parsedValue(pairs[at + 1] as string)]);
+  print(options, await ask(options, device, '', { state: { desired: Object.fromEntries(desired) } }));
+  return EXIT.ok;
+}
+
+export async function shadowSettle(
+  options: ShadowOptions,
+  device: string,
+  { setting, value }: { setting: string; value: string },
+): Promise<number> {
+  print(options, await ask(options, device, '/settle', { setting, value: parsedValue(value) }));
+  return EXIT.ok;
+}
+
+/** Prints the shadow as it is after each change, until Ctrl-C. */
+export async function shadowWatch(options: ShadowOptions, device: string): Promise<number> {
+  const { site } = loadEndpoints(resolve(options.data));
+  const client = await connectClient(options);
+  const ended = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
+  process.stdout.on('error', () => ended.abort());
+  client.on('message', (_topic, payload) => {
+    const { current, timestamp } = JSON.parse(payload.toString()) as { current: object; timestamp: number };
+    print(options, shadowDocumentSchema.parse({ ...current, timestamp }));
+  });
+  const lost = connectionLost(client);
+  await subscribe(client, [meshTopic(options.site ?? site, device, 'shadow/update/documents')], 1);
+  if (!ended.signal.aborted) await Promise.race([once(ended.signal, 'abort'), lost]);
+  await client.endAsync();
+  return EXIT.ok;
+}
+
+async function ask({ data, site }: ShadowOptions, device: string, path = '', body?: object): Promise<ShadowDocument> {
+  const endpoints: Endpoints = loadEndpoints(resolve(data));
+  const names = [site ?? endpoints.site, device].map(encodeURIComponent).join('/');
+  return shadowDocumentSchema.parse(await askGateways(endpoints, `/devices/${names}/shadow${path}`, body));
+}
+
+function print({ json }: ShadowOptions, document: ShadowDocument): void {
+  process.stdout.write(`${json ? JSON.stringify(document) : lines(document).join('\n')}\n`);
+}
+
+function lines({ state, version, waiting = [], conflicts = {} }: ShadowDocument): string[] {
+  const { desired = {}, reported = {}, delta = {} } = state;
+  const settings = [...new Set([...Object.keys(desired), ...Object.keys(reported), ...Object.keys(conflicts)])].sort();
+  const stateOf = (setting: string): string => {
+    if (conflicts[setting] !== undefined) return 'CONFLICT';
+    if (waiting.includes(setting)) return 'waits for a majority';
+    return setting in delta ? 'not reported yet' : '';
+  };
+  const rows = settings.map((setting) => [setting, told(desired[setting]), told(reported[setting]), stateOf(setting)]);
+  return [
+    table(['SETTING', 'DESIRED', 'REPORTED', ''], rows),
+    `Version ${version}.`,
+    ...Object.entries(conflicts).flatMap(([setting, { agreed, written }]) => [
+      `${setting}: the gateways agree on ${told(agreed)}; written apart from them:`,
+      ...written.map(({ value, by, gateway }) => `  ${told(value)}  by ${by} at ${gateway}`),
+      `  End it with: lattice shadow settle DEVICE ${setting} VALUE`,
+    ]),
+  ];
+}
+
+const told = (value: unknown): string => (value === undefined || value === null ? '-' : JSON.stringify(value));

@@ -1,0 +1,18 @@
+import { resolve } from 'node:path';
+import { EXIT } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { meshShards } from '../../clients/mesh-shards.ts';
+import { shardRows, shardsText } from '../../views/shards-table.ts';
+
+/** Prints which gateway has which shard. Exit code 1 when a shard has no stand-by and could have. Throws UNREACHABLE. */
+export async function shards(options: { data: string; each: boolean; json: boolean }): Promise<number> {
+  const mesh = await meshShards(loadEndpoints(resolve(options.data)));
+  if (options.json) {
+    const { epoch, term, members, weights } = mesh.map;
+    process.stdout.write(`${JSON.stringify({ epoch, term, members, weights, shards: shardRows(mesh) })}\n`);
+  } else {
+    process.stdout.write(`${shardsText(mesh, options.each)}\n`);
+  }
+  const isWell = mesh.map.members.length < 2 || mesh.map.shards.every(({ standBy }) => standBy !== undefined);
+  return isWell ? EXIT.ok : EXIT.failed;
+}

@@ -1,0 +1,252 @@
+import { resolve } from 'node:path';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { count, table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import {
+  type BrokerHealth,
+  type GatewayStatus,
+  HEALTH_INTERVAL_MS,
+  type Health,
+  healthSchema,
+  MEASUREMENTS,
+  meshAccount,
+  meshFilter,
+  type ReadingAccount,
+} from '../../../core/protocol/index.ts';
+import type { Series } from '../../../core/store-client/index.ts';
+import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
+import { queryStore } from '../../clients/store-query.ts';
+import { accountLine, isClosed } from '../../views/accounting-line.ts';
+import { absences, agreementText } from '../../views/cluster-table.ts';
+import { linksTable } from '../../views/links-table.ts';
+import { stateLines } from '../../views/state-lines.ts';
+import { repairLines, storesTable } from '../../views/stores-table.ts';
+import { clockLines } from '../../views/time-table.ts';
+
+export interface MeshStatus {
+  site: string;
+  brokers: ({ id: string; up: true } & BrokerHealth)[];
+  brokersDown: { id: string; reason: string }[];
+  gateways: GatewayStatus[];
+  gatewaysDown: { id: string; reason: string }[];
+  account: ReadingAccount;
+  /** Shards that no gateway that answers accounts for, where shards move. */
+  unownedShards?: number;
+  /** Numbered readings that the store counts; undefined when it was not asked, or does not answer. */
+  storeCount?: number | undefined;
+  /** Numbered readings that the gateways have written to the store and that it does not have. */
+  storeLacks?: number;
+  /** The store lets old readings go, as it was told to: then fewer than were written say nothing. */
+  storeLetsGo?: true;
+  /** Why the store did not answer. */
+  storeError?: string | undefined;
+  /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
+  closed: boolean;
+}
+
+/**
+ * Health is retained, so it comes at once from most brokers that run. One with a full disk retains none, and is heard when it tells the next.
+ */
+const HEALTH_TIMEOUT_MS = HEALTH_INTERVAL_MS + 1_000;
+/** Older health is of a broker that does not run any more. */
+const HEALTH_AGE_MS_MAX = 15_000;
+
+/** Prints the state of every part and the account of readings. Exit code 1 when the account is not closed. */
+export async function status(options: { data: string; json: boolean }): Promise<number> {
+  const endpoints = loadEndpoints(resolve(options.data));
+  const parts = await meshStatus(endpoints, systemClock);
+  // Asked behind the gateways, so that it has at least what they call stored.
+  const mesh = withStore(parts, await askStore(endpoints));
+  process.stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
+  const isNobodyThere = mesh.gateways.length === 0 && mesh.brokers.length === 0;
+  if (isNobodyThere) return EXIT.unreachable;
+  return mesh.closed ? EXIT.ok : EXIT.failed;
+}
+
+type StoreAnswer = Pick<MeshStatus, 'storeCount' | 'storeLetsGo' | 'storeError'>;
+
+/** The account is closed only when the store, too, has what was written to it, but for what it was told to let go. */
+export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
+  if (store.storeCount === undefined) return { ...parts, ...store, closed: false };
+  const { stored, unnumbered } = parts.account;
+  const storeLacks = store.storeLetsGo ? 0 : Math.max(0, stored - unnumbered - store.storeCount);
+  return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks === 0 };
+}
+
+/** The state of every part but the store, which is asked apart: to count all that it holds is too much for every 2 s. */
+export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<MeshStatus> {
+  const [brokers, gateways] = await Promise.all([
+    Promise.allSettled(endpoints.brokers.map((broker) => brokerHealth(endpoints, broker, clock))),
+    Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway))),
+  ]);
+  const gatewaysUp = fulfilled(gateways);
+  const brokersUp = fulfilled(brokers);
+  const { account, unowned } = meshAccount(gatewaysUp);
+  // Where shards move, others account for the devices of a gateway that is away.
+  const isWhole = unowned === 0 && (gatewaysUp.length === endpoints.gateways.length || movesShards(gatewaysUp));
+  return {
+    site: endpoints.site,
+    brokers: brokersUp.map((health) => ({ id: health.node, up: true, ...health })),
+    brokersDown: rejected(brokers, endpoints.brokers),
+    gateways: gatewaysUp,
+    gatewaysDown: rejected(gateways, endpoints.gateways),
+    account,
+    unownedShards: unowned,
+    closed: isClosed(account) && isWhole && brokersUp.length === endpoints.brokers.length,
+  };
+}
+
+const movesShards = (gateways: readonly GatewayStatus[]): boolean =>
+  gateways.length > 0 && gateways.every(({ sharding }) => sharding !== undefined);
+
+async function brokerHealth(
+  endpoints: Endpoints,
+  broker: Endpoints['brokers'][number],
+  clock: Clock,
+): Promise<BrokerHealth> {
+  const client = await connectToBroker(endpoints, broker);
+  const ended = new AbortController();
+  try {
+    const health = new Promise<BrokerHealth>((resolveHealth) => {
+      client.on('message', (_topic, payload, { retain }) => {
+        const told = parseHealth(payload.toString());
+        if (told?.kind !== 'broker') return;
+        // Its stamp is mesh time, which may be far from our wall clock; what it tells while we listen is of now all the same.
+        if (!retain || clock.wallMs() - told.atMs < HEALTH_AGE_MS_MAX) resolveHealth(told);
+      });
+    });
+    await subscribe(client, [meshFilter({ device: broker.id, kind: 'health' })], 0);
+    const late = delay(clock, HEALTH_TIMEOUT_MS, ended.signal).then(() => {
+      throw new LatticeError('UNREACHABLE', 'it answers, and says nothing of its health');
+    });
+    return await Promise.race([health, late, connectionLost(client)]);
+  } finally {
+    ended.abort();
+    await client.endAsync(true);
+  }
+}
+
+/** Undefined for what is no health: anybody with the right to may have published it. */
+function parseHealth(text: string): Health | undefined {
+  return tryParseJson(text, healthSchema);
+}
+
+/** Readings with a number of their own; each is one point, however often it was written. */
+async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
+  try {
+    const [series, policies] = await Promise.all([
+      queryStore(endpoints, `SELECT count("seq") FROM "${MEASUREMENTS.reading}"`),
+      queryStore(endpoints, `SHOW RETENTION POLICIES ON "${endpoints.store.db}"`),
+    ]);
+    const storeCount = Number(series[0]?.values[0]?.[1] ?? 0);
+    return letsGo(policies) ? { storeCount, storeLetsGo: true } : { storeCount };
+  } catch (error) {
+    return { storeError: messageOf(error) };
+  }
+}
+
+/** Whether the default policy, which the readings are in, keeps them for a time only; 0s is for ever. */
+function letsGo(policies: readonly Series[]): boolean {
+  return policies.some(({ columns, values }) =>
+    values.some((row) => row[columns.indexOf('default')] === true && row[columns.indexOf('duration')] !== '0s'),
+  );
+}
+
+export function statusText(mesh: MeshStatus): string {
+  const brokers = [
+    ...mesh.brokers.map((broker) => [
+      broker.id,
+      broker.isDraining ? 'draining' : 'up',
+      count(broker.connections),
+      count(broker.publishedTotal),
+      count(broker.queued),
+      broker.links.length === 0
+        ? '–'
+        : `${broker.links.filter(({ state }) => state === 'up').length} of ${broker.links.length} up`,
+    ]),
+    ...mesh.brokersDown.map(({ id, reason }) => [id, 'DOWN', '', '', '', reason]),
+  ];
+  const gateways = [
+    ...mesh.gateways.map((gateway) => [
+      gateway.id,
+      gatewayState(gateway),
+      count(gateway.devices),
+      count(gateway.shards.length),
+      count(gateway.account.stored),
+      count(gateway.account.buffered),
+      `${count(gateway.latencyMs.p50)} / ${count(gateway.latencyMs.p99)}`,
+    ]),
+    ...mesh.gatewaysDown.map(({ id, reason }) => [id, 'DOWN', '', '', '', '', reason]),
+  ];
+  const links = linksTable(mesh.brokers);
+  const stores = storesTable(mesh.gateways);
+  const clocks = clockLines(mesh.gateways);
+  const agreement = agreementText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
+  return [
+    table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
+    '',
+    ...(links === undefined ? [] : [links, '']),
+    table(['GATEWAY', 'STATE', 'DEVICES', 'SHARDS', 'STORED', 'BUFFERED', 'P50/P99 MS'], gateways),
+    ...mesh.gateways.flatMap(({ id, buffer }) =>
+      buffer.refuses === undefined
+        ? []
+        : [`${id} takes nothing in, and readings wait at the brokers: ${buffer.refuses}`],
+    ),
+    ...takenOver(mesh),
+    '',
+    ...(stores === undefined ? [] : [stores, ...repairLines(mesh.gateways), '']),
+    ...(clocks === undefined ? [] : [clocks, '']),
+    ...(agreement === undefined ? [] : [agreement, ...absences(mesh.gateways), '']),
+    ...stateLines(mesh.gateways),
+    `Account  ${accountLine(mesh.account)}`,
+    ...(mesh.storeCount === undefined
+      ? []
+      : [`Store    ${count(mesh.storeCount)} numbered readings${mesh.storeLetsGo ? '; it lets old ones go' : ''}`]),
+    ...(mesh.storeLacks === undefined || mesh.storeLacks === 0
+      ? []
+      : [`Store    lacks ${count(mesh.storeLacks)} readings that were written to it: ${lackOf(mesh)}`]),
+    ...(mesh.storeError === undefined ? [] : [`Store    does not answer: ${mesh.storeError}`]),
+    ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} are told of by no gateway`] : []),
+    mesh.closed
+      ? 'The account is closed: every reading is accounted for.'
+      : 'The account is open: readings are on their way or missing, or a part does not answer.',
+  ].join('\n');
+}
+
+function lackOf({ gateways }: MeshStatus): string {
+  const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));
+  return wasAway
+    ? 'a store was away for longer than the buffers hold them. The job `repair` brings them (`lattice jobs run repair`: now)'
+    : 'was its data removed?';
+}
+
+function gatewayState({ brokerUp, storeUp, buffer }: GatewayStatus): string {
+  if (buffer.refuses !== undefined) return 'NO ROOM';
+  if (!brokerUp) return 'broker away';
+  return storeUp ? 'up' : 'store away';
+}
+
+/** What has become of the devices of gateways that do not answer, where shards move. */
+function takenOver({ gateways, gatewaysDown, unownedShards }: MeshStatus): string[] {
+  if (gatewaysDown.length === 0 || !movesShards(gateways)) return [];
+  const names = gatewaysDown.map(({ id }) => id).join(', ');
+  return unownedShards === 0
+    ? [`The other gateways look after the devices of ${names}.`]
+    : [`Nobody looks after the devices of ${names} yet: their readings wait at the brokers.`];
+}
+
+function fulfilled<T>(results: readonly PromiseSettledResult<T>[]): T[] {
+  return results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
+}
+
+function rejected(
+  results: readonly PromiseSettledResult<unknown>[],
+  parts: readonly { id: string }[],
+): { id: string; reason: string }[] {
+  return results.flatMap((result, index) =>
+    result.status === 'rejected' ? [{ id: parts[index]?.id ?? '', reason: messageOf(result.reason) }] : [],
+  );
+}

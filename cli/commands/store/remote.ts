@@ -1,0 +1,112 @@
+import type { IncomingMessage } from 'node:http';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pino } from 'pino';
+import { loadConfig } from '../../../core/config/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { streamRequest } from '../../../core/store-client/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
+
+const BAD_REQUEST = 400;
+const UNAUTHORIZED = 401;
+
+/** A store that is asked over HTTP as its operator. It may take as long as it needs: merging a year of readings does. */
+export class StoreRemote {
+  readonly database: string;
+  /** Its name in the mesh. */
+  readonly id: string;
+  readonly url: string;
+  /** The operator's. */
+  readonly account: { username: string; password: string };
+
+  constructor(url: string, database: string, account: { username: string; password: string }, id = 'store') {
+    this.url = url;
+    this.account = { username: account.username, password: account.password };
+    this.id = id;
+    this.database = database;
+  }
+
+  /** The answer as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
+  async ask(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<unknown> {
+    return JSON.parse(await text(await this.open(method, path, parameters)));
+  }
+
+  /** The answer's body, as it comes. */
+  async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
+    const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
+    if ((answer.statusCode as number) < BAD_REQUEST) return answer;
+    throw this.#refusal(answer, await text(answer));
+  }
+
+  /** Stores lines; resolves with what the store says about those that it refused. */
+  async write(lines: string, parameters: Record<string, string>): Promise<string | undefined> {
+    const request = { method: 'POST', path: '/write', parameters, body: lines } as const;
+    const answer = await streamRequest({ url: this.url, ...this.account }, request);
+    const body = await text(answer);
+    if ((answer.statusCode as number) < BAD_REQUEST) return undefined;
+    if (answer.statusCode === BAD_REQUEST) return errorIn(body);
+    throw this.#refusal(answer, body);
+  }
+
+  #refusal({ statusCode }: IncomingMessage, body: string): LatticeError {
+    if (statusCode === 429) return new LatticeError('AUTH_THROTTLED', `${this.url} is throttling logins.`);
+    if (statusCode === UNAUTHORIZED)
+      return new LatticeError('STORE_AUTH', `${this.url} refused the operator's account.`);
+    const reason = errorIn(body).replace(/\.$/, '');
+    return new LatticeError('STORE_REFUSED', `${this.url} answered ${statusCode}: ${reason}.`);
+  }
+}
+
+/** The stores of a mesh: each looks after its own files, and the first answers for the data of all. */
+export type Stores = readonly [StoreRemote, ...StoreRemote[]];
+
+/**
+ * Works with the stores of the mesh in a data folder. When none runs they are started for as long as that takes; one that is alone listens
+ * where nobody else looks. Rejects with UNREACHABLE when no mesh has run there, and as the work does.
+ */
+export async function withStores<T>(dataDir: string, work: (stores: Stores) => Promise<T>): Promise<T> {
+  const endpoints = loadEndpoints(dataDir);
+  const { store, stores = [{ id: 'store', url: store.url }] } = endpoints;
+  const remotes = stores.map(({ id, url }) => new StoreRemote(url, store.db, endpoints, id));
+  const running = await Promise.all(remotes.map(isRunning));
+  if (running.includes(true)) {
+    // One that is away is told of by who asks it.
+    return work([...remotes.filter((_, at) => running[at]), ...remotes.filter((_, at) => !running[at])] as never);
+  }
+  const services: StoreService[] = [];
+  try {
+    for (const { id } of stores) services.push(await startAside(dataDir, id));
+    return await work(
+      services.map(({ detail }, at) => new StoreRemote(detail.url, store.db, endpoints, stores[at]?.id)) as never,
+    );
+  } finally {
+    await Promise.all(services.map((service) => service.stop()));
+  }
+}
+
+async function isRunning(store: StoreRemote): Promise<boolean> {
+  try {
+    (await store.open('GET', '/ping')).resume();
+    return true;
+  } catch (error) {
+    if (codeOf(error) === 'STORE_UNREACHABLE') return false;
+    throw error;
+  }
+}
+
+function startAside(dataDir: string, id: string): Promise<StoreService> {
+  const config = loadConfig(join(dataDir, 'config', `${id}.yaml`), storeConfigSchema);
+  // Those that share the data look for each other where they always are.
+  const listen = config.group === undefined ? { host: '127.0.0.1', port: 0 } : config.listen;
+  return startStore({ ...config, listen }, { clock: systemClock, log: pino({ level: 'silent' }) });
+}
+
+function errorIn(body: string): string {
+  try {
+    return String((JSON.parse(body) as { error?: unknown }).error ?? body);
+  } catch {
+    return body.trimStart().startsWith('<') ? 'a web page, so it is no store' : body.trim();
+  }
+}

@@ -1,0 +1,127 @@
+import { type FileHandle, open } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import type { Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { bytes, count } from '../../../core/command/output.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { bodiesOf } from './bodies.ts';
+import { type StoreRemote, type Stores, withStores } from './remote.ts';
+
+export interface StoreOptions {
+  data: string;
+  json: boolean;
+}
+
+interface Upkeep {
+  files: number;
+  chunks: number;
+  damaged: number;
+  points: number;
+  bytes: number;
+}
+
+export function storeCompact({ data, json }: StoreOptions): Promise<number> {
+  return withStores(resolve(data), async (stores) => {
+    const done = await upkeep(stores, '/store/compact');
+    print(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
+    return EXIT.ok;
+  });
+}
+
+/** Exit code 1 when something is damaged. */
+export function storeCheck({ data, json }: StoreOptions): Promise<number> {
+  return withStores(resolve(data), async (stores) => {
+    const found = await upkeep(stores, '/store/check');
+    const verdict =
+      found.damaged === 0
+        ? 'nothing is damaged'
+        : `${count(found.damaged)} of ${count(found.chunks)} chunks are DAMAGED`;
+    print(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
+    return found.damaged === 0 ? EXIT.ok : EXIT.failed;
+  });
+}
+
+export function storeBackup({ data, json }: StoreOptions, folder: string): Promise<number> {
+  return withStores(resolve(data), async (stores) => {
+    const directory = resolve(folder);
+    // Of several stores each has a folder of its own in there.
+    const isOne = stores.length === 1;
+    if (!isOne) await makePrivateDirectory(directory);
+    const done = await upkeep(stores, '/store/backup', ({ id }) => ({ dir: isOne ? directory : join(directory, id) }));
+    const what = isOne ? 'the store' : `${stores.length} stores`;
+    print(json, { ...done, directory }, `${directory} has ${what}: ${filesText(done)}, ${bytes(done.bytes)}.`);
+    return EXIT.ok;
+  });
+}
+
+export function storeExport({ data, db }: { data: string; db?: string }, file?: string): Promise<number> {
+  return withStores(resolve(data), async ([store]) => {
+    const text = await store.open('GET', '/store/export', { db: db ?? store.database });
+    const target: Writable = file === undefined ? process.stdout : (await opened(file, 'w')).createWriteStream();
+    // The standard output stays open for whoever wrote to it before.
+    await pipeline(text, target, { end: file !== undefined });
+    return EXIT.ok;
+  });
+}
+
+/** Exit code 1 when lines were refused; the others are stored. */
+export function storeImport({ data, json, db }: StoreOptions & { db?: string }, file: string): Promise<number> {
+  return withStores(resolve(data), async ([store]) => {
+    const input = file === '-' ? process.stdin : (await opened(file, 'r')).createReadStream();
+    const result = { lines: 0, refusals: [] as string[] };
+    for await (const piece of bodiesOf(createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }))) {
+      if (piece.type === 'statement') {
+        const refusal = await make(store, piece.text);
+        if (refusal !== undefined) process.stderr.write(`${piece.text}: ${refusal}\n`);
+        continue;
+      }
+      const { database = db ?? store.database, policy } = piece;
+      const refusal = await store.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
+      result.lines += piece.lines;
+      if (refusal !== undefined) result.refusals.push(refusal);
+    }
+    const isWhole = result.refusals.length === 0;
+    const verdict = isWhole ? 'all are stored' : `some were refused:\n${result.refusals.join('\n')}`;
+    print(json, result, `${count(result.lines)} lines: ${verdict}.`);
+    return isWhole ? EXIT.ok : EXIT.failed;
+  });
+}
+
+/** Rejects with USAGE. */
+async function opened(file: string, flags: 'r' | 'w'): Promise<FileHandle> {
+  try {
+    return await open(resolve(file), flags);
+  } catch (cause) {
+    throw new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
+  }
+}
+
+/** Has each store look after its files; what they did, summed. */
+async function upkeep(
+  stores: Stores,
+  path: string,
+  parametersOf: (store: StoreRemote) => Record<string, string> = () => ({}),
+): Promise<Upkeep> {
+  const all: Upkeep = { files: 0, chunks: 0, damaged: 0, points: 0, bytes: 0 };
+  for (const store of stores) {
+    const done = (await store.ask('POST', path, parametersOf(store))) as Upkeep;
+    for (const key of Object.keys(all) as (keyof Upkeep)[]) all[key] += done[key];
+  }
+  return all;
+}
+
+/** What is there already in another form stays as it is; the points fit it all the same. */
+async function make(store: StoreRemote, statement: string): Promise<string | undefined> {
+  const answer = (await store.ask('POST', '/query', { q: statement })) as { results?: { error?: string }[] };
+  return answer.results?.find(({ error }) => error !== undefined)?.error;
+}
+
+function filesText({ files }: Upkeep): string {
+  return files === 1 ? 'one file' : `${count(files)} files`;
+}
+
+function print(json: boolean, value: unknown, text: string): void {
+  process.stdout.write(`${json ? JSON.stringify(value) : text}\n`);
+}

@@ -1,0 +1,205 @@
+import { messageOf } from '../../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/files/index.ts';
+import {
+  checkPorts,
+  credentialsOf,
+  type Endpoints,
+  EndpointsFile,
+  LOOPBACK,
+  listenHostOf,
+  loadEndpoints,
+  loadSecrets,
+  type MeshChoice,
+  type MeshLayout,
+  type MeshSecrets,
+  meshConfigs,
+  networkOf,
+  type ProcessConfig,
+  planMesh,
+  saveCounts,
+  saveEndpoints,
+  saveNetwork,
+  shimConfig,
+  withSettings,
+} from '../../../core/local-mesh/index.ts';
+import { hostPort, isLoopback } from '../../../core/net/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { meshShards } from '../../clients/mesh-shards.ts';
+import { memberWarnings } from '../../views/member-warnings.ts';
+import { probePaths, warningOf } from '../doctor/trace.ts';
+import { Supervisor, type SupervisorOptions } from './supervisor.ts';
+
+/** How long the start waits for the paths from every broker through every gateway to the store. */
+const PATHS_TIMEOUT_MS = 10_000;
+/** Of eight brokers and sixteen gateways there are 128 paths, mostly closed for one reason. */
+const WARNINGS_MAX = 3;
+
+export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting' | 'onFatal'> {
+  dataDir: string;
+  /** Told what a person should know and what ends nothing. */
+  onWarning: (text: string) => void;
+}
+
+/** A mesh on this machine: its processes under one supervisor, and where they can be reached. */
+export class MeshRun {
+  readonly #options: MeshRunOptions;
+  readonly #layout: MeshLayout;
+  readonly #supervisor: Supervisor;
+  readonly #file: EndpointsFile;
+  #secrets: MeshSecrets | undefined;
+  #listenHosts = new Map<string, string | undefined>();
+  #isReady = false;
+
+  /** Throws USAGE. */
+  constructor(options: MeshRunOptions) {
+    this.#options = options;
+    this.#layout = planMesh(options);
+    this.#supervisor = new Supervisor({
+      ...options,
+      onReady: () => {
+        // A process that was started again has another pid, which `status` and scripts look up in the file.
+        if (this.#isReady) void this.#file.save();
+      },
+    });
+    this.#file = new EndpointsFile({
+      dataDir: options.dataDir,
+      endpoints: () => this.endpoints(),
+      onFailed: (error) => options.onWarning(`mesh.json could not be saved: ${messageOf(error)}`),
+    });
+  }
+
+  /**
+   * Starts everything in the order in which it is needed, and the devices last: when a probe has come through from every
+   * broker by every gateway into the store. A path that takes longer is a warning: after a long outage the probe stands
+   * behind what the store has missed. Throws PORT_TAKEN, PORT_UNUSABLE, and what a process failed with.
+   */
+  async start(): Promise<Endpoints> {
+    const { dataDir, demo } = this.#options;
+    await makePrivateDirectory(dataDir);
+    await checkPorts(this.#layout);
+    // Before any process can take a message for the others.
+    await saveCounts(dataDir, this.#options);
+    await saveNetwork(dataDir, networkOf(this.#layout));
+    const secrets = await loadSecrets(dataDir);
+    this.#secrets = secrets;
+    const shim = shimConfig(this.#layout, secrets, dataDir);
+    const configs = withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim]);
+    this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
+    this.#warnOfNetwork();
+    // The console only looks at the others, and may come up beside them.
+    for (const kinds of [
+      ['store', 'broker'],
+      ['gateway', 'console'],
+    ]) {
+      const group = configs.filter(({ kind }) => kinds.includes(kind));
+      await Promise.all(group.map((config) => this.#supervisor.startConfigured(config)));
+    }
+    // Saved first: the fleet, and a person who wants to know why a start hangs, find the mesh by this file.
+    await saveEndpoints(dataDir, this.endpoints());
+    await this.#warnOfPaths();
+    await this.#warnOfMembers();
+    if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
+    this.#isReady = true;
+    await this.#file.save();
+    return this.endpoints();
+  }
+
+  /** Stops everything, the devices first. Safe twice. */
+  stop(): Promise<void> {
+    return this.#supervisor.stop();
+  }
+
+  endpoints(): Endpoints {
+    const { site, host, brokers, gateways, store, stores, console } = this.#layout;
+    const secrets = this.#secrets as MeshSecrets;
+    const { bindAddress, advertise, deviceHosts } = networkOf(this.#layout);
+    return {
+      ready: true,
+      brokers: brokers.map(({ id, port, wsPort, metricsPort }) => ({
+        id,
+        host,
+        listen: this.#listenHosts.get(id) ?? bindAddress,
+        port,
+        wsPort,
+        http: `http://${LOOPBACK}:${metricsPort}`,
+        pid: this.#supervisor.pidOf(id),
+      })),
+      gateways: gateways.map(({ id, port }) => ({
+        id,
+        http: `http://${hostPort(host, port)}`,
+        pid: this.#supervisor.pidOf(id),
+      })),
+      store: {
+        url: `http://${hostPort(host, stores[0].port)}`,
+        db: store.database,
+        pid: this.#supervisor.pidOf('store'),
+      },
+      stores: stores.map(({ id, port }) => ({
+        id,
+        url: `http://${hostPort(host, port)}`,
+        pid: this.#supervisor.pidOf(id),
+      })),
+      console: `http://${hostPort(host, console.port)}/?token=${secrets.consoleToken}`,
+      listen: bindAddress,
+      ...(advertise === undefined ? {} : { advertise }),
+      deviceHosts,
+      ...this.#credentials(secrets),
+      site,
+      dataDir: this.#options.dataDir,
+    };
+  }
+
+  /** `lattice user` updates them in mesh.json while the mesh runs. */
+  #credentials(secrets: MeshSecrets): ReturnType<typeof credentialsOf> {
+    if (!this.#isReady) return credentialsOf(secrets);
+    try {
+      const { username, password, reader } = loadEndpoints(this.#options.dataDir);
+      return { username, password, reader };
+    } catch {
+      return credentialsOf(secrets);
+    }
+  }
+
+  #warnOfNetwork(): void {
+    const { onWarning } = this.#options;
+    const { bindAddress, advertise, deviceHosts } = networkOf(this.#layout);
+    if (!isLoopback(bindAddress) && advertise === undefined && deviceHosts.every(isLoopback)) {
+      onWarning('This machine has no network address to give to devices. Restart when it has one, or use --advertise.');
+    }
+    const overridden = [...this.#listenHosts].filter(([, host]) => host !== undefined && host !== bindAddress);
+    if (overridden.length === 0) return;
+    const list = overridden.map(([name, host]) => `${name} listens on ${host}`).join(', ');
+    onWarning(`settings.yaml overrides --listen ${bindAddress}: ${list}.`);
+  }
+
+  async #warnOfPaths(): Promise<void> {
+    const endpoints = this.endpoints();
+    const shards = await meshShards(endpoints).catch(() => undefined);
+    const results = await probePaths(endpoints, systemClock, PATHS_TIMEOUT_MS, shards);
+    const warnings = results.map(warningOf).filter((warning) => warning !== undefined);
+    for (const warning of warnings.slice(0, WARNINGS_MAX)) this.#options.onWarning(warning);
+    const left = warnings.length - WARNINGS_MAX;
+    if (left > 0) this.#options.onWarning(`${left} more paths are not open; \`lattice doctor\` names each.`);
+  }
+
+  async #warnOfMembers(): Promise<void> {
+    const endpoints = this.endpoints();
+    const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
+    const statuses = answers.flatMap((answer) =>
+      answer.status === 'fulfilled' && answer.value.agreement ? [answer.value.agreement] : [],
+    );
+    const { gateways } = this.#layout;
+    const running = gateways.map(({ id, peerPort }) => ({ id, address: `${LOOPBACK}:${peerPort}` }));
+    for (const warning of memberWarnings(running, statuses)) this.#options.onWarning(warning);
+  }
+
+  async #startDevices(shims: readonly ProcessConfig[]): Promise<void> {
+    const { dataDir, devices } = this.#options;
+    const options = ['--data', dataDir, '--demo', '--devices', String(devices)];
+    await Promise.all([
+      ...shims.map((shim) => this.#supervisor.startConfigured(shim)),
+      this.#supervisor.start('sim', 'sim', options),
+    ]);
+  }
+}

@@ -1,0 +1,121 @@
+import { join, resolve } from 'node:path';
+import { count } from '../../../core/command/output.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import {
+  type MeshChoice,
+  type NetworkChoice,
+  readCounts,
+  settleCounts,
+  settleNetwork,
+  type WantedCounts,
+} from '../../../core/local-mesh/index.ts';
+import { meshAccount } from '../../../core/protocol/index.ts';
+import { repeat, systemClock } from '../../../core/time/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { accountLine } from '../../views/accounting-line.ts';
+import { banner } from './banner.ts';
+import { MeshRun } from './mesh-run.ts';
+
+/** Numbers that are left out are those of the data folder. */
+export interface UpOptions
+  extends Pick<MeshChoice, 'devices' | 'demo' | 'portBase' | 'keepDays'>,
+    WantedCounts,
+    NetworkChoice {
+  data: string;
+  json: boolean;
+  /** The program's entry, lattice.ts. */
+  entry: string;
+}
+
+const LIVE_INTERVAL_MS = { terminal: 1_000, file: 10_000 };
+
+/** Runs a mesh until Ctrl-C. Throws DATA_LOCKED, REFUSED_FOR_SAFETY, USAGE, and what MeshRun.start throws. */
+export async function up(options: UpOptions): Promise<number> {
+  const dataDir = resolve(options.data);
+  const unlock = await takeDirectory(dataDir);
+  try {
+    for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
+    return await runMesh(options, dataDir);
+  } finally {
+    await unlock();
+  }
+}
+
+/** Makes the folder if need be, and takes it for this mesh alone. Throws DATA_LOCKED, DATA_UNUSABLE. */
+async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
+  try {
+    await makePrivateDirectory(dataDir);
+    return await lockDirectory(dataDir);
+  } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('DATA_UNUSABLE', `${messageOf(cause)}.`, { cause });
+  }
+}
+
+async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
+  const say = options.json ? () => {} : (line: string) => process.stdout.write(`${line}\n`);
+  const tell = (line: string): unknown => process.stderr.write(`${clearLine}${line}\n`);
+  const counts = settleCounts(dataDir, readCounts(dataDir), options);
+  const network = await settleNetwork(dataDir, options);
+  const fatal = Promise.withResolvers<never>();
+  const ended = Promise.race([untilToldToEnd(), fatal.promise]);
+  const run = new MeshRun({
+    ...options,
+    ...counts,
+    network,
+    dataDir,
+    onRestarting: (name, reason) => tell(`${name} ${reason}; starting it again.`),
+    onWarning: tell,
+    onFatal: fatal.reject,
+  });
+  try {
+    const stores = counts.stores === 1 ? 'the store' : `${counts.stores} stores`;
+    say(`Starting ${counts.brokers} brokers, ${counts.gateways} gateways, ${stores} and the console …`);
+    const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
+    if (endpoints !== undefined) {
+      process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
+      const live = options.json ? undefined : liveLine(run);
+      await ended.finally(() => live?.cancel());
+    }
+    say('\nStopping …');
+  } finally {
+    await run.stop();
+  }
+  say(`Stopped. The data is in ${dataDir}; the next start goes on from it.`);
+  return EXIT.ok;
+}
+
+const clearLine = process.stdout.isTTY ? '\r\x1b[K' : '';
+
+/** The live counts: one line that is written over on a terminal, a line every 10 s elsewhere. */
+function liveLine(run: MeshRun): { cancel(): void } {
+  const isTerminal = process.stdout.isTTY;
+  const show = async (): Promise<void> => {
+    const endpoints = run.endpoints();
+    const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
+    const statuses = answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
+    const devices = statuses.reduce((total, status) => total + status.devices, 0);
+    const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
+    const silent = endpoints.gateways.length - statuses.length;
+    const line = `${count(devices)} devices · ${accountLine(meshAccount(statuses).account)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways do not answer` : ''}`;
+    process.stdout.write(
+      isTerminal ? `${clearLine}  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}` : `${line}\n`,
+    );
+  };
+  void show();
+  return repeat(systemClock, isTerminal ? LIVE_INTERVAL_MS.terminal : LIVE_INTERVAL_MS.file, show);
+}
+
+/** Resolves on Ctrl-C, SIGTERM or SIGHUP. A second Ctrl-C ends the process at once, and the children with it. */
+function untilToldToEnd(): Promise<void> {
+  return new Promise((resolveEnd) => {
+    let times = 0;
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      process.on(signal, () => {
+        if (++times > 1) process.exit(EXIT.failed);
+        resolveEnd();
+      });
+    }
+  });
+}

@@ -1,0 +1,85 @@
+import { count, duration, table } from '../../core/command/output.ts';
+import type { AgreementStatus } from '../../core/protocol/index.ts';
+
+/** What several gateways say of how they agree. The leader knows most; else the one that has heard of the newest term. */
+export function bestAgreement<T extends AgreementStatus>(statuses: readonly T[]): T | undefined {
+  return statuses.toSorted((a, b) => rank(b) - rank(a) || b.term - a.term)[0];
+}
+
+function rank({ role, leader }: AgreementStatus): number {
+  return (role === 'leader' ? 2 : 0) + (leader === undefined ? 0 : 1);
+}
+
+/** Who leads, and the members with their state; undefined when no gateway takes part in an agreement. */
+export function agreementText(statuses: readonly AgreementStatus[]): string | undefined {
+  const best = bestAgreement(statuses);
+  if (best === undefined) return undefined;
+  const { driver, leader, term, revision, members, found = [] } = best;
+  const who = leader === undefined ? 'NO LEADER: nothing can be agreed on' : `${leader} leads`;
+  const rows = members.map((member) => [
+    member.name,
+    member.name === leader ? 'leader' : member.role,
+    stateOf(member, leader),
+    member.roundTripMs === undefined ? '–' : duration(member.roundTripMs),
+    member.match === undefined ? '–' : count(member.match),
+    member.address ?? '',
+  ]);
+  return [
+    `Agreement (${driver})  ${who}, term ${term}, revision ${count(revision)}`,
+    table(['MEMBER', 'ROLE', 'STATE', 'RTT', 'LOG', 'ADDRESS'], rows),
+    ...roomLine(members, leader),
+    ...found.map(
+      ({ name, address, by }) =>
+        `Found ${name} at ${address} (${by}), which is no member: lattice gateway add ${name} ${address}`,
+    ),
+  ].join('\n');
+}
+
+type Member = AgreementStatus['members'][number];
+
+/** What the gateways hold of a member counts, and the connection where they hold nothing or hold it for alive. */
+function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undefined): string {
+  switch (seems) {
+    case 'suspect':
+      return 'NO ANSWER';
+    case 'dead':
+      return 'DEAD';
+    case 'left':
+      return 'STOPPED';
+    case 'alive':
+      // The member that tells it is connected with all others but itself.
+      return isUp === undefined ? (name === leader ? 'up' : '–') : isUp ? 'up' : 'AWAY';
+  }
+}
+
+/** When voters are missing: how many more may go until nothing can be agreed on. */
+function roomLine(members: readonly Member[], leader: string | undefined): string[] {
+  const voters = members.filter(({ role }) => role === 'voter');
+  const there = voters.filter((member) => ['up', '–'].includes(stateOf(member, leader))).length;
+  if (there === voters.length) return [];
+  const spare = there - (Math.floor(voters.length / 2) + 1);
+  const room =
+    spare < 0
+      ? 'too few to agree on anything'
+      : spare === 0
+        ? 'when one more goes, nothing can be agreed on'
+        : `${count(spare)} more may go`;
+  return [`${count(there)} of ${count(voters.length)} voters are there: ${room}.`];
+}
+
+/** Why gateways take no part in what the others agree on, a line each. */
+export function absences(gateways: readonly { id: string; agreement?: AgreementStatus | undefined }[]): string[] {
+  return gateways.flatMap(({ id, agreement }) => {
+    if (agreement?.role === 'failed') {
+      const reason = (agreement.reason ?? 'it has failed').replace(/\.$/, '');
+      return [
+        `${id} takes no part in the agreement: ${reason}. To begin anew: lattice gateway remove ${id}, start it again, lattice gateway add ${id} HOST:PORT`,
+      ];
+    }
+    if (agreement?.role === 'waiting')
+      return [
+        `${id} takes no part in the agreement yet: a new group begins once all its gateways are there, and one that comes later is taken in: lattice gateway add ${id} HOST:PORT`,
+      ];
+    return [];
+  });
+}

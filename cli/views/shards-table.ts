@@ -1,0 +1,116 @@
+import { bytes, count, table } from '../../core/command/output.ts';
+import type { ShardsView } from '../../core/protocol/index.ts';
+import type { MeshShards } from '../clients/mesh-shards.ts';
+
+/** One shard, with what its owner says of it. */
+export interface ShardRow {
+  shard: number;
+  owner: string;
+  standBy: string | null;
+  next: string | null;
+  /** Null while the owner does not answer, or does not know yet that it is. */
+  devices: number | null;
+  /** Readings that its owner has, and the store has not. */
+  lag: number | null;
+}
+
+export function shardRows({ map, gateways }: MeshShards): ShardRow[] {
+  const accounts = new Map(gateways.map(({ id, sharding }) => [id, sharding?.owned ?? []]));
+  return map.shards.map(({ shard, owner, standBy, next }) => {
+    const told = accounts.get(owner)?.find((each) => each.shard === shard);
+    return {
+      ...{ shard, owner, standBy: standBy ?? null, next: next ?? null },
+      ...{ devices: told?.devices ?? null, lag: told?.account.buffered ?? null },
+    };
+  });
+}
+
+/** The gateways with their parts, and the shards: those with the same gateways in one line, or each in its own. */
+export function shardsText(shards: MeshShards, each: boolean): string {
+  const rows = shardRows(shards);
+  return [
+    gatewaysTable(shards, rows),
+    '',
+    each ? eachTable(rows) : groupedTable(rows),
+    '',
+    `Map ${count(shards.map.epoch)}, as ${shards.map.gateway} goes by it.`,
+  ].join('\n');
+}
+
+function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[]): string {
+  const names = [...new Set([...map.members, ...rows.map(({ owner }) => owner)])].sort();
+  return table(
+    ['GATEWAY', 'WEIGHT', 'OWNS', 'STANDS BY', 'NEXT', 'DEVICES', 'LAG', 'KEPT', ''],
+    names.map((name) => {
+      const owned = rows.filter(({ owner }) => owner === name);
+      const sharding = gateways.find(({ id }) => id === name)?.sharding;
+      const { set = 1, factor = 1 } = map.weights[name] ?? {};
+      return [
+        name,
+        factor === 1 ? `${set}` : `${set} × ${factor}`,
+        count(owned.length),
+        count(rows.filter(({ standBy }) => standBy === name).length),
+        count(rows.filter(({ next }) => next === name).length),
+        sum(owned.map(({ devices }) => devices)),
+        sum(owned.map(({ lag }) => lag)),
+        sharding === undefined ? '–' : bytes(sharding.standByLog.bytes),
+        remark(sharding?.epoch, name, map),
+      ];
+    }),
+  );
+}
+
+/** `epoch`: of the map that the gateway goes by, when it answers. */
+function remark(epoch: number | undefined, name: string, map: ShardsView): string {
+  if (epoch === undefined) return 'does not answer';
+  // It cannot hear the others, or is about to.
+  if (epoch < map.epoch) return `still goes by map ${count(epoch)}`;
+  return map.members.includes(name) ? '' : 'leaves';
+}
+
+function groupedTable(rows: readonly ShardRow[]): string {
+  const groups = Map.groupBy(rows, ({ owner, standBy, next }) => JSON.stringify([owner, standBy, next]));
+  return table(
+    ['OWNER', 'STAND-BY', 'NEXT', 'SHARDS', ''],
+    [...groups.values()]
+      .map((group): [ShardRow, ShardRow[]] => [group[0] as ShardRow, group])
+      .sort(([a], [b]) => (a.owner === b.owner ? a.shard - b.shard : a.owner < b.owner ? -1 : 1))
+      .map(([{ owner, standBy, next }, group]) => [
+        owner,
+        standBy ?? 'NONE',
+        next ?? '–',
+        count(group.length),
+        ranges(group.map(({ shard }) => shard)),
+      ]),
+  );
+}
+
+function eachTable(rows: readonly ShardRow[]): string {
+  return table(
+    ['SHARD', 'OWNER', 'STAND-BY', 'NEXT', 'DEVICES', 'LAG'],
+    rows.map(({ shard, owner, standBy, next, devices, lag }) => [
+      `${shard}`,
+      owner,
+      standBy ?? 'NONE',
+      next ?? '–',
+      devices === null ? '–' : count(devices),
+      lag === null ? '–' : count(lag),
+    ]),
+  );
+}
+
+/** Numbers in order as 1-3 7 9-12. */
+export function ranges(numbers: readonly number[]): string {
+  const parts: [number, number][] = [];
+  for (const number of numbers) {
+    const last = parts.at(-1);
+    if (last !== undefined && last[1] === number - 1) last[1] = number;
+    else parts.push([number, number]);
+  }
+  return parts.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`)).join(' ');
+}
+
+function sum(values: readonly (number | null)[]): string {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 && values.length > 0 ? '–' : count(known.reduce((total, value) => total + value, 0));
+}

@@ -1,0 +1,44 @@
+import { count, table } from '../../core/command/output.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
+
+type StoreStatus = NonNullable<GatewayStatus['stores']>[number];
+
+const REWRITES = { overwrites: 'takes its place', 'keeps-both': 'COUNTS TWICE', unknown: 'not known' };
+
+/** The stores that the gateways copy to, each as all of them see it; undefined when they do not tell. */
+export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]): string | undefined {
+  const byName = Map.groupBy(
+    gateways.flatMap(({ stores }) => stores ?? []),
+    ({ name }) => name,
+  );
+  if (byName.size === 0) return undefined;
+  const rows = [...byName].map(([name, seen]) => {
+    const sum = (of: (store: StoreStatus) => number): string =>
+      count(seen.reduce((total, store) => total + of(store), 0));
+    const rewrites = seen.find((store) => (store.rewrites ?? 'unknown') !== 'unknown')?.rewrites ?? 'unknown';
+    const up = seen.filter(({ isUp }) => isUp).length;
+    const state = up === seen.length ? 'up' : up === 0 ? 'away' : `up for ${up} of ${seen.length}`;
+    return [
+      ...[name, state, sum(({ behind }) => behind), sum(({ rejected }) => rejected), sum(({ missed }) => missed)],
+      REWRITES[rewrites],
+    ];
+  });
+  return table(['STORE', 'STATE', 'BEHIND', 'REFUSED', 'MISSED', 'A POINT THAT COMES AGAIN'], rows);
+}
+
+/** What the leader found when it compared stores: a line for each two of which one lacked something, or that are being compared. */
+export function repairLines(gateways: readonly Pick<GatewayStatus, 'repairs'>[]): string[] {
+  return gateways
+    .flatMap(({ repairs }) => repairs ?? [])
+    .filter(({ state, copied }) => state !== 'done' || copied > 0)
+    .map(({ from, to, state, compared, differed, copied, atMs, reason }) => {
+      const found = `${count(differed)} of ${count(compared)} windows differed, ${count(copied)} points copied`;
+      const now =
+        state === 'compares' && atMs !== undefined
+          ? `; compares, back to ${new Date(atMs).toISOString().slice(0, 10)}`
+          : state === 'failed'
+            ? `; stopped: ${reason}`
+            : '';
+      return `Repair   ${from} → ${to}: ${found}${now}`;
+    });
+}

@@ -1,0 +1,90 @@
+import { hkdfSync } from 'node:crypto';
+import { z } from 'zod';
+import { isSignedBy, type SigningKey, signingKeyOfSeed } from '../../auth/index.ts';
+import { LatticeError, messageOf } from '../../errors/index.ts';
+import { isMeshName } from '../../protocol/index.ts';
+import { treeRoot } from './tree.ts';
+
+/** Bytes of every chunk but the last: what is lost when a connection breaks off, and what a gateway holds in memory for one reader. */
+export const CHUNK_BYTES = 256 * 1024;
+/** The hashes of its chunks have to fit one value of the coordinator. */
+export const ARTIFACT_BYTES_MAX = 512 * 1024 * 1024;
+export const ARTIFACT_VERSION_MAX = 9_999_999_999;
+
+export const hashSchema = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
+export const artifactNameSchema = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+export const artifactVersionSchema = z.int().min(1).max(ARTIFACT_VERSION_MAX);
+
+/** What is signed of an artifact. */
+export const manifestSchema = z.object({
+  name: artifactNameSchema,
+  /** Grows from release to release: devices take none that is older than what they have run. */
+  version: artifactVersionSchema,
+  /** What people call the version. */
+  label: z.string().max(64).exactOptional(),
+  sizeBytes: z.int().min(1).max(ARTIFACT_BYTES_MAX),
+  chunkBytes: z.literal(CHUNK_BYTES),
+  /** See treeRoot. */
+  root: hashSchema,
+});
+export type Manifest = z.infer<typeof manifestSchema>;
+
+/** An artifact but for its contents: the manifest as the text that was signed, and the hashes of the chunks, which follow from its root. */
+export const releaseSchema = z.strictObject({
+  manifest: z.string().max(1_024),
+  signature: z.string().max(256),
+  publicKey: hashSchema,
+  chunks: z
+    .array(hashSchema)
+    .min(1)
+    .max(Math.ceil(ARTIFACT_BYTES_MAX / CHUNK_BYTES)),
+});
+export type Release = z.infer<typeof releaseSchema>;
+
+/** So that no signature of something else can be one of a manifest. */
+const CONTEXT = 'lattice artifact\n';
+
+export function signRelease(
+  manifest: Omit<Manifest, 'root' | 'chunkBytes'>,
+  chunks: string[],
+  key: SigningKey,
+): Release {
+  const whole: Manifest = manifestSchema.parse({ ...manifest, chunkBytes: CHUNK_BYTES, root: treeRoot(chunks) });
+  const text = JSON.stringify(whole);
+  return { manifest: text, signature: key.sign(CONTEXT + text), publicKey: key.publicKey, chunks };
+}
+
+/**
+ * The manifest of a release that one of these keys has signed, or, without keys, the key that it names. Throws ARTIFACT_UNTRUSTED and
+ * ARTIFACT_INVALID.
+ */
+export function checkedManifest(release: Release, trustedKeys?: readonly string[]): Manifest {
+  const { manifest: text, signature, publicKey, chunks } = release;
+  if (trustedKeys !== undefined && !trustedKeys.includes(publicKey)) {
+    throw new LatticeError(
+      'ARTIFACT_UNTRUSTED',
+      `It is signed by ${publicKey.slice(0, 16)}…, which is not trusted here.`,
+    );
+  }
+  if (!isSignedBy(publicKey, CONTEXT + text, signature)) {
+    throw new LatticeError('ARTIFACT_UNTRUSTED', 'Its signature does not fit its manifest.');
+  }
+  const manifest = parsed(text);
+  if (chunks.length !== Math.ceil(manifest.sizeBytes / CHUNK_BYTES) || treeRoot(chunks) !== manifest.root) {
+    throw new LatticeError('ARTIFACT_INVALID', 'Its chunks are not those that were signed.');
+  }
+  return manifest;
+}
+
+function parsed(text: string): Manifest {
+  try {
+    return manifestSchema.parse(JSON.parse(text));
+  } catch (cause) {
+    throw new LatticeError('ARTIFACT_INVALID', `Its manifest does not fit: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** The key by which a site signs artifacts when there is no other: it follows from the site key. */
+export function siteArtifactKey(siteKey: string): SigningKey {
+  return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice artifacts', 32)));
+}

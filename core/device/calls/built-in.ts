@@ -1,0 +1,51 @@
+import { z } from 'zod';
+import type { Values } from '../../protocol/index.ts';
+import { type Method, method } from './method.ts';
+
+/** What a device has to offer; it answers the methods for which it has something. */
+export interface Machine {
+  /** What it is. */
+  identify: () => Promise<Record<string, unknown>> | Record<string, unknown>;
+  /** Its values now, null for a sensor that has none. */
+  read?: () => Promise<Values> | Values;
+  /** Its last lines of log, the newest last. */
+  logs?: (linesMax: number) => readonly string[];
+  /** Sets an output by its name, and, with pulseMs, back after so long. */
+  setGpio?: (output: string, value: boolean, pulseMs: number | undefined) => Promise<void>;
+  /** Starts the machine anew. */
+  reboot?: () => Promise<void>;
+}
+
+const nothing = z.strictObject({});
+const PULSE_MS_MAX = 60_000;
+const LOG_LINES = { max: 200, usual: 50 } as const;
+
+const gpioSchema = z.strictObject({
+  output: z.string().min(1).max(64),
+  value: z.union([z.boolean(), z.literal([0, 1]).transform(Boolean)]),
+  pulseMs: z.int().min(1).max(PULSE_MS_MAX).optional(),
+});
+
+/** The methods that all devices of ours answer alike. */
+export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machine): Record<string, Method> {
+  const methods: Record<string, Method> = {
+    ping: method(nothing, () => 'pong'),
+    identify: method(nothing, async () => ({ ...(await identify()), methods: Object.keys(methods) })),
+  };
+  if (read !== undefined) methods['read'] = method(nothing, read);
+  if (logs !== undefined) {
+    const linesSchema = z.strictObject({ lines: z.int().min(1).max(LOG_LINES.max).default(LOG_LINES.usual) });
+    methods['logs'] = method(linesSchema, ({ lines }) => logs(lines));
+  }
+  if (setGpio !== undefined) {
+    const set = async ({ output, value, pulseMs }: z.output<typeof gpioSchema>) => {
+      await setGpio(output, value, pulseMs);
+      return { output, value: pulseMs === undefined ? value : !value };
+    };
+    methods['gpio'] = method(gpioSchema, set, { hasEffect: true });
+  }
+  if (reboot !== undefined) {
+    methods['reboot'] = method(nothing, () => 'rebooting', { hasEffect: true, afterwards: reboot });
+  }
+  return methods;
+}

@@ -1,0 +1,75 @@
+import { tryParseJson } from '../../bytes/index.ts';
+import { ERROR_CODES, type ErrorCode, LatticeError } from '../../errors/index.ts';
+import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../../protocol/index.ts';
+import { type Clock, delay, repeat } from '../../time/index.ts';
+
+/** What of a device's topics a caller has to hear, the retained messages too. */
+export const CALLER_HEARS: readonly TopicKind[] = ['availability', 'reply'];
+
+export interface DeviceCallerOptions {
+  clock: Clock;
+  /** Publishes to the device's topic `cmd` at QoS 1. */
+  publish: (payload: string) => Promise<void>;
+}
+
+/** A retained message comes right behind the answer to the subscription. */
+const AVAILABILITY_TIMEOUT_MS = 2_000;
+/** The device hears at QoS 0, and may be moving to another broker. */
+const REPEAT_MS = 1_000;
+
+/** Asks one device over a connection that hears its topics; for one call. */
+export class DeviceCaller {
+  readonly #options: DeviceCallerOptions;
+  readonly #available = Promise.withResolvers<boolean>();
+  readonly #answered = Promise.withResolvers<DeviceReply>();
+  #id: string | undefined;
+
+  constructor(options: DeviceCallerOptions) {
+    this.#options = options;
+  }
+
+  heard(kind: TopicKind, payload: string): void {
+    if (kind === 'availability') this.#available.resolve(payload === 'online');
+    if (kind !== 'reply') return;
+    const reply = tryParseJson(payload, deviceReplySchema);
+    if (reply !== undefined && reply.id === this.#id) this.#answered.resolve(reply);
+  }
+
+  /**
+   * Resolves with what the device answers. Throws DEVICE_UNKNOWN and DEVICE_OFFLINE, and then it was not asked; DEVICE_CALL_LATE after the
+   * deadline; and the code that the device gives.
+   */
+  async call(request: Pick<DeviceCommand, 'id' | 'method' | 'params'>, timeoutMs: number): Promise<unknown> {
+    const { clock, publish } = this.#options;
+    const notAfter = Math.round(clock.wallMs() + timeoutMs);
+    const over = new AbortController();
+    const late = delay(clock, timeoutMs, over.signal);
+    this.#id = request.id;
+    try {
+      await this.#checkAvailability(over.signal);
+      const ask = (): Promise<void> => publish(JSON.stringify({ ...request, notAfter }));
+      const asked = ask();
+      const asking = repeat(clock, REPEAT_MS, () => ask().catch(() => {}));
+      over.signal.addEventListener('abort', () => asking.cancel());
+      const reply = await Promise.race([asked.then(() => this.#answered.promise), late]);
+      if (reply === undefined) throw new LatticeError('DEVICE_CALL_LATE', `No answer within ${timeoutMs / 1_000} s.`);
+      if ('code' in reply) throw errorOf(reply);
+      return reply.result;
+    } finally {
+      over.abort();
+    }
+  }
+
+  async #checkAvailability(signal: AbortSignal): Promise<void> {
+    const silence = delay(this.#options.clock, AVAILABILITY_TIMEOUT_MS, signal);
+    const isOnline = await Promise.race([this.#available.promise, silence]);
+    if (isOnline === undefined) throw new LatticeError('DEVICE_UNKNOWN', 'The mesh does not know whether it is there.');
+    if (!isOnline) throw new LatticeError('DEVICE_OFFLINE', 'It said so itself, or its broker lost it.');
+  }
+}
+
+/** A device that is not of ours may have codes of its own. */
+function errorOf({ code, reason }: Extract<DeviceReply, { code: string }>): LatticeError {
+  if (Object.hasOwn(ERROR_CODES, code)) return new LatticeError(code as ErrorCode, reason);
+  return new LatticeError('DEVICE_CALL_FAILED', `${code}: ${reason}`);
+}

@@ -1,0 +1,105 @@
+import { LatticeError, messageOf } from '../../errors/index.ts';
+import { gatewayRequest } from '../../gateway-client/index.ts';
+import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
+import type { SlotWriter } from './store.ts';
+import type { WantedRelease } from './wanted-release.ts';
+
+export interface FetchReleaseOptions {
+  wanted: WantedRelease;
+  /** Public keys; one has to have signed the release. */
+  trustedKeys: readonly string[];
+  /** The value of `authorization` for the gateways. */
+  authorization?: string | undefined;
+  begin: (chunks: readonly string[]) => Promise<SlotWriter>;
+  signal: AbortSignal;
+}
+
+const ANSWER_TIMEOUT_MS = 30_000;
+const NEAREST_TIMEOUT_MS = 3_000;
+
+/**
+ * Fetches a release from the gateway that answers first, and from the others what that one does not have, and checks each chunk by itself.
+ * Rejects with UNREACHABLE and ARTIFACT_UNKNOWN, which may pass, ARTIFACT_INVALID when all have damaged parts, and ARTIFACT_UNTRUSTED.
+ */
+export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
+  const { wanted, trustedKeys, begin, signal } = options;
+  const gateways = await nearestFirst(wanted.from, signal);
+  const { release, manifest } = await fromAny(gateways, async (gateway) => {
+    const { name, version } = wanted;
+    const found = await get(options, `${gateway}/artifacts/releases/${name}/${version}`);
+    return checkedRelease(await found.json(), wanted, trustedKeys);
+  });
+  const writer = await begin(release.chunks);
+  for (const chunk of release.chunks.slice(writer.written)) {
+    signal.throwIfAborted();
+    await writer.write(await fromAny(gateways, (gateway) => fetchChunk(options, gateway, chunk)));
+  }
+  await writer.finish();
+  return manifest;
+}
+
+function checkedRelease(
+  json: unknown,
+  { name, version }: WantedRelease,
+  trustedKeys: readonly string[],
+): { release: Release; manifest: Manifest } {
+  const { data: release, error } = releaseSchema.safeParse(json);
+  if (release === undefined)
+    throw new LatticeError('ARTIFACT_INVALID', 'A gateway sent what is no release.', { cause: error });
+  const manifest = checkedManifest(release, trustedKeys);
+  if (manifest.name === name && manifest.version === version) return { release, manifest };
+  const is = `${manifest.name}@${manifest.version}`;
+  throw new LatticeError('ARTIFACT_INVALID', `A gateway sent ${is} for ${name}@${version}.`);
+}
+
+async function fetchChunk(options: FetchReleaseOptions, gateway: string, chunk: string): Promise<Uint8Array> {
+  const response = await get(options, `${gateway}/artifacts/chunks/${chunk}`);
+  const bytes = new Uint8Array(await response.arrayBuffer());
+  if (chunkHash(bytes) === chunk) return bytes;
+  throw new LatticeError('ARTIFACT_INVALID', `A chunk is damaged: ${chunk.slice(0, 16)}….`);
+}
+
+async function get({ authorization, signal }: FetchReleaseOptions, url: string): Promise<Response> {
+  const headers = authorization === undefined ? {} : { authorization };
+  const response = await gatewayRequest(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
+  if (response.ok) return response;
+  await response.body?.cancel();
+  if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} is not there.`);
+  throw new LatticeError('UNREACHABLE', `${url} answered ${response.status}.`);
+}
+
+/**
+ * Tries each gateway in turn. If one is unreachable, that is the fault: it may have what the others lack. An untrusted signature
+ * comes first, because it is the same everywhere and the list may hold addresses on networks that this device never reaches.
+ */
+async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) => Promise<T>): Promise<T> {
+  const faults: LatticeError[] = [];
+  for (const gateway of gateways) {
+    try {
+      return await ask(gateway);
+    } catch (error) {
+      faults.push(
+        error instanceof LatticeError
+          ? error
+          : new LatticeError('UNREACHABLE', `${gateway}: ${messageOf(error)}.`, { cause: error }),
+      );
+    }
+  }
+  const faultOf = (wanted: string): LatticeError | undefined => faults.find(({ code }) => code === wanted);
+  throw faultOf('ARTIFACT_UNTRUSTED') ?? faultOf('UNREACHABLE') ?? (faults[0] as LatticeError);
+}
+
+/** In the order in which they answer the question that costs them least; those that do not, behind. */
+async function nearestFirst(gateways: readonly string[], signal: AbortSignal): Promise<string[]> {
+  if (gateways.length < 2) return [...gateways];
+  const answered: string[] = [];
+  const first = Promise.withResolvers<void>();
+  const asked = gateways.map(async (gateway) => {
+    const response = await gatewayRequest(`${gateway}/health`, { timeoutMs: NEAREST_TIMEOUT_MS, signal });
+    await response.body?.cancel();
+    answered.push(gateway);
+    first.resolve();
+  });
+  await Promise.race([first.promise, Promise.allSettled(asked)]);
+  return [...answered, ...gateways.filter((gateway) => !answered.includes(gateway))];
+}

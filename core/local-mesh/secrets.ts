@@ -1,0 +1,76 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { generatePassword, hashPassword, verifyPassword } from '../auth/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
+import { writeFileAtomic } from '../files/index.ts';
+import { systemClock } from '../time/index.ts';
+
+const accountSchema = z.object({
+  username: z.string(),
+  password: z.string(),
+  passwordHash: z.string(),
+  updatedMs: z.int().optional(),
+  isRemoved: z.boolean().optional(),
+});
+
+const secretsSchema = z.object({
+  /** The passwords of machines are derived from it. */
+  siteKey: z.string().min(16),
+  operator: accountSchema,
+  /** For dashboards: it may read, and nothing else. A folder of an older version gets it at the next start. */
+  reader: accountSchema.optional(),
+  /** In the console's address, so that a click on it is enough. */
+  consoleToken: z.string().min(16),
+});
+
+export type MeshSecrets = z.infer<typeof secretsSchema>;
+
+/** The secrets of the mesh in this data folder; undefined before its first start. Throws CONFIG_UNREADABLE. */
+export function readSecrets(dataDir: string): MeshSecrets | undefined {
+  const path = secretsPath(dataDir);
+  try {
+    return secretsSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (cause) {
+    if (errnoOf(cause) === 'ENOENT') return undefined;
+    // New secrets would lock out every device that holds the old ones, so they are never made over a damaged file.
+    throw new LatticeError('CONFIG_UNREADABLE', `${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** Creates the secrets on the first start, and applies a password that was edited in the file. */
+export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
+  const known = readSecrets(dataDir);
+  const [operator, reader] = await Promise.all([
+    settled('operator', known?.operator),
+    settled('reader', known?.reader),
+  ]);
+  const secrets: MeshSecrets = {
+    siteKey: `${generatePassword()}${generatePassword()}`,
+    consoleToken: generatePassword(),
+    ...known,
+    operator,
+    reader,
+  };
+  if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
+  return secrets;
+}
+
+/** Readable by the owner only. */
+export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
+  await writeFileAtomic(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+}
+
+async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {
+  if (known === undefined) {
+    const password = generatePassword();
+    return { username, password, passwordHash: await hashPassword(password) };
+  }
+  if (await verifyPassword(known.password, known.passwordHash)) return known;
+  const updatedMs = Math.max(Math.round(systemClock.wallMs()), (known.updatedMs ?? 0) + 1);
+  return { ...known, passwordHash: await hashPassword(known.password), updatedMs };
+}
+
+function secretsPath(dataDir: string): string {
+  return join(dataDir, 'secrets.json');
+}

@@ -1,0 +1,83 @@
+import { type Alert, deviceKey, type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { type Series, startSeries, step } from './series.ts';
+
+export interface DetectorOptions {
+  /** Who says it. */
+  by: string;
+  /** The metrics that are watched, each with the smallest deviation that is worth a word, in its own unit. */
+  metrics: Readonly<Record<string, number>>;
+  /** Devices that are watched at most; further ones are not, and counted. */
+  devicesMax: number;
+  onAlert: (site: string, device: string, alert: Alert) => void;
+}
+
+interface Watched {
+  shard: number;
+  lastMs: number;
+  series: Map<string, Series>;
+}
+
+/** What is unusual in the readings of many devices, for each metric by itself. */
+export class Detector {
+  readonly #options: DetectorOptions;
+  readonly #metrics: readonly (readonly [string, number])[];
+  readonly #devices = new Map<string, Watched>();
+  /** Readings of devices that are beyond the bound. */
+  unwatched = 0;
+  /** Alerts that were raised. */
+  alerts = 0;
+
+  constructor(options: DetectorOptions) {
+    this.#options = options;
+    this.#metrics = Object.entries(options.metrics);
+  }
+
+  get devices(): number {
+    return this.#devices.size;
+  }
+
+  note({ site, device, tsMs, metrics }: StampedReading): void {
+    if (this.#metrics.length === 0) return;
+    const watched = this.#watched(site, device);
+    // What comes late, as after an outage, would look like a jump there and one back.
+    if (watched === undefined || tsMs < watched.lastMs) return;
+    watched.lastMs = tsMs;
+    for (const [metric, scaleMin] of this.#metrics) {
+      const value = metrics[metric];
+      if (typeof value !== 'number') continue;
+      const series = watched.series.get(metric);
+      if (series === undefined) {
+        watched.series.set(metric, startSeries(value));
+        continue;
+      }
+      const event = step(series, value, tsMs, scaleMin);
+      if (event === undefined) continue;
+      if (event.state === 'open') this.alerts++;
+      const { expected, deviations } = event;
+      const alert = { metric, ...event, expected: rounded(expected), deviations: rounded(deviations) };
+      this.#options.onAlert(site, device, { ...alert, by: this.#options.by });
+    }
+  }
+
+  /** These shards have other owners, who learn anew. */
+  forget(shards: ReadonlySet<number>): void {
+    for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(key);
+  }
+
+  #watched(site: string, device: string): Watched | undefined {
+    const key = deviceKey(site, device);
+    const known = this.#devices.get(key);
+    if (known !== undefined) return known;
+    if (this.#devices.size >= this.#options.devicesMax) {
+      this.unwatched++;
+      return undefined;
+    }
+    const watched = { shard: shardOf(site, device), lastMs: Number.NEGATIVE_INFINITY, series: new Map() };
+    this.#devices.set(key, watched);
+    return watched;
+  }
+}
+
+function rounded(value: number): number {
+  return Math.round(value * 1_000) / 1_000;
+}

@@ -1,0 +1,22 @@
+import type { DurableLog } from '../../../core/wal/index.ts';
+import { decodeRecord, isCounted } from '../../pipeline/buffer/index.ts';
+import type { Gatherer } from './gatherer.ts';
+
+const READ_BYTES = 1024 * 1024;
+
+/** Counts what a gateway had in its buffer and had not told when it was stopped: some seconds of readings, after a crash. */
+export async function countLeftOver(
+  buffer: Pick<DurableLog, 'read' | 'durablePosition'>,
+  gatherer: Pick<Gatherer, 'countedPosition' | 'noteRecovered'>,
+): Promise<void> {
+  const end = buffer.durablePosition;
+  let position = gatherer.countedPosition ?? end;
+  while (position < end) {
+    const records = await buffer.read(position, READ_BYTES);
+    for (const { position: at, payload } of records) {
+      const record = decodeRecord(payload);
+      if (at >= position && isCounted(record)) gatherer.noteRecovered(record.reading);
+    }
+    position = (records.at(-1)?.position ?? end - 1) + 1;
+  }
+}

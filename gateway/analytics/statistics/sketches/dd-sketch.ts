@@ -1,0 +1,92 @@
+import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+
+/** A quantile is within this part of the value that it stands for: 2 hPa of the air's pressure, 0.04 °C of a room's temperature. */
+export const RELATIVE_ERROR = 0.002;
+
+const GAMMA = (1 + RELATIVE_ERROR) / (1 - RELATIVE_ERROR);
+const LOG_GAMMA = Math.log(GAMMA);
+/** What is smaller counts as 0, and what is greater as this: so a sketch has 20,000 bins and 64 KiB at most, whatever a device says. */
+const MAGNITUDE_MIN = 1e-6;
+const MAGNITUDE_MAX = 1e12;
+const EXPONENT_BELOW = Math.ceil(Math.log(MAGNITUDE_MIN) / LOG_GAMMA) - 1;
+const BIN_MAX = Math.ceil(Math.log(MAGNITUDE_MAX) / LOG_GAMMA) - EXPONENT_BELOW;
+
+/**
+ * Quantiles of many numbers in few bytes: bins whose bounds grow by a factor, each with a count. Masson, Rim, Lee 2019, "DDSketch: a fast and
+ * fully-mergeable quantile sketch with relative-error guarantees". To merge is to add the counts, so the order makes no difference.
+ *
+ * The number of a bin is 0 for 0, positive for positive numbers, negative for negative ones, and grows with them.
+ */
+export class DdSketch {
+  readonly #bins = new Map<number, number>();
+  #count = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  add(value: number): void {
+    this.#addTo(binOf(value), 1);
+  }
+
+  merge(other: DdSketch): void {
+    for (const [bin, count] of other.#bins) this.#addTo(bin, count);
+  }
+
+  /** The value that this part of all lies below, 0 to 1; undefined without any. */
+  quantile(part: number): number | undefined {
+    if (this.#count === 0) return undefined;
+    const rank = part * (this.#count - 1);
+    let below = 0;
+    let value = 0;
+    for (const [bin, count] of this.#inOrder()) {
+      value = middleOf(bin);
+      below += count;
+      if (below > rank) break;
+    }
+    return value;
+  }
+
+  encode(writer: ByteWriter): void {
+    let before = -BIN_MAX;
+    writer.list(this.#inOrder(), (to, [bin, count]) => {
+      to.varint(bin - before);
+      to.varint(count);
+      before = bin;
+    });
+  }
+
+  /** Throws what the reader throws. */
+  static decode(reader: ByteReader): DdSketch {
+    const sketch = new DdSketch();
+    let bin = -BIN_MAX;
+    reader.list((from) => {
+      bin += from.varint(2 * BIN_MAX);
+      sketch.#addTo(Math.min(bin, BIN_MAX), from.varint());
+    });
+    return sketch;
+  }
+
+  #addTo(bin: number, count: number): void {
+    this.#bins.set(bin, (this.#bins.get(bin) ?? 0) + count);
+    this.#count += count;
+  }
+
+  #inOrder(): [bin: number, count: number][] {
+    return [...this.#bins].sort(([one], [other]) => one - other);
+  }
+}
+
+function binOf(value: number): number {
+  const magnitude = Math.min(Math.abs(value), MAGNITUDE_MAX);
+  if (magnitude < MAGNITUDE_MIN) return 0;
+  const bin = Math.ceil(Math.log(magnitude) / LOG_GAMMA) - EXPONENT_BELOW;
+  return value < 0 ? -bin : bin;
+}
+
+/** The middle of the bin, by ratio. */
+function middleOf(bin: number): number {
+  if (bin === 0) return 0;
+  const magnitude = (2 * GAMMA ** (Math.abs(bin) + EXPONENT_BELOW)) / (GAMMA + 1);
+  return bin < 0 ? -magnitude : magnitude;
+}

@@ -1,0 +1,146 @@
+import type { SharedState } from '../../cluster/crdt/index.ts';
+import { type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
+import { CHANGE_SPANS_MIN, type DeviceChange, decodeChanges } from './changes.ts';
+import {
+  ALL_READINGS,
+  changeCells,
+  countedCells,
+  gatewayOf,
+  SERIES,
+  seriesOf,
+  TOTALS,
+  type TotalName,
+  totalOf,
+  windowCells,
+} from './places.ts';
+import { Devices, Numbers, type Summary } from './summaries.ts';
+
+const MINUTE_MS = 60_000;
+
+/** What one gateway has counted in one window. */
+export interface Part<T> {
+  site: string;
+  metric: string;
+  /** With its site in front: `north/gateway-1`. */
+  gateway: string;
+  startMs: number;
+  endMs: number;
+  summary: T;
+}
+
+/** How the value of a device has changed, as the gateway says that owns it. */
+export type SiteChange = DeviceChange & { site: string; gateway: string };
+
+export interface Source {
+  /** With its site in front. */
+  gateway: string;
+  /** When it has written last, by the time of the mesh. */
+  writtenMs: number;
+}
+
+/**
+ * The statistics of the whole fleet as they stand in the shared state here. Parts come in an order that is the same at every gateway, so
+ * that what they are merged to is too.
+ */
+export class Statistics {
+  readonly #shared: Pick<SharedState, 'doc' | 'state'>;
+
+  constructor(shared: Pick<SharedState, 'doc' | 'state'>) {
+    this.#shared = shared;
+  }
+
+  /** Of one metric, or of every metric, in the windows that have something of the time from there on. */
+  numbers(metric: string | undefined, fromMs: number): Part<Numbers>[] {
+    return this.#parts(Numbers, (name) => name !== ALL_READINGS && (metric === undefined || name === metric), fromMs);
+  }
+
+  /** Of readings with any metrics. */
+  devices(fromMs: number): Part<Devices>[] {
+    return this.#parts(Devices, (name) => name === ALL_READINGS, fromMs);
+  }
+
+  /** What the gateways have said last of the devices whose values changed most over a span, which is one of CHANGE_SPANS_MIN. */
+  changes(metric: string, spanMin: number, nowMs: number): SiteChange[] {
+    const nth = (CHANGE_SPANS_MIN as readonly number[]).indexOf(spanMin);
+    // What was told before the span says nothing of it; but it is told once a minute only.
+    const toldMs = nowMs - Math.max(spanMin, 2) * MINUTE_MS;
+    const found = new Map<string, SiteChange>();
+    for (const { key, site } of this.#series((name) => name === metric)) {
+      const cells = [...changeCells(this.#shared, key).cells()].filter(({ stampMs }) => stampMs > toldMs);
+      // A device that has changed hands is with both for a minute: who spoke last knows more.
+      for (const cell of cells.sort((one, other) => one.stampMs - other.stampMs)) {
+        for (const change of decodeChanges(cell.value)?.[nth] ?? []) {
+          found.set(`${site}/${change.device}`, { ...change, site, gateway: gatewayOf(cell.replica).name });
+        }
+      }
+    }
+    return [...found.values()];
+  }
+
+  /** Since the sites began to count. */
+  totals(name: TotalName): { site: string; value: number }[] {
+    const sites = [...this.#shared.state.docs(TOTALS)].map(({ key }) => key).sort();
+    return sites.map((site) => ({ site, value: totalOf(this.#shared, site, name).value }));
+  }
+
+  /** Every gateway that has ever counted anything, and when it has written last. */
+  sources(): Source[] {
+    const sources = new Map<string, Source>();
+    for (const { replica, stampMs } of countedCells(this.#shared).cells()) {
+      const { name } = gatewayOf(replica);
+      const writtenMs = Math.max(stampMs, sources.get(name)?.writtenMs ?? 0);
+      sources.set(name, { gateway: name, writtenMs });
+    }
+    return [...sources.values()].sort((one, other) => (one.gateway < other.gateway ? -1 : 1));
+  }
+
+  #parts<T extends Summary<T>>(kind: SummaryKind<T>, isWanted: (metric: string) => boolean, fromMs: number): Part<T>[] {
+    return this.#series(isWanted).flatMap(({ key, site, metric }) => {
+      const parts: ReplicaPart<T>[] = [];
+      for (const cell of windowCells(this.#shared, key).cells()) {
+        const window = windowOfCell(cell);
+        const endMs = window && window.startMs + window.spanMs;
+        if (window === undefined || endMs === undefined || endMs <= fromMs) continue;
+        const summary = summaryOfCell(kind, cell);
+        if (summary === undefined) continue;
+        const { replica } = cell;
+        const gateway = gatewayOf(replica).name;
+        parts.push({ site, metric, gateway, startMs: window.startMs, endMs, summary, replica });
+      }
+      return countedOnce(site, parts);
+    });
+  }
+
+  #series(isWanted: (metric: string) => boolean): { key: string; site: string; metric: string }[] {
+    const keys = [...this.#shared.state.docs(SERIES)].map(({ key }) => key).sort();
+    return keys.flatMap((key) => {
+      const series = seriesOf(key);
+      return series !== undefined && isWanted(series.metric) ? [{ key, ...series }] : [];
+    });
+  }
+}
+
+type ReplicaPart<T> = Part<T> & { replica: string };
+
+/**
+ * In order, and nothing twice. A replica that had to take another name may have left two versions of a cell: the fuller one has the other.
+ * And where sites share their readings, the gateways of several may have counted those of one: its own count then, else those of the site
+ * that has most.
+ */
+function countedOnce<T extends Summary<T>>(site: string, parts: readonly ReplicaPart<T>[]): Part<T>[] {
+  const cells = new Map<string, ReplicaPart<T>>();
+  const counts = new Map<string, number>();
+  for (const part of parts) {
+    const name = `${part.startMs} ${part.endMs} ${part.replica}`;
+    const other = cells.get(name);
+    if (other === undefined || other.summary.count < part.summary.count) cells.set(name, part);
+  }
+  for (const { replica, summary } of cells.values()) {
+    const by = gatewayOf(replica).site;
+    counts.set(by, (counts.get(by) ?? 0) + summary.count);
+  }
+  const most = [...counts].sort(([one, many], [other, more]) => more - many || (one < other ? -1 : 1))[0]?.[0];
+  const by = counts.has(site) ? site : most;
+  const names = [...cells.keys()].sort();
+  return names.map((name) => cells.get(name) as ReplicaPart<T>).filter(({ replica }) => gatewayOf(replica).site === by);
+}

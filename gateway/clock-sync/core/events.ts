@@ -1,0 +1,46 @@
+import type { Exchange } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ProbePath } from './member-view.ts';
+import type { ClockMessage } from './messages.ts';
+import type { SavedClock } from './saved-clock.ts';
+
+/** What happens to a node. Times are of its monotonic clock. */
+export type ClockEvent =
+  /** Who leads the site, as far as is known, and which gateways take part. */
+  | { type: 'role'; term: number; isMaster: boolean; leader: string | undefined; members: readonly string[] }
+  /** A probe came back. */
+  | { type: 'exchange'; peer: string; boot: string; path: ProbePath; exchange: Exchange }
+  /** Undefined: what came could not be read. */
+  | { type: 'message'; from: string; message: ClockMessage | undefined }
+  /** The reference outside: at atMs it was utcMs, give or take. */
+  | { type: 'reference'; atMs: number; utcMs: number; uncertaintyMs: number }
+  /** A person sets the mesh's time, at the master. */
+  | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute' }
+  /** The machine has slept for so long, and its monotonic clock stood still. */
+  | { type: 'slept'; forMs: number }
+  /** nextDueMs has come. */
+  | { type: 'tick' };
+
+export type ClockEffect =
+  | { type: 'send'; to: string; message: ClockMessage }
+  | { type: 'probe'; peer: string; count: number; spacingMs: number }
+  | { type: 'save'; saved: SavedClock }
+  | { type: 'note'; note: ClockNote };
+
+/** What a person may want to know. */
+export type ClockNote =
+  | { kind: 'synchronised'; master: string; steppedByMs: number }
+  | { kind: 'set'; byMs: number; master: string }
+  | { kind: 'refused'; from: string; reason: RefusalReason }
+  | { kind: 'disagreement'; clocks: string[] }
+  | { kind: 'uncertain'; uncertaintyMs: number }
+  | { kind: 'certain'; uncertaintyMs: number };
+
+export const REFUSAL_REASONS = [
+  'malformed',
+  'unknownSender',
+  'staleTerm',
+  'staleRound',
+  'otherLife',
+  'notLeader',
+] as const;
+export type RefusalReason = (typeof REFUSAL_REASONS)[number];

@@ -1,0 +1,345 @@
+import {
+  type Line,
+  LineTracker,
+  type MeshTime,
+  PPM,
+  SlewedClock,
+  shownAt,
+} from '../../../core/clock-sync/mesh-time/index.ts';
+import { type ClockEffect, type ClockEvent, type ClockNote, REFUSAL_REASONS, type RefusalReason } from './events.ts';
+import { type Correction, Master } from './master.ts';
+import type { Adjust, ClockMessage } from './messages.ts';
+import {
+  type ClockNodeOptions,
+  COLLECT_SHARE,
+  REFERENCE_TRACKER,
+  SLEEP_UNCERTAINTY_MS,
+  STALE_ROUNDS,
+} from './options.ts';
+import type { SavedClock } from './saved-clock.ts';
+import { type ClockNodeStatus, memberStatusOf } from './status.ts';
+
+const SAVE_INTERVAL_MS = 60_000;
+
+/**
+ * The clock of one gateway: a member that follows its master, or the master itself. A pure machine: events in, effects out, every moment
+ * passed in by the monotonic clock of the machine.
+ */
+export class ClockNode {
+  readonly clock: SlewedClock;
+  readonly #options: ClockNodeOptions;
+  readonly #reference: LineTracker;
+  readonly #refused = Object.fromEntries(REFUSAL_REASONS.map((reason) => [reason, 0])) as Record<RefusalReason, number>;
+  #effects: ClockEffect[] = [];
+  #master: Master | undefined;
+  #members: readonly string[] = [];
+  #leader: string | undefined;
+  /** The highest term heard of, and that of the master whose word is followed. */
+  #term = -1;
+  #followed: { master: string; term: number } | undefined;
+  #round = 0;
+  #correctionMs: number | undefined;
+  #epoch: string | undefined;
+  #isSettled: boolean;
+  /** As the master counts it; -1 before the first adjust. */
+  #stepCount = -1;
+  /** The machine slept for so long, and its master may still go by what it knew of its clock before for so many rounds. */
+  #slept = { forMs: 0, rounds: 0 };
+  #isAlarmed = false;
+  #phase: 'begin' | 'end' = 'begin';
+  #dueMs: number;
+  #saveDueMs: number;
+  #disagreements = 0;
+
+  constructor(
+    options: ClockNodeOptions,
+    start: { monotonicMs: number; wallMs: number; saved: SavedClock | undefined },
+  ) {
+    this.#options = options;
+    const { saved } = start;
+    this.#isSettled = saved?.isSettled ?? false;
+    this.clock = new SlewedClock({ ...start, rate: 1 + (saved?.frequencyPpm ?? 0) * PPM }, options.slew);
+    this.#reference = new LineTracker({ ...options.tracker, ...REFERENCE_TRACKER });
+    this.#dueMs = start.monotonicMs;
+    this.#saveDueMs = start.monotonicMs + SAVE_INTERVAL_MS;
+  }
+
+  /** When it wants its next tick. */
+  get nextDueMs(): number {
+    return this.#dueMs;
+  }
+
+  at(monotonicMs: number): MeshTime {
+    return this.clock.at(monotonicMs);
+  }
+
+  step(event: ClockEvent, nowMs: number): ClockEffect[] {
+    this.#effects = [];
+    switch (event.type) {
+      case 'role':
+        this.#onRole(event, nowMs);
+        break;
+      case 'exchange':
+        this.#master?.view(event.peer)?.addExchange(event.boot, event.path, event.exchange);
+        break;
+      case 'message':
+        this.#onMessage(event.from, event.message, nowMs);
+        break;
+      case 'reference':
+        this.#reference.addReading(event.atMs, event.utcMs, event.uncertaintyMs);
+        break;
+      case 'set':
+        this.#onSet(event, nowMs);
+        break;
+      case 'slept':
+        this.#onSlept(event.forMs, nowMs);
+        break;
+      case 'tick':
+        this.#onTick(nowMs);
+        break;
+    }
+    return this.#effects;
+  }
+
+  /** UTC by the reference of this gateway, if it has one and heard of it lately. */
+  referenceNow(nowMs: number): { ms: number; uncertaintyMs: number } | undefined {
+    return this.#master?.referenceNow(nowMs);
+  }
+
+  /** Names the beginning of the time that it follows; undefined while it follows none. */
+  get epoch(): string | undefined {
+    return this.#epoch;
+  }
+
+  get isMaster(): boolean {
+    return this.#master !== undefined;
+  }
+
+  status(nowMs: number): ClockNodeStatus {
+    const { ms, uncertaintyMs } = this.clock.at(nowMs);
+    const master = this.#master;
+    return {
+      kind: this.clock.kind,
+      ms,
+      uncertaintyMs,
+      master: this.#followed?.master,
+      term: this.#term,
+      round: master?.round ?? this.#round,
+      frequencyPpm: this.clock.frequencyPpm,
+      behindMs: this.clock.behindMs(nowMs),
+      correctionMs: this.#correctionMs,
+      steps: this.clock.steps,
+      isSettled: master?.isSettled ?? this.#isSettled,
+      isAlarmed: this.#isAlarmed,
+      refused: { ...this.#refused },
+      members: (master?.views ?? []).map((view) => memberStatusOf(view, nowMs)),
+      disagreements: this.#disagreements + (master?.disagreements ?? 0),
+    };
+  }
+
+  #onRole(event: ClockEvent & { type: 'role' }, nowMs: number): void {
+    const { term, isMaster, leader, members } = event;
+    this.#members = members;
+    this.#leader = leader;
+    this.#term = Math.max(this.#term, term);
+    if (!isMaster) {
+      this.#resign();
+      return;
+    }
+    if (this.#master?.term === term) {
+      this.#master.setMembers(members);
+      return;
+    }
+    this.#resign();
+    this.#master = new Master(this.#options, this.clock, this.#reference, {
+      ...{ term, members },
+      isSettled: this.#isSettled,
+      stepCount: Math.max(0, this.#stepCount),
+      epoch: this.#epoch,
+    });
+    this.#phase = 'begin';
+    this.#dueMs = nowMs;
+  }
+
+  #resign(): void {
+    if (this.#master === undefined) return;
+    this.#isSettled = this.#master.isSettled;
+    this.#disagreements += this.#master.disagreements;
+    this.#stepCount = this.#master.stepCount;
+    this.#master = undefined;
+  }
+
+  #onTick(nowMs: number): void {
+    if (nowMs < this.#dueMs) return;
+    const { roundMs } = this.#options;
+    const master = this.#master;
+    if (master === undefined) {
+      this.#dueMs = nowMs + roundMs;
+    } else if (this.#phase === 'begin') {
+      this.#beginRound(master);
+      this.#phase = 'end';
+      this.#dueMs = nowMs + roundMs * COLLECT_SHARE;
+    } else {
+      this.#endRound(master, nowMs);
+      this.#phase = 'begin';
+      this.#dueMs = nowMs + roundMs * (1 - COLLECT_SHARE);
+    }
+    this.#watch(nowMs);
+    if (nowMs >= this.#saveDueMs) this.#save(nowMs);
+  }
+
+  #beginRound(master: Master): void {
+    const { probesPerRound: count, probeSpacingMs: spacingMs } = this.#options;
+    master.beginRound();
+    for (const { name } of master.views) {
+      this.#effects.push({ type: 'probe', peer: name, count, spacingMs });
+      this.#send(name, { type: 'ask', term: master.term, round: master.round });
+    }
+  }
+
+  #endRound(master: Master, nowMs: number): void {
+    const farAhead = master.referenceFarAhead(nowMs);
+    if (farAhead !== undefined) {
+      const { ms: shownMs, uncertaintyMs } = farAhead;
+      this.#onSet({ type: 'set', shownMs, uncertaintyMs, kind: 'absolute' }, nowMs);
+    }
+    const wasNone = this.clock.kind === 'none';
+    const beforeMs = this.clock.at(nowMs).ms;
+    const disagreed = master.disagreements;
+    const corrections: Correction[] = master.endRound(nowMs);
+    for (const { to, adjust } of corrections) this.#send(to, adjust);
+    if (this.clock.kind === 'none') return;
+    const { name } = this.#options;
+    this.#followed = { master: name, term: master.term };
+    this.#epoch = master.epoch;
+    this.#correctionMs = this.clock.behindMs(nowMs);
+    if (wasNone) {
+      const steppedByMs = this.clock.at(nowMs).ms - beforeMs;
+      this.#note({ kind: 'synchronised', master: name, steppedByMs });
+      this.#save(nowMs);
+    }
+    if (disagreed === 0 && master.disagreements > 0) {
+      this.#note({ kind: 'disagreement', clocks: master.views.map((view) => view.name) });
+    }
+  }
+
+  #onMessage(from: string, message: ClockMessage | undefined, nowMs: number): void {
+    const reason = this.#refusal(from, message);
+    if (reason !== undefined) {
+      this.#refused[reason] += 1;
+      this.#note({ kind: 'refused', from, reason });
+      return;
+    }
+    // Of one term there is one leader, whose word may come before the agreement tells of it.
+    if (message !== undefined && message.term > this.#term) this.#leader = from;
+    switch (message?.type) {
+      case 'ask':
+        this.#term = Math.max(this.#term, message.term);
+        this.#report(from, message.term, message.round, nowMs);
+        break;
+      case 'report':
+        this.#master?.view(from)?.addReport(message);
+        break;
+      case 'adjust':
+        this.#adjust(from, message, nowMs);
+        break;
+    }
+  }
+
+  #refusal(from: string, message: ClockMessage | undefined): RefusalReason | undefined {
+    if (message === undefined) return 'malformed';
+    if (!this.#members.includes(from)) return 'unknownSender';
+    if (message.type === 'report') return message.term === this.#master?.term ? undefined : 'staleTerm';
+    if (message.term < this.#term) return 'staleTerm';
+    if (message.term === this.#term && this.#leader !== undefined && this.#leader !== from) return 'notLeader';
+    if (message.type !== 'adjust') return undefined;
+    if (message.boot !== this.#options.boot) return 'otherLife';
+    return message.term === this.#followed?.term && message.round <= this.#round ? 'staleRound' : undefined;
+  }
+
+  #report(to: string, term: number, round: number, nowMs: number): void {
+    const { uncertaintyMs } = this.clock.at(nowMs);
+    this.#send(to, {
+      ...{ type: 'report', term, round, boot: this.#options.boot },
+      stretch: this.clock.stretch,
+      kind: this.clock.kind,
+      uncertaintyMs: Number.isFinite(uncertaintyMs) ? uncertaintyMs : null,
+      ...(this.#epoch === undefined ? {} : { epoch: this.#epoch }),
+      followedTerm: this.#followed?.term ?? -1,
+    });
+  }
+
+  #adjust(from: string, { term, round, target, quality, ...rest }: Adjust, nowMs: number): void {
+    this.#term = term;
+    this.#followed = { master: from, term };
+    this.#round = round;
+    this.#isSettled = rest.isSettled;
+    this.#epoch = rest.epoch;
+    this.#correctionMs = rest.correctionMs;
+    const wasNone = this.clock.kind === 'none';
+    const isSet = (this.#stepCount >= 0 && rest.stepCount > this.#stepCount) || this.#isBehindBySleep(target, nowMs);
+    this.#stepCount = rest.stepCount;
+    if (!wasNone && !isSet) {
+      this.clock.follow(target, quality, nowMs);
+      return;
+    }
+    const beforeMs = this.clock.at(nowMs).ms;
+    this.clock.step(target, quality, nowMs);
+    const byMs = this.clock.at(nowMs).ms - beforeMs;
+    if (wasNone) this.#note({ kind: 'synchronised', master: from, steppedByMs: byMs });
+    else this.#note({ kind: 'set', byMs, master: from });
+    this.#save(nowMs);
+  }
+
+  /** Whether the target is where this clock would be if it had not stood still while the machine slept. */
+  #isBehindBySleep(target: Line, nowMs: number): boolean {
+    if (this.#slept.rounds === 0) return false;
+    this.#slept.rounds -= 1;
+    const isBehind = shownAt(target, nowMs) - this.clock.at(nowMs).ms > this.#slept.forMs / 2;
+    if (isBehind) this.#slept.rounds = 0;
+    return isBehind;
+  }
+
+  /** A master moves the time of the mesh on by as much; the others, and devices, follow as when a person sets it. */
+  #onSlept(forMs: number, nowMs: number): void {
+    // What was learnt of other clocks over the one that stood still holds no more.
+    this.#reference.forget();
+    this.#master?.forgetClocks();
+    this.#slept = { forMs, rounds: STALE_ROUNDS };
+    const { kind } = this.clock;
+    if (this.#master === undefined || kind === 'none') return;
+    const { ms, uncertaintyMs } = this.clock.at(nowMs);
+    const ofSleepMs = kind === 'absolute' ? uncertaintyMs + SLEEP_UNCERTAINTY_MS : 0;
+    this.#onSet({ type: 'set', shownMs: ms + forMs, uncertaintyMs: ofSleepMs, kind }, nowMs);
+  }
+
+  #onSet({ shownMs, uncertaintyMs, kind }: ClockEvent & { type: 'set' }, nowMs: number): void {
+    const byMs = shownMs - this.clock.at(nowMs).ms;
+    this.#master?.set(shownMs, uncertaintyMs, kind, nowMs);
+    this.#note({ kind: 'set', byMs, master: this.#options.name });
+  }
+
+  #watch(nowMs: number): void {
+    if (this.clock.kind === 'none') return;
+    const { uncertaintyMs } = this.clock.at(nowMs);
+    const isAlarmed = uncertaintyMs > this.#options.uncertaintyMsMax;
+    if (isAlarmed === this.#isAlarmed) return;
+    this.#isAlarmed = isAlarmed;
+    this.#note({ kind: isAlarmed ? 'uncertain' : 'certain', uncertaintyMs });
+  }
+
+  #save(nowMs: number): void {
+    this.#saveDueMs = nowMs + SAVE_INTERVAL_MS;
+    if (this.clock.kind === 'none') return;
+    const isSettled = this.#master?.isSettled ?? this.#isSettled;
+    this.#effects.push({ type: 'save', saved: { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled } });
+  }
+
+  #send(to: string, message: ClockMessage): void {
+    this.#effects.push({ type: 'send', to, message });
+  }
+
+  #note(note: ClockNote): void {
+    this.#effects.push({ type: 'note', note });
+  }
+}

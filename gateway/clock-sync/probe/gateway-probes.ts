@@ -1,0 +1,77 @@
+import type { Logger } from 'pino';
+import type { Random } from '../../../core/random/index.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+import type { TimeTopics } from '../messages/index.ts';
+import type { CarriedProbesOptions } from './carried-probes.ts';
+import { addCounters } from './counters.ts';
+import { MqttProbes } from './mqtt-probes.ts';
+import { ProbePaths } from './probe-paths.ts';
+import { ProbeSocket } from './socket/index.ts';
+import { TransportProbes } from './transport-probes.ts';
+import type { ProbeCounters, ProbePeer, Refusal } from './types.ts';
+
+/** By what probes may go; UDP always. */
+export interface ProbeWays {
+  /** Where those of others are answered over UDP. */
+  listen: { host: string; port: number };
+  transport: Transport;
+  topics: TimeTopics;
+}
+
+/** All the probes of one gateway: it measures each peer by the best path that answers, and answers on every one. */
+export class GatewayProbes {
+  readonly #socket: ProbeSocket;
+  readonly #carried: (TransportProbes | MqttProbes)[];
+  readonly #paths: ProbePaths;
+
+  constructor(end: CarriedProbesOptions & { random: Random; log: Logger }, { listen, transport, topics }: ProbeWays) {
+    this.#socket = new ProbeSocket({ ...end, listen });
+    const tcp = new TransportProbes({ ...end, transport });
+    const mqtt = new MqttProbes({
+      ...end,
+      publish: (topic, payload) => topics.publish(topic, payload),
+      onMessage: (topic, listener) => topics.onMessage(topic, listener),
+    });
+    this.#carried = [tcp, mqtt];
+    const sources = [
+      { path: 'udp' as const, source: this.#socket },
+      { path: 'tcp' as const, source: tcp },
+      { path: 'mqtt' as const, source: mqtt },
+    ];
+    this.#paths = new ProbePaths({ sources, clock: end.clock });
+  }
+
+  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. */
+  async start(): Promise<void> {
+    await this.#socket.start();
+    for (const probes of this.#carried) probes.start();
+  }
+
+  async stop(): Promise<void> {
+    for (const probes of this.#carried) probes.stop();
+    await this.#socket.stop();
+  }
+
+  /** Of UDP, once started. */
+  get port(): number | undefined {
+    return this.#socket.port;
+  }
+
+  setPeers(peers: readonly ProbePeer[]): void {
+    this.#paths.setPeers(peers);
+  }
+
+  probe(peer: string, count: number, spacingMs: number): void {
+    this.#paths.probe(peer, count, spacingMs);
+  }
+
+  onExchange: ProbePaths['onExchange'] = (listener) => this.#paths.onExchange(listener);
+
+  counters(): ProbeCounters {
+    return this.#carried.reduce((sum, source) => addCounters(sum, source.counters()), this.#socket.counters());
+  }
+
+  refusals(): Refusal[] {
+    return [this.#socket, ...this.#carried].flatMap((source) => source.refusals());
+  }
+}

@@ -1,0 +1,89 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Compare, Operation, Transaction } from '../coordination/types.ts';
+import { unlocked } from '../transactions/index.ts';
+import { canonicalJson, type Json } from './canonical-json.ts';
+import { notRevoked, revocation } from './chain.ts';
+import {
+  ADD_AUTHOR,
+  authorDetailsSchema,
+  entrySchema,
+  GENESIS,
+  hasGoodSignature,
+  hashOf,
+  type LedgerEntry,
+  REVOKE_AUTHOR,
+} from './entry.ts';
+import { authorKey, entryKey, HEAD_KEY } from './keys.ts';
+
+/**
+ * A transaction that somebody else has made, when it does what an append to the ledger does and nothing beside: it puts one entry,
+ * signed by an author who is one when it is carried out, behind the newest. What comes back has comparisons that make sure
+ * of the latter two. Throws COORDINATION_REJECTED.
+ */
+export function checkedAppend({ compare, success, failure }: Transaction): Transaction {
+  const entry = entryOf(success[0]);
+  const { sequence, hash, previousHash, author, act, details } = entry;
+  const isFirst = sequence === 1;
+  check(isFirst === (act === GENESIS), `a ledger begins with ${GENESIS}, once`);
+  check(hashOf(entry) === hash, 'its hash is not that of its content');
+  const publicKey = isFirst ? authorDetailsSchema.safeParse(details).data?.publicKey : keyIn(compare, author);
+  check(publicKey !== undefined && hasGoodSignature(entry, publicKey), `${author} has not signed it`);
+  const head = (of: { sequence: number; hash: string }) => JSON.stringify({ sequence: of.sequence, hash: of.hash });
+  const expected: Operation[] = [
+    // With no lease: the entry would go with that.
+    { op: 'put', key: entryKey(sequence), value: canonicalJson(entry) },
+    { op: 'put', key: HEAD_KEY, value: head({ sequence, hash }) },
+    ...authorChange(entry),
+  ];
+  check(isSame(success, expected), 'it changes something beside');
+  check(
+    failure.every(({ op }) => op === 'get'),
+    'it does something when it is not first',
+  );
+  const follows: Compare = isFirst
+    ? { key: HEAD_KEY, target: 'version', op: '=', value: 0 }
+    : { key: HEAD_KEY, target: 'value', op: '=', value: head({ sequence: sequence - 1, hash: previousHash }) };
+  const introduced = act === ADD_AUTHOR ? authorDetailsSchema.safeParse(details).data : undefined;
+  const allowed = [publicKey, ...(introduced === undefined ? [] : [introduced.publicKey])].map(notRevoked);
+  return { compare: [...compare, follows, ...allowed, ...unlocked([HEAD_KEY])], success, failure };
+}
+
+function entryOf(operation: Operation | undefined): LedgerEntry {
+  if (operation?.op === 'put') {
+    try {
+      const json = JSON.parse(operation.value) as Json;
+      const entry = entrySchema.parse(json);
+      // What was parsed lacks members by the name of __proto__: its hash would not speak of them.
+      if (operation.key === entryKey(entry.sequence) && canonicalJson(entry) === operation.value) return entry;
+    } catch (cause) {
+      throw new LatticeError('COORDINATION_REJECTED', 'This is no entry of a ledger.', { cause });
+    }
+  }
+  throw new LatticeError('COORDINATION_REJECTED', 'This is no entry of a ledger.');
+}
+
+/** The key that the transaction makes sure the author has. */
+function keyIn(compare: readonly Compare[], author: string): string | undefined {
+  const own = compare.find(({ key, target, op }) => key === authorKey(author) && target === 'value' && op === '=');
+  return own?.value as string | undefined;
+}
+
+function authorChange({ act, details }: LedgerEntry): Operation[] {
+  if (act === GENESIS || act === ADD_AUTHOR) {
+    const { data } = authorDetailsSchema.safeParse(details);
+    check(data !== undefined, 'it introduces an author without name or key');
+    return [{ op: 'put', key: authorKey(data.author), value: data.publicKey }];
+  }
+  if (act !== REVOKE_AUTHOR) return [];
+  const { data } = authorDetailsSchema.safeParse(details);
+  check(data !== undefined, 'it revokes an author without name or key');
+  return revocation(data.author, data.publicKey);
+}
+
+function isSame(a: readonly Operation[], b: readonly Operation[]): boolean {
+  return canonicalJson(a as unknown as Json) === canonicalJson(b as unknown as Json);
+}
+
+function check(holds: boolean, otherwise: string): asserts holds {
+  if (!holds) throw new LatticeError('COORDINATION_REJECTED', `This is no append to the ledger: ${otherwise}.`);
+}

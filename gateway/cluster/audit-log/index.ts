@@ -1,0 +1,10 @@
+export { createSigningKey, loadOrCreateSigningKey } from '../../../core/auth/index.ts';
+export { addLedgerAuthor, beginLedger, type LedgerOptions, ledgeredTransaction, revokeLedgerAuthor } from './append.ts';
+export type { LedgerAuthor } from './chain.ts';
+export { checkedAppend } from './check-append.ts';
+export { enrolAuthor, siteRootKey } from './enrol.ts';
+export type { Act, LedgerEntry } from './entry.ts';
+export { HEAD_KEY } from './keys.ts';
+export { verifyLedgerBytes, verifyLedgerFile } from './ndjson.ts';
+export { entryAt, ledgerLines, verifyLedgerOf } from './read.ts';
+export { LedgerVerifier, ledgerError, type Trust, type Verdict, verifyLedger } from './verify.ts';

@@ -1,0 +1,83 @@
+import { z } from 'zod';
+import { isMeshName } from '../../../core/protocol/index.ts';
+import { etcdDriverSchema } from '../coordination/index.ts';
+import { addressSchema } from '../transport/index.ts';
+
+const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+
+const memberSchema = z.strictObject({
+  name: meshName.describe('Gateway id.'),
+  address: addressSchema.describe('RPC host:port.'),
+  role: z.enum(['voter', 'learner']).default('voter').describe('A learner replicates but does not vote.'),
+});
+
+/** Another site, whose gateways agree by themselves too, and whose group may take part in changes over several sites. */
+const otherSiteSchema = z.strictObject({
+  site: meshName.describe('Name of the remote site.'),
+  linkKey: z.string().min(16).describe('Secret shared by the two sites. Never use a site key.'),
+  gateways: z
+    .array(
+      z.strictObject({ name: meshName.describe('Gateway id.'), address: addressSchema.describe('RPC host:port.') }),
+    )
+    .min(1)
+    .max(64)
+    .describe('Gateways of the remote site.'),
+});
+
+const listenSchema = z.strictObject({
+  host: z.string().default('127.0.0.1').describe('Address to bind.'),
+  port: z.int().min(0).max(65_535).describe('TCP port; 0 picks a free one.'),
+});
+
+/** The site's gateways agree by themselves. */
+export const raftDriverSchema = z.strictObject({
+  driver: z.literal('raft').describe('Built-in Raft among the gateways.'),
+  listen: listenSchema.describe('RPC listener for other gateways.'),
+  members: z
+    .array(memberSchema)
+    .max(64)
+    .default([])
+    .describe(
+      'Bootstrap members, the same on each gateway; membership on disk takes precedence. A joining gateway lists the existing members without itself.',
+    ),
+  addresses: z
+    .enum(['agreed', 'configured'])
+    .default('agreed')
+    .describe('Take member addresses from the Raft log (`agreed`) or prefer those in `members` (`configured`).'),
+  tickMs: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(15)
+    .describe('Raft tick. Heartbeats take 2 ticks; the election timeout is 10 to 19, longer for a slow leader.'),
+  leaseReads: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Allow leader lease reads. Clock drift over 10% makes them stale, and failover waits for the election timeout.',
+    ),
+  sites: z
+    .array(otherSiteSchema)
+    .max(16)
+    .refine((sites) => new Set(sites.map(({ site }) => site)).size === sites.length, 'a site is named twice')
+    .default([])
+    .describe('Remote sites allowed to connect; the same on all gateways.'),
+  decision: z
+    .enum(['two-phase', 'paxos'])
+    .default('two-phase')
+    .describe(
+      'Cross-site commit: `two-phase` blocks while the coordinator site lacks a quorum; `paxos` needs a majority of sites and one more write.',
+    ),
+});
+
+/** They agree through etcd, where each also tells the others how it is reached. */
+const throughEtcdSchema = etcdDriverSchema.safeExtend({
+  listen: listenSchema
+    .extend({ port: listenSchema.shape.port.default(0).describe('TCP port; 0 picks a free one.') })
+    .prefault({})
+    .describe('RPC listener for other gateways; a wildcard address is advertised as the host name.'),
+});
+
+export const agreementSchema = z.discriminatedUnion('driver', [raftDriverSchema, throughEtcdSchema]);
+export type AgreementConfig = z.output<typeof agreementSchema>;
+export type RaftDriverConfig = z.output<typeof raftDriverSchema>;

@@ -1,0 +1,27 @@
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import { HlcClock } from '../../../core/time/index.ts';
+import { TcpTransport, type Transport } from '../transport/index.ts';
+import type { AgreementOptions } from './types.ts';
+
+/** The connections of this gateway with the others of its site, before they are started. */
+export function connectionsOf(listen: { host: string; port: number }, options: AgreementOptions): TcpTransport {
+  const { site, name, siteKey, clock, stamps, random, log } = options;
+  const hlc = new HlcClock(stamps);
+  hlc.onRefused = (refusal) =>
+    log.warn({ code: 'HLC_STAMP_FUTURE', ...refusal }, 'a stamp of a gateway lies too far ahead and is not believed');
+  return new TcpTransport({
+    ...{ own: { site, name }, siteKey, listen, clock, hlc, log },
+    random: random.fork('gateway transport'),
+  });
+}
+
+/** How the connection to another gateway does; nothing of one that there is none to. */
+export function connectionTo(
+  transport: Pick<Transport, 'peers'>,
+  name: string,
+): Pick<AgreementStatus['members'][number], 'isUp' | 'roundTripMs'> {
+  const peer = transport.peers().find(({ id }) => id === name);
+  if (peer === undefined) return {};
+  const { isUp, roundTripMs } = peer;
+  return roundTripMs === undefined ? { isUp } : { isUp, roundTripMs };
+}

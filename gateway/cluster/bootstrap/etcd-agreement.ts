@@ -1,0 +1,122 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import { aborted, delay } from '../../../core/time/index.ts';
+import { type Coordinator, Election, Session } from '../coordination/index.ts';
+import type { TcpTransport } from '../transport/index.ts';
+import { connectionsOf, connectionTo } from './connections.ts';
+import { Leadership } from './leadership.ts';
+import { ToldAddresses } from './told-addresses.ts';
+import type { Agreement, AgreementOptions } from './types.ts';
+
+const ELECTION = 'site-leader';
+const RETRY_MS = 1_000;
+const STATUS_TIMEOUT_MS = 1_000;
+
+/** The site's gateways agree through an etcd cluster: they elect their leader in it, and find each other by it. */
+export class EtcdAgreement implements Agreement {
+  readonly driver = 'etcd';
+  readonly coordinator: Coordinator;
+  readonly transport: TcpTransport;
+  readonly #addresses: ToldAddresses;
+  readonly #options: AgreementOptions;
+  readonly #leadership = new Leadership();
+  readonly #stopped = new AbortController();
+  #campaigning: Promise<void> = Promise.resolve();
+
+  constructor(coordinator: Coordinator, listen: { host: string; port: number }, options: AgreementOptions) {
+    this.coordinator = coordinator;
+    this.transport = connectionsOf(listen, options);
+    this.#addresses = new ToldAddresses({ ...options, coordinator, transport: this.transport });
+    this.#options = options;
+  }
+
+  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. */
+  async start(): Promise<void> {
+    await this.transport.start();
+    this.#addresses.start();
+    this.#campaigning = this.#campaign();
+  }
+
+  get listen(): { host: string; port: number } {
+    return this.transport.address;
+  }
+
+  async status(): Promise<AgreementStatus> {
+    const { name: own, members } = this.#options;
+    const options = { timeoutMs: STATUS_TIMEOUT_MS };
+    const [status, leader] = await Promise.all([
+      this.coordinator.status(),
+      new Election(ELECTION).leader(this.coordinator, options).catch(() => undefined),
+    ]);
+    return {
+      driver: 'etcd',
+      role: leader?.value === own ? 'leader' : 'client',
+      ...(leader === undefined ? {} : { leader: leader.value }),
+      term: status.term,
+      revision: status.revision,
+      members: members.map((name) => {
+        const address = this.#addresses.of(name);
+        return {
+          ...{ name, role: 'voter' as const, ...connectionTo(this.transport, name) },
+          ...(address === undefined ? {} : { address }),
+        };
+      }),
+    };
+  }
+
+  onLeadership(listener: (fencingToken: number | undefined) => void): () => void {
+    return this.#leadership.listen(listener);
+  }
+
+  /** They are those of the configuration, and told once. */
+  onMembers(listener: (names: string[]) => void): () => void {
+    listener([...this.#options.members]);
+    return () => {};
+  }
+
+  async changeMembers(): Promise<never> {
+    throw new LatticeError(
+      'MEMBER_CHANGE_REFUSED',
+      'The gateways agree through etcd: its members are changed with etcdctl.',
+    );
+  }
+
+  async transferTo(): Promise<never> {
+    throw new LatticeError(
+      'MEMBER_CHANGE_REFUSED',
+      'The gateways agree through etcd: the next in line leads when the leader stops.',
+    );
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#addresses.stop();
+    await this.#campaigning;
+    await this.coordinator.close();
+    await this.transport.stop();
+  }
+
+  /** Stands for as long as this gateway runs. */
+  async #campaign(): Promise<void> {
+    const { clock, random, name, log } = this.#options;
+    const { signal } = this.#stopped;
+    const election = new Election(ELECTION);
+    while (!signal.aborted) {
+      try {
+        const session = await Session.open(this.coordinator, { clock, random }, { signal });
+        try {
+          const leadership = await election.campaign(session, name, { signal });
+          this.#leadership.set(leadership.fencingToken);
+          await aborted(AbortSignal.any([leadership.lost, signal]));
+        } finally {
+          this.#leadership.set(undefined);
+          await session.close();
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        log.warn({ err: error }, 'this gateway could not stand for the lead of its site');
+        await delay(clock, RETRY_MS, signal);
+      }
+    }
+  }
+}

@@ -1,0 +1,216 @@
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/files/index.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import { delay } from '../../../core/time/index.ts';
+import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
+import { GroupMachine, RaftCoordinator } from '../coordination/drivers/raft/index.ts';
+import type { TcpTransport, Transport } from '../transport/index.ts';
+import type { RaftDriverConfig } from './config.ts';
+import { connectionsOf, connectionTo } from './connections.ts';
+import { Leadership } from './leadership.ts';
+import type { Agreement, AgreementOptions } from './types.ts';
+
+const DISKS_PREFIX = 'lattice/disks/';
+const RETRY_MS = 1_000;
+
+/** The site's gateways agree by a Raft group of their own, over connections of their own. */
+export class RaftAgreement implements Agreement {
+  readonly driver = 'raft';
+  readonly coordinator: RaftCoordinator;
+  readonly #options: AgreementOptions;
+  readonly #transport: TcpTransport;
+  readonly #machine: GroupMachine;
+  readonly #group: GroupNode;
+  /** Where members are by now, in place of what was agreed on. */
+  readonly #addresses: ReadonlyMap<string, string>;
+  readonly #leadership = new Leadership();
+  readonly #stopped = new AbortController();
+  #failure: unknown;
+  /** As whom it has taken part last. */
+  #memberId: number | undefined;
+
+  constructor(config: RaftDriverConfig, options: AgreementOptions) {
+    const { name, dataDir, clock, random, log } = options;
+    this.#options = options;
+    const configured = config.addresses === 'configured' ? config.members : [];
+    this.#addresses = new Map(configured.map(({ name: member, address }) => [member, address]));
+    this.#transport = connectionsOf(config.listen, options);
+    this.#machine = new GroupMachine({ client: `leader-${name.slice(0, 32)}-${randomBytes(6).toString('hex')}` });
+    this.#group = new GroupNode(
+      {
+        name,
+        directory: join(dataDir, 'consensus'),
+        initialMembers: config.members,
+        addresses: this.#addresses,
+        tickMs: config.tickMs,
+        leaseReads: config.leaseReads,
+      },
+      {
+        ...{ clock, log, transport: this.#transport, machine: this.#machine, duties: this.#machine },
+        random: random.fork('consensus'),
+        diskOf: (id) => this.#diskOf(id),
+      },
+    );
+    this.coordinator = new RaftCoordinator({
+      group: this.#group,
+      machine: this.#machine,
+      clock,
+      random: random.fork('requests'),
+    });
+    this.#group.on('role', (status) => this.#onRole(status));
+    this.#group.on('failed', (error) => this.#onFailed(error));
+    this.#group.on('outside', (error) => this.#onFailed(error));
+    this.#group.on('members', () => void this.#onMembers());
+  }
+
+  /**
+   * Rejects with PORT_TAKEN or PORT_UNUSABLE. A damaged log is no reason for a gateway not to start: its devices need it; it takes no
+   * part in what is agreed on, and says so.
+   */
+  async start(): Promise<void> {
+    await makePrivateDirectory(join(this.#options.dataDir, 'consensus'));
+    await this.#transport.start();
+    try {
+      await this.#group.start();
+    } catch (error) {
+      this.#onFailed(error);
+      return;
+    }
+  }
+
+  get listen(): { host: string; port: number } {
+    return this.#transport.address;
+  }
+
+  get transport(): Transport {
+    return this.#transport;
+  }
+
+  async status(): Promise<AgreementStatus> {
+    const { status } = this.#group;
+    const isLeader = status?.role === 'StateLeader';
+    return {
+      driver: 'raft',
+      role: this.#failure !== undefined ? 'failed' : roleOf(status),
+      ...(this.#failure === undefined ? {} : { reason: messageOf(this.#failure) }),
+      ...(status?.leader === undefined ? {} : { leader: status.leader }),
+      term: status?.term ?? 0,
+      ...(status === undefined ? {} : { commit: status.commit, applied: status.applied }),
+      revision: this.#machine.state.revision,
+      members: (status?.members ?? []).map(({ name, role, address, match }) => ({
+        ...{ name, role, address: this.#addresses.get(name) ?? address },
+        ...(isLeader && match !== undefined ? { match } : {}),
+        ...connectionTo(this.#transport, name),
+      })),
+    };
+  }
+
+  onLeadership(listener: (fencingToken: number | undefined) => void): () => void {
+    return this.#leadership.listen(listener);
+  }
+
+  onMembers(listener: (names: string[]) => void): () => void {
+    const tell = (members: readonly { name: string }[]): void => listener(members.map(({ name }) => name));
+    this.#group.on('members', tell);
+    tell(this.#group.status?.members ?? []);
+    return () => this.#group.off('members', tell);
+  }
+
+  async changeMembers(changes: MemberChange[], timeoutMs: number): Promise<AgreementStatus['members']> {
+    const members = await this.#group.changeMembers(changes, timeoutMs);
+    return members.map(({ name, role, address }) => ({ name, role, address }));
+  }
+
+  async transferTo(name: string, timeoutMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const ended = new AbortController();
+    const led = Promise.withResolvers<void>();
+    const look = (status: ReplicaStatus): void => {
+      if (status.leader === name) led.resolve();
+    };
+    this.#group.on('role', look);
+    try {
+      this.#group.transferTo(name);
+      if (this.#group.status !== undefined) look(this.#group.status);
+      const late = delay(clock, timeoutMs, ended.signal).then(() => {
+        throw new LatticeError('COORDINATION_TIMEOUT', `${name} has not taken the lead within ${timeoutMs} ms.`);
+      });
+      await Promise.race([led.promise, late]);
+    } finally {
+      ended.abort();
+      this.#group.off('role', look);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#leadership.set(undefined);
+    await this.coordinator.close();
+    await this.#group.stop();
+    await this.#transport.stop();
+  }
+
+  #onRole({ role, term }: ReplicaStatus): void {
+    this.#leadership.set(role === 'StateLeader' ? term : undefined);
+  }
+
+  #onFailed(error: unknown): void {
+    this.#failure = error;
+    // Its disk has to be made known again, or for the first time.
+    this.#memberId = undefined;
+    this.#leadership.set(undefined);
+    this.#options.log.error(
+      { code: codeOf(error), reason: messageOf(error) },
+      'this gateway takes no part in what the gateways agree on',
+    );
+  }
+
+  /** It takes part, perhaps again, and as another member. */
+  async #onMembers(): Promise<void> {
+    const { status, disk } = this.#group;
+    if (status === undefined || disk === undefined) return;
+    this.#failure = undefined;
+    if (status.id === this.#memberId) return;
+    this.#memberId = status.id;
+    await this.#registerDisk(status.id, disk);
+  }
+
+  #diskOf(id: number): string | undefined {
+    const { keyValues } = this.#machine.state.query({ key: `${DISKS_PREFIX}${id}` });
+    return keyValues[0]?.value;
+  }
+
+  /** Lets the others know this disk, so that they notice when it is lost. */
+  async #registerDisk(id: number, disk: string): Promise<void> {
+    const { signal } = this.#stopped;
+    const key = `${DISKS_PREFIX}${id}`;
+    const transaction = {
+      compare: [{ key, target: 'createRevision' as const, op: '=' as const, value: 0 }],
+      success: [{ op: 'put' as const, key, value: disk }],
+      failure: [],
+    };
+    while (!signal.aborted && this.#failure === undefined && this.#memberId === id) {
+      const isKnown = await this.coordinator.transaction(transaction, { signal }).then(
+        () => true,
+        () => false,
+      );
+      if (isKnown) return;
+      await delay(this.#options.clock, RETRY_MS, signal);
+    }
+  }
+}
+
+function roleOf(status: ReplicaStatus | undefined): AgreementStatus['role'] {
+  if (status === undefined) return 'waiting';
+  const own = status.members.find(({ id }) => id === status.id);
+  switch (status.role) {
+    case 'StateLeader':
+      return 'leader';
+    case 'StateFollower':
+      return own?.role === 'learner' ? 'learner' : 'follower';
+    default:
+      return 'candidate';
+  }
+}

@@ -1,0 +1,284 @@
+import { EventEmitter } from 'node:events';
+import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { delay } from '../../../../core/time/index.ts';
+import { nodeLogFs } from '../../../../core/wal/index.ts';
+import { MESSAGE_BYTES_MAX } from '../../transport/index.ts';
+import { NONE } from '../raft/index.ts';
+import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
+import { forgetRaftStorage } from '../storage/index.ts';
+import { Calls } from './calls.ts';
+import { Mail } from './mail.ts';
+import { MemberLife, type ToldEffect } from './member-life.ts';
+import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
+
+/** What is proposed together, so that a message that hands it to the leader stays small. */
+const PROPOSED_BYTES_MAX = 64 * 1024;
+/** An entry that fits into no message could never be agreed on, nor anything behind it. Others may be proposed together with it. */
+const COMMAND_BYTES_MAX = MESSAGE_BYTES_MAX - 2 * PROPOSED_BYTES_MAX;
+/** A disk that has failed is tried again after so long. */
+const RETRY_MS = 2_000;
+
+/**
+ * One gateway's part in a Raft group, whoever it is there: it begins a new life when its disk has failed, and another one as another
+ * member when the group has taken it out.
+ */
+export class GroupNode extends EventEmitter<GroupEvents> implements Group {
+  readonly #options: GroupNodeOptions;
+  readonly #deps: GroupNodeDeps;
+  readonly #mail: Mail;
+  readonly #calls = new Calls();
+  readonly #stopping = new AbortController();
+  #life: MemberLife | undefined;
+  /** In an earlier life of this process. */
+  #hasTakenPart = false;
+  /** From one life to the next. */
+  #changing: Promise<void> = Promise.resolve();
+  #proposed: ProposedRequest[] = [];
+  #proposedBytes = 0;
+  #reads = 0;
+
+  constructor(options: GroupNodeOptions, deps: GroupNodeDeps) {
+    super();
+    this.#options = options;
+    this.#deps = deps;
+    this.#mail = new Mail({
+      name: options.name,
+      addresses: options.addresses ?? new Map(),
+      clock: deps.clock,
+      transport: deps.transport,
+      onMessage: (message, peer) => this.#life?.onMessage(message, peer),
+      onUnreachable: (peer) => this.#step({ type: 'unreachable', peer }),
+      onDead: (peer) => this.#step({ type: 'dead', peer }),
+      onSnapshotSent: (to, ok) => this.#step({ type: 'snapshotSent', to, ok }),
+    });
+  }
+
+  get status(): ReplicaStatus | undefined {
+    return this.#life?.status;
+  }
+
+  /** Name of the disk, once it was opened. */
+  get disk(): string | undefined {
+    return this.#life?.disk;
+  }
+
+  /** Opens what is on disk. Rejects with RAFT_STORAGE_DAMAGED; and with DATA_LOCKED, DISK_FULL or DISK_FAILED, and goes on trying. */
+  async start(): Promise<void> {
+    this.#mail.start();
+    const begun = this.#begin();
+    this.#changing = begun
+      .catch(async (error: unknown) => {
+        if (codeOf(error) !== 'RAFT_STORAGE_DAMAGED') await this.#untilDone(() => this.#begin());
+      })
+      .catch((error: unknown) => this.#fail(error));
+    await begun;
+  }
+
+  async stop(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#stopping.abort();
+    this.#mail.stop();
+    this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping, and will not know whether it was done.');
+    await this.#changing;
+    await this.#life?.end();
+  }
+
+  /** What is asked for in one turn of the event loop goes to the disks and to the others together. */
+  propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown> {
+    if (this.#isAway) return this.#refuse();
+    if (command.length > COMMAND_BYTES_MAX) {
+      const reason = `A change of ${command.length} bytes is too large: ${COMMAND_BYTES_MAX} are the most.`;
+      return Promise.reject(new LatticeError('COORDINATION_REJECTED', reason));
+    }
+    if (this.#proposed.length === 0) setImmediate(() => this.#proposeAll());
+    this.#proposed.push({ id, command, deadlineMs: this.#deadline(timeoutMs) });
+    this.#proposedBytes += command.length;
+    const answer = this.#calls.wait(id);
+    if (this.#proposedBytes >= PROPOSED_BYTES_MAX) this.#proposeAll();
+    return answer;
+  }
+
+  read(query: unknown, consistency: 'linearizable' | 'lease' | 'serializable', timeoutMs: number): Promise<unknown> {
+    const id = `read-${++this.#reads}`;
+    return this.#call(id, { type: 'read', id, query, consistency, deadlineMs: this.#deadline(timeoutMs) });
+  }
+
+  async changeMembers(changes: MemberChange[], timeoutMs: number): Promise<Member[]> {
+    this.#checkRemoval(changes.flatMap(({ change, name }) => (change === 'remove' ? [name] : [])));
+    const id = `members-${this.#deps.random.next()}`;
+    const deadlineMs = this.#deadline(timeoutMs);
+    return (await this.#call(id, { type: 'changeMembers', id, changes, deadlineMs })) as Member[];
+  }
+
+  /**
+   * A member may be told that it is out before it can answer whoever asked for that. And one is needed while too many others are away:
+   * afterwards nothing could be agreed on, not even that these go.
+   */
+  #checkRemoval(removed: readonly string[]): void {
+    const { name: ownName } = this.#options;
+    const members = this.status?.members ?? [];
+    if (members.length > 1 && removed.includes(ownName)) {
+      throw new LatticeError('COORDINATION_UNAVAILABLE', `${ownName} cannot take itself out: ask another gateway.`);
+    }
+    const voters = members.filter(({ role, name }) => role === 'voter' && !removed.includes(name));
+    const reached = voters.filter(({ name }) => name === ownName || this.#deps.transport.isUp(name));
+    if (removed.length === 0 || voters.length === 0 || reached.length > voters.length / 2) return;
+    const away = voters.flatMap((member) => (reached.includes(member) ? [] : [member.name]));
+    const reason = `Without ${removed.join(' and ')} nothing could be agreed on, since ${away.join(' and ')} cannot be reached. Remove that first.`;
+    throw new LatticeError('MEMBER_CHANGE_REFUSED', reason);
+  }
+
+  transferTo(name: string): void {
+    const to = this.status?.members.find((member) => member.name === name);
+    if (to?.role !== 'voter') throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} is no voter of this group.`);
+    this.#step({ type: 'transfer', to: to.id });
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  get #isAway(): boolean {
+    return this.#life?.takesPart !== true || this.#isStopped;
+  }
+
+  #step(event: ReplicaEvent): void {
+    this.#life?.step(event);
+  }
+
+  #deadline(timeoutMs: number): number {
+    return this.#deps.clock.monotonicMs() + timeoutMs;
+  }
+
+  #proposeAll(): void {
+    const requests = this.#proposed;
+    this.#proposed = [];
+    this.#proposedBytes = 0;
+    if (requests.length > 0) this.#step({ type: 'propose', requests });
+  }
+
+  #refuse(): Promise<never> {
+    const reason = this.#isStopped ? 'This gateway is stopping.' : 'This gateway does not take part in its group now.';
+    return Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));
+  }
+
+  #call(id: string, event: ReplicaEvent): Promise<unknown> {
+    if (this.#isAway) return this.#refuse();
+    const answer = this.#calls.wait(id);
+    this.#step(event);
+    return answer;
+  }
+
+  async #begin(others?: readonly Member[]): Promise<void> {
+    const life = await MemberLife.open({
+      ...{ options: this.#options, deps: this.#deps, mail: this.#mail, others, hasTakenPart: this.#hasTakenPart },
+      tell: (effect) => this.#onEffect(effect),
+      onLostDisk: (error) => this.emit('outside', error),
+      onRemoved: () => this.#onRemoved(),
+      onDiskFailed: (error) => this.#onDiskFailed(error),
+      onBroken: (error) => this.#fail(error),
+    });
+    if (this.#isStopped) return life.end();
+    this.#life = life;
+    try {
+      await life.start();
+    } catch (error) {
+      this.#life = undefined;
+      await life.end();
+      throw error;
+    }
+  }
+
+  #onEffect(effect: ToldEffect): void {
+    switch (effect.type) {
+      case 'answer':
+        this.#calls.answer(effect.id, effect.answer);
+        break;
+      case 'refuse':
+        this.#calls.refuse(effect.id, effect.code, effect.reason);
+        break;
+      case 'changed':
+        this.emit('changed', effect.index, effect.change);
+        break;
+      case 'restored':
+        this.emit('restored', effect.index);
+        break;
+      case 'role':
+        if (this.status !== undefined) this.emit('role', this.status);
+        break;
+      case 'members':
+        this.emit('members', effect.members);
+        break;
+    }
+  }
+
+  /** What is on disk says who it was, so that goes, and it waits to be taken in as another. */
+  #onRemoved(): void {
+    const { status } = this;
+    if (status === undefined) return;
+    const others = status.members.filter(({ id }) => id !== status.id);
+    this.#deps.log.warn('the other gateways have taken this one out of their group');
+    let hasForgotten = false;
+    this.#changeLife('This gateway was taken out of its group.', async () => {
+      if (!hasForgotten) await forgetRaftStorage(this.#options.directory, status.id, this.#deps.fs ?? nodeLogFs);
+      hasForgotten = true;
+      await this.#begin(others);
+    });
+    this.emit('members', others);
+  }
+
+  /** It is not known what a failed write has left: the member begins anew with what it can read back, as after a crash. */
+  #onDiskFailed(error: unknown): void {
+    const reason = messageOf(error);
+    this.#deps.log.error(
+      { code: codeOf(error), reason },
+      'this gateway takes no part in what is agreed on until its disk works again',
+    );
+    this.emit('outside', error instanceof LatticeError ? error : new LatticeError('DISK_FAILED', reason));
+    this.#changeLife('The disk of this gateway has failed.', async () => {
+      await delay(this.#deps.clock, RETRY_MS, this.#stopping.signal);
+      await this.#begin();
+    });
+  }
+
+  #changeLife(why: string, next: () => Promise<void>): void {
+    const { status } = this;
+    const life = this.#life;
+    if (this.#isStopped || life === undefined) return;
+    this.#life = undefined;
+    this.#hasTakenPart ||= status !== undefined;
+    this.#calls.refuseAll('COORDINATION_TIMEOUT', `${why} It will not know whether it was done.`);
+    this.#deps.duties.end();
+    if (status !== undefined) this.emit('role', { ...status, role: 'StateFollower', lead: NONE, leader: undefined });
+    this.#changing = life
+      .end()
+      // A disk that does not let itself be closed in good order is opened again all the same.
+      .catch((error: unknown) =>
+        this.#deps.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'its log could not be closed'),
+      )
+      .then(() => this.#untilDone(next))
+      .catch((error: unknown) => this.#fail(error));
+  }
+
+  /** The disk may take a while to work again, or to have room. */
+  async #untilDone(next: () => Promise<void>): Promise<void> {
+    while (!this.#isStopped) {
+      try {
+        return await next();
+      } catch (error) {
+        if (codeOf(error) === 'RAFT_STORAGE_DAMAGED') throw error;
+        await delay(this.#deps.clock, RETRY_MS, this.#stopping.signal);
+      }
+    }
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isStopped) return;
+    this.#deps.log.error(
+      { code: codeOf(error), reason: messageOf(error) },
+      'this gateway takes no part in what is agreed on any more',
+    );
+    this.emit('failed', error);
+    void this.stop();
+  }
+}

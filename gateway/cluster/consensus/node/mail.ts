@@ -1,0 +1,142 @@
+import type { Clock, Timer } from '../../../../core/time/index.ts';
+import { isAddress, parseAddress, type Transport } from '../../transport/index.ts';
+import { decodeMessage, encodeMessage } from '../codec/index.ts';
+import { type Message, NONE, type NodeId } from '../raft/index.ts';
+import type { Member } from '../replica/index.ts';
+
+const CHANNEL = 'raft';
+const SNAPSHOT_CHANNEL = 'raft-snapshot';
+/** A snapshot goes out in pieces of that size. */
+const CHUNK_BYTES = 256 * 1024;
+const SENT_DIRECTLY = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap', 'MsgVote', 'MsgPreVote']);
+const SNAPSHOT_BYTES_MAX = 1024 ** 3;
+/** So long the connection with one that was taken out stays, for it to be told. */
+const FAREWELL_MS = 5_000;
+
+export interface MailOptions {
+  name: string;
+  /** In place of the members' own, by name. */
+  addresses: ReadonlyMap<string, string>;
+  clock: Clock;
+  transport: Transport;
+  onMessage: (message: Message, peer: string) => void;
+  onUnreachable: (peer: NodeId) => void;
+  onDead: (peer: NodeId) => void;
+  onSnapshotSent: (to: NodeId, ok: boolean) => void;
+}
+
+/** Raft's messages over the transport between gateways: ids become names, and a snapshot is sent as a stream. */
+export class Mail {
+  readonly #options: MailOptions;
+  readonly #stops: (() => void)[] = [];
+  /** Connections that are to end, by name. */
+  readonly #farewells = new Map<string, Timer>();
+  #isStopped = false;
+  #members: Member[] = [];
+  /** By what id each has spoken: one that is being taken in answers, and votes, before it knows the book of members. */
+  readonly #heard = new Map<NodeId, string>();
+
+  constructor(options: MailOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { transport, onDead } = this.#options;
+    this.#stops.push(
+      transport.onFrame(CHANNEL, (peer, bytes) => this.#take(decodeMessage(bytes), peer)),
+      transport.onStream(SNAPSHOT_CHANNEL, (peer, meta, chunks) => this.#takeSnapshot(peer, meta, chunks)),
+      transport.onPeerDown((peer, { refused }) => {
+        const id = this.#idOf(peer);
+        if (refused && id !== NONE) onDead(id);
+      }),
+    );
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const stop of this.#stops.splice(0)) stop();
+    for (const farewell of this.#farewells.values()) farewell.cancel();
+  }
+
+  setMembers(members: readonly Member[]): void {
+    const { transport, name, addresses } = this.#options;
+    for (const old of this.#members) {
+      if (old.name !== name && !members.some((member) => member.name === old.name)) this.#partFrom(old.name);
+    }
+    this.#members = [...members];
+    for (const member of members) {
+      if (member.name === name) continue;
+      this.#farewells.get(member.name)?.cancel();
+      this.#farewells.delete(member.name);
+      const address = addresses.get(member.name) ?? member.address;
+      // One that makes no sense was agreed on all the same: that member cannot be reached, and the others can.
+      if (isAddress(address)) transport.setPeer({ name: member.name, ...parseAddress(address) });
+    }
+  }
+
+  /** Others that are in the group by now. */
+  learn(members: readonly Member[]): void {
+    const unknown = members.filter(({ name }) => !this.#members.some((member) => member.name === name));
+    if (unknown.length > 0) this.setMembers([...this.#members, ...unknown]);
+  }
+
+  #partFrom(name: string): void {
+    const { clock, transport } = this.#options;
+    if (this.#isStopped) return;
+    const part = (): void => {
+      this.#farewells.delete(name);
+      transport.removePeer(name);
+    };
+    this.#farewells.set(name, clock.setTimer(FAREWELL_MS, part));
+  }
+
+  send(message: Message): void {
+    const { transport, onUnreachable } = this.#options;
+    const name = this.#nameOf(message.to);
+    if (name === undefined) return;
+    if (message.type === 'MsgSnap') this.#sendSnapshot(name, message);
+    else if (!transport.send(name, CHANNEL, encodeMessage(message))) onUnreachable(message.to);
+  }
+
+  #sendSnapshot(name: string, message: Message): void {
+    const { transport, onSnapshotSent } = this.#options;
+    const { snapshot, to } = message;
+    if (snapshot === undefined) return;
+    const meta = encodeMessage({ ...message, snapshot: { ...snapshot, data: new Uint8Array(0) } });
+    transport.sendStream(name, SNAPSHOT_CHANNEL, meta, pieces(snapshot.data)).then(
+      () => onSnapshotSent(to, true),
+      () => onSnapshotSent(to, false),
+    );
+  }
+
+  async #takeSnapshot(peer: string, meta: Buffer, chunks: AsyncIterable<Buffer>): Promise<void> {
+    const message = decodeMessage(meta);
+    const parts: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      if (bytes > SNAPSHOT_BYTES_MAX) throw new RangeError(`A snapshot of more than ${SNAPSHOT_BYTES_MAX} bytes.`);
+      parts.push(Buffer.from(chunk));
+    }
+    if (message.snapshot === undefined) return;
+    this.#take({ ...message, snapshot: { ...message.snapshot, data: Buffer.concat(parts) } }, peer);
+  }
+
+  #take(message: Message, peer: string): void {
+    // These are never handed on by somebody else.
+    if (SENT_DIRECTLY.has(message.type)) this.#heard.set(message.from, peer);
+    this.#options.onMessage(message, peer);
+  }
+
+  #idOf(name: string): NodeId {
+    return this.#members.find((member) => member.name === name)?.id ?? NONE;
+  }
+
+  #nameOf(id: NodeId): string | undefined {
+    return this.#members.find((member) => member.id === id)?.name ?? this.#heard.get(id);
+  }
+}
+
+function* pieces(data: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < data.length; at += CHUNK_BYTES) yield data.subarray(at, at + CHUNK_BYTES);
+}

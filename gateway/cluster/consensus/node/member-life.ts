@@ -1,0 +1,275 @@
+import { codeOf, type LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { delay, type Timer } from '../../../../core/time/index.ts';
+import { nodeLogFs } from '../../../../core/wal/index.ts';
+import type { Message, NodeId } from '../raft/index.ts';
+import { type Member, Replica, type ReplicaEffect, type ReplicaEvent, type ReplicaStatus } from '../replica/index.ts';
+import { openRaftStorage, type RaftStorage } from '../storage/index.ts';
+import { Boot } from './boot.ts';
+import { DiskQueue } from './disk-queue.ts';
+import type { Mail } from './mail.ts';
+import { Pace } from './pace.ts';
+import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
+
+const TICK_MS = 15;
+const ELECTION_TICKS = 10;
+const HEARTBEAT_TICKS = 2;
+const CHECKPOINT_AGAIN_MS = 2_000;
+
+/** What the member cannot do alone; `persist`, `checkpoint` and `send` it carries out itself. */
+export type ToldEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
+
+export interface MemberLifeOptions {
+  options: GroupNodeOptions;
+  deps: GroupNodeDeps;
+  mail: Mail;
+  /** The others of the group that this member was in before, to be asked instead of those of the configuration. */
+  others: readonly Member[] | undefined;
+  /** This process has taken part before, so an empty disk is one that was lost. */
+  hasTakenPart: boolean;
+  tell: (effect: ToldEffect) => void;
+  /** It has lost its disk, and waits until the group takes it in as another member. */
+  onLostDisk: (error: LatticeError) => void;
+  /** The group has taken it out: what is on its disk is of nobody any more. */
+  onRemoved: () => void;
+  /** What is on the disk may be less than what was written: it has to be read anew. */
+  onDiskFailed: (error: unknown) => void;
+  /** An invariant is broken. */
+  onBroken: (error: unknown) => void;
+}
+
+/**
+ * A member from when its disk is opened until that is given up again: gives its replica time, messages and confirmations of the disk, and
+ * carries out what it says. Whatever the replica does happens in one turn of the event loop; only the disk and the network take longer.
+ */
+export class MemberLife {
+  readonly #options: MemberLifeOptions;
+  readonly #storage: RaftStorage;
+  readonly #disk: DiskQueue;
+  readonly #pace: Pace;
+  readonly #ending = new AbortController();
+  #boot: Boot | undefined;
+  #replica: Replica | undefined;
+  #timer: Timer | undefined;
+  #members: readonly Member[] = [];
+  #queue: ReplicaEvent[] = [];
+  #isStepping = false;
+  #checkpointing: Promise<void> = Promise.resolve();
+
+  /** Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED. */
+  static async open(given: MemberLifeOptions): Promise<MemberLife> {
+    const { clock, fs = nodeLogFs } = given.deps;
+    return new MemberLife(given, await openRaftStorage(given.options.directory, { clock, fs }));
+  }
+
+  private constructor(given: MemberLifeOptions, storage: RaftStorage) {
+    const { options, deps, onDiskFailed } = given;
+    this.#options = given;
+    this.#storage = storage;
+    this.#pace = new Pace(options.tickMs ?? TICK_MS, options.electionTicks ?? ELECTION_TICKS);
+    this.#disk = new DiskQueue({
+      clock: deps.clock,
+      storage,
+      onPersisted: () => this.step({ type: 'persisted' }),
+      onFull: (isFull, error) => this.#onFull(isFull, error),
+      onFailed: (error) => this.#unlessOver(() => onDiskFailed(error)),
+    });
+  }
+
+  get takesPart(): boolean {
+    return this.#replica !== undefined;
+  }
+
+  /** Undefined until it takes part. */
+  get status(): ReplicaStatus | undefined {
+    return this.#replica?.status;
+  }
+
+  /** Name of the disk. */
+  get disk(): string | undefined {
+    return this.#boot?.disk;
+  }
+
+  /** Rejects as the disk does. */
+  async start(): Promise<void> {
+    const { options, deps, others, hasTakenPart, mail, onLostDisk, onRemoved, onDiskFailed } = this.#options;
+    const { clock, transport, machine, diskOf } = deps;
+    const { name, directory, initialMembers } = options;
+    this.#boot = await Boot.open({
+      ...{ clock, transport, storage: this.#storage, diskOf, name, directory, initialMembers },
+      ...{ others, hasTakenPart, onLostDisk },
+      emptyState: () => machine.snapshot(),
+      membersNow: () => this.#replica?.status.members,
+      hasLeader: () => (this.#replica?.status.lead ?? 0) !== 0,
+      onMembers: (members) => mail.learn(members),
+      hasRecovered: () => this.#replica?.hasRecovered ?? false,
+      onReady: (id) => this.#takePart(id),
+      onRemoved: (id) => {
+        if (id === this.#replica?.id) onRemoved();
+      },
+      onFailed: (error) => this.#unlessOver(() => onDiskFailed(error)),
+    });
+    mail.setMembers(this.#boot.members);
+    this.#boot.start();
+  }
+
+  /** Gives the disk up. Nothing is told from now on. */
+  async end(): Promise<void> {
+    this.#ending.abort();
+    this.#timer?.cancel();
+    this.#boot?.stop();
+    await this.#disk.stop();
+    await this.#checkpointing;
+    await this.#storage.close();
+  }
+
+  onMessage(message: Message, peer: string): void {
+    const { deps, onRemoved } = this.#options;
+    if (this.#isOver) return;
+    if (this.#replica === undefined) this.#boot?.onRaftMessage(message, peer);
+    const id = this.#replica?.id;
+    // One that was removed and taken in again is another member, and must not answer as the one that it was.
+    if (id !== undefined && message.to > id) onRemoved();
+    if (this.#replica === undefined || id !== message.to || this.#isOver) return;
+    this.#pace.heard(message, this.#replica.term, deps.clock.monotonicMs());
+    this.step({ type: 'message', message });
+  }
+
+  /**
+   * What comes while the effects of another event are carried out (a listener asks for something, a message cannot be handed over)
+   * waits for them: effects are carried out in order.
+   */
+  step(event: ReplicaEvent): void {
+    const { clock } = this.#options.deps;
+    this.#queue.push(event);
+    if (this.#isStepping) return;
+    this.#isStepping = true;
+    try {
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        if (this.#replica === undefined || this.#isOver) continue;
+        for (const effect of this.#replica.step(next, clock.monotonicMs())) this.#carryOut(effect);
+      }
+    } catch (error) {
+      this.#unlessOver(() => this.#options.onBroken(error));
+    } finally {
+      this.#isStepping = false;
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#ending.signal.aborted;
+  }
+
+  #unlessOver(tell: () => void): void {
+    if (!this.#isOver) tell();
+  }
+
+  /** This member knows who it is, and what it knew when it stopped. */
+  #takePart(id: NodeId): void {
+    const { options, deps, mail, tell } = this.#options;
+    const { random, machine, duties, log } = deps;
+    const { tickMs = TICK_MS, electionTicks = ELECTION_TICKS, heartbeatTicks = HEARTBEAT_TICKS } = options;
+    const { leaseReads = false, checkpointEntries = 10_000 } = options;
+    const boot = this.#boot as Boot;
+    const onLog = (level: string, line: string): void => {
+      if (level !== 'debug') log.debug({ raft: level }, line);
+    };
+    // Of this life alone: a fork of the same name has the same numbers, and by them an answer to the life before would be taken for one to this.
+    const own = random.fork(`raft ${id} ${random.next()}`);
+    this.#replica = new Replica(
+      { id, electionTicks, heartbeatTicks, leaseReads, checkpointEntries },
+      { machine, duties, random: own, tickMs, ...(log.isLevelEnabled('debug') ? { onLog } : {}) },
+      boot.recovered,
+    );
+    // It may be further than the state of the life before.
+    const { snapshot } = boot.recovered;
+    if (snapshot !== undefined) tell({ type: 'restored', index: snapshot.metadata.index });
+    const { members } = this.#replica.status;
+    this.#members = members;
+    mail.setMembers(members.length > 0 ? members : boot.members);
+    // A group of one need not wait for anybody.
+    if (members.length === 1 && members[0]?.id === id) this.step({ type: 'stand' });
+    this.#armTick();
+    tell({ type: 'members', members: [...members] });
+  }
+
+  #armTick(): void {
+    const { clock } = this.#options.deps;
+    const isLeader = this.#replica?.role === 'StateLeader';
+    const { lengthMs, electionTicks } = this.#pace.beginTick(isLeader, clock.monotonicMs());
+    this.#timer = clock.setTimer(lengthMs, () => {
+      // What has arrived while this process did something else is read before time is counted: else a late leader looks dead.
+      setImmediate(() => {
+        if (this.#isOver) return;
+        this.step({ type: 'tick', electionTicks });
+        if (!this.#isOver) this.#armTick();
+      });
+    });
+  }
+
+  #carryOut(effect: ReplicaEffect): void {
+    const { mail, tell } = this.#options;
+    switch (effect.type) {
+      case 'send':
+        mail.send(effect.message);
+        return;
+      case 'persist':
+        this.#disk.write(effect.batch);
+        return;
+      case 'checkpoint':
+        this.#checkpointing = this.#checkpoint(effect);
+        return;
+      case 'members':
+        this.#tellRemoved(effect.members);
+        mail.setMembers(effect.members);
+        break;
+    }
+    tell(effect);
+  }
+
+  #tellRemoved(members: readonly Member[]): void {
+    for (const old of this.#members) {
+      if (old.id !== this.#replica?.id && !members.some(({ id }) => id === old.id)) this.#boot?.tellRemoved(old);
+    }
+    this.#members = members;
+  }
+
+  async #checkpoint({ snapshot }: Extract<ReplicaEffect, { type: 'checkpoint' }>): Promise<void> {
+    const { clock, log } = this.#options.deps;
+    while (!this.#isOver) {
+      try {
+        await this.#storage.checkpoint(snapshot);
+        this.step({ type: 'checkpointed', index: snapshot.metadata.index });
+        return;
+      } catch (error) {
+        // The log goes on, and grows meanwhile.
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the agreed state could not be written out');
+        await delay(clock, CHECKPOINT_AGAIN_MS, this.#ending.signal);
+      }
+    }
+  }
+
+  #onFull(isFull: boolean, error: unknown): void {
+    const { log } = this.#options.deps;
+    if (!isFull) {
+      log.info('the disk takes what is agreed on again');
+      return;
+    }
+    log.error(
+      { code: codeOf(error), reason: messageOf(error) },
+      'nothing can be confirmed by this gateway until there is room on its disk',
+    );
+    this.#handOver();
+  }
+
+  /** A leader that cannot write leaves the lead to one that can. */
+  #handOver(): void {
+    const { status } = this;
+    if (status === undefined || status.role !== 'StateLeader') return;
+    const { transport } = this.#options.deps;
+    const others = status.members.filter(
+      ({ id, role, name }) => id !== status.id && role === 'voter' && transport.isUp(name),
+    );
+    const best = others.reduce((a, b) => ((b.match ?? 0) > (a?.match ?? 0) ? b : a), others[0]);
+    if (best !== undefined) this.step({ type: 'transfer', to: best.id });
+  }
+}

@@ -1,0 +1,122 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { type ConfState, decodeConfChange, type Entry, type RawNode, type Snapshot } from '../raft/index.ts';
+import { type CheckpointPolicy, Checkpoints } from './checkpoints.ts';
+import { decodeContext, MemberBook } from './member-book.ts';
+import type { ReplicaStorage } from './replica-storage.ts';
+import type { Requests } from './requests.ts';
+import { snapshotPieces, splitSnapshot } from './snapshot-data.ts';
+import type { ReplicaEffect, StateMachine } from './types.ts';
+
+export interface GroupStateOptions {
+  machine: StateMachine;
+  storage: ReplicaStorage;
+  policy: CheckpointPolicy;
+  tell: (effect: ReplicaEffect) => void;
+}
+
+/** What a member holds of all that was agreed on, as far as it has applied it: the machine's state, the members, and checkpoints of both. */
+export class GroupState {
+  readonly #machine: StateMachine;
+  readonly #storage: ReplicaStorage;
+  readonly #checkpoints: Checkpoints;
+  readonly #tell: (effect: ReplicaEffect) => void;
+  #book = new MemberBook([]);
+  #confState: ConfState;
+  /** The last entry in it. */
+  #applied = { index: 0, term: 0 };
+
+  constructor({ machine, storage, policy, tell }: GroupStateOptions) {
+    this.#machine = machine;
+    this.#storage = storage;
+    this.#checkpoints = new Checkpoints(policy, storage);
+    this.#confState = storage.initialState().confState;
+    this.#tell = tell;
+  }
+
+  get applied(): { index: number; term: number } {
+    return this.#applied;
+  }
+
+  get book(): MemberBook {
+    return this.#book;
+  }
+
+  get confState(): ConfState {
+    return this.#confState;
+  }
+
+  restore({ data, metadata }: Snapshot): void {
+    const { book, state } = splitSnapshot(data);
+    this.#machine.restore(state);
+    this.#book = book;
+    this.#confState = metadata.confState;
+    this.#applied = { index: metadata.index, term: metadata.term };
+    this.#checkpoints.replaced(data.length);
+  }
+
+  /** Whoever asked for them is answered. */
+  apply(entries: readonly Entry[], raft: RawNode, requests: Requests): void {
+    for (const entry of entries) {
+      this.#applied = { index: entry.index, term: entry.term };
+      this.#checkpoints.noteApplied(entry.data.length);
+      if (entry.type !== 'EntryNormal') this.#applyMembers(entry, raft, requests);
+      // An empty one is how a leader begins.
+      else if (entry.data.length > 0) this.#applyCommand(entry, requests);
+    }
+  }
+
+  #applyCommand({ data, index }: Entry, requests: Requests): void {
+    const { id, answer, change } = this.#machine.apply(data, index);
+    requests.answer(id, answer);
+    if (change !== undefined) this.#tell({ type: 'changed', index, change });
+  }
+
+  #applyMembers(entry: Entry, raft: RawNode, requests: Requests): void {
+    const change = decodeConfChange(entry);
+    const context = decodeContext(change.context);
+    const conflict = this.#book.conflict(context);
+    if (conflict !== undefined) {
+      requests.refuseProposal(context?.requestId, 'MEMBER_CHANGE_REFUSED', conflict);
+      return;
+    }
+    try {
+      this.#confState = raft.applyConfChange(change);
+    } catch (error) {
+      // Agreed on, and void for a reason that is the same at each member.
+      if (!(error instanceof LatticeError)) throw error;
+      requests.refuseProposal(context?.requestId, error.code, error.message);
+      return;
+    }
+    this.#book.apply(context, this.#confState);
+    if (context !== undefined && context.added.length > 0) {
+      // Whoever was taken in begins with a snapshot, and takes none that it is no member of.
+      this.#storage.sentFromIndex = entry.index;
+      this.#checkpoints.demand();
+    }
+    this.#tell(this.membersEffect());
+    requests.answer(context?.requestId, this.#book.list);
+  }
+
+  membersEffect(): ReplicaEffect {
+    return { type: 'members', members: [...this.#book.list] };
+  }
+
+  checkpointIfDue(): void {
+    if (!this.#checkpoints.isDue) return;
+    const metadata = { confState: this.#confState, ...this.#applied };
+    this.#checkpoints.begin(metadata, snapshotPieces(this.#book, this.#machine.snapshot()));
+    this.takeCheckpoint();
+  }
+
+  /** Goes on with the checkpoint that is being taken, if there is one. */
+  takeCheckpoint(): void {
+    const snapshot = this.#checkpoints.take();
+    if (snapshot !== undefined) this.#tell({ type: 'checkpoint', snapshot });
+  }
+
+  /** The checkpoint at that index is on disk. Others that are catching up need the entries from `awaited` on. */
+  checkpointed(index: number, awaited: number): void {
+    this.#checkpoints.written(index, awaited);
+    this.checkpointIfDue();
+  }
+}

@@ -1,0 +1,385 @@
+import type { Random } from '../../../../core/random/index.ts';
+import {
+  LOCAL_APPEND_THREAD,
+  LOCAL_APPLY_THREAD,
+  type LogSink,
+  type Message,
+  NONE,
+  type NodeId,
+  RawNode,
+  type Ready,
+  type Role,
+} from '../raft/index.ts';
+import { Attendance } from './attendance.ts';
+import { GroupState } from './group-state.ts';
+import { HeldChanges } from './held-changes.ts';
+import { LeasePromise } from './lease-promise.ts';
+import { encodeContext } from './member-book.ts';
+import { Persistence } from './persistence.ts';
+import { ReplicaStorage } from './replica-storage.ts';
+import { Requests } from './requests.ts';
+import { Succession } from './succession.ts';
+import type {
+  LeaderDuties,
+  Recovered,
+  ReplicaEffect,
+  ReplicaEvent,
+  ReplicaOptions,
+  ReplicaStatus,
+  StateMachine,
+} from './types.ts';
+import { VotePatience } from './vote-patience.ts';
+
+const MIB = 1024 * 1024;
+const SIZE_PER_MESSAGE_MAX = MIB;
+const INFLIGHT_MESSAGES_MAX = 256;
+const INFLIGHT_BYTES_MAX = 16 * MIB;
+const UNCOMMITTED_BYTES_MAX = 64 * MIB;
+const RETRY_ELECTIONS = 2;
+/** So many election time-outs a leader waits for the first answers of the others, and for the one that it hands over to: the way or the disks may be slow. */
+const LEADER_PATIENCE = 8;
+/** Clocks of two members that run unlike by more than this part of the lease make a lease read stale. */
+const LEASE_DRIFT = 0.1;
+
+export interface ReplicaDeps {
+  machine: StateMachine;
+  duties: LeaderDuties;
+  random: Random;
+  /** Length of a tick, for what is counted in ms. */
+  tickMs: number;
+  /** Lines that an election can be followed by; no text is made without it. */
+  onLog?: LogSink;
+}
+
+type ChangeMembers = Extract<ReplicaEvent, { type: 'changeMembers' }>;
+type Read = Extract<ReplicaEvent, { type: 'read' }>;
+
+/**
+ * One member of a Raft group with the state that is agreed on: events in, effects out. Whoever runs it (the gateway, or the
+ * simulator) carries the effects out, in order, and tells of what happened. A throw means that an invariant is broken: the
+ * member must stop.
+ *
+ * A write goes: propose, Raft, `persist`, a majority, apply, `answer`. Nothing leaves for another member that hangs on something
+ * that is not on disk: Raft itself holds such messages back until `persisted`.
+ */
+export class Replica {
+  readonly id: NodeId;
+  readonly #duties: LeaderDuties;
+  readonly #heartbeatTicks: number;
+  readonly #leaseReads: boolean;
+  readonly #leaseMs: number;
+  readonly #storage = new ReplicaStorage();
+  readonly #recoveredIndex: number;
+  readonly #raft: RawNode;
+  readonly #persistence: Persistence;
+  readonly #requests: Requests;
+  readonly #succession: Succession;
+  readonly #patience = new VotePatience();
+  readonly #attendance = new Attendance();
+  readonly #held = new HeldChanges();
+  /** Undefined when no leader leases its reads. */
+  readonly #promise: LeasePromise | undefined;
+  readonly #group: GroupState;
+  #effects: ReplicaEffect[] = [];
+  #tick = 0;
+  #role: Role = 'StateFollower';
+  #lead: NodeId = NONE;
+  #term: number;
+  /** It leads, and has applied everything that was committed before. */
+  #isOnDuty = false;
+  /** Somebody was asked to take over in this term. That may arrive at any time later, and its votes are given whatever the lease. */
+  #mayBeSucceeded = false;
+  /** Term of the last leader that this member has known; none has come of the elections since. */
+  #settledTerm: number;
+
+  /** `recovered` is what was found on disk; for the members that begin a group, a snapshot that names them. */
+  constructor(options: ReplicaOptions, deps: ReplicaDeps, recovered: Recovered) {
+    const { id, electionTicks = 10, heartbeatTicks = 2, leaseReads = false, requestsMax = 1_024 } = options;
+    const { checkpointEntries = 10_000, checkpointBytes = 16 * MIB, trailingEntries = 1_000 } = options;
+    this.id = id;
+    this.#heartbeatTicks = heartbeatTicks;
+    this.#leaseReads = leaseReads;
+    this.#promise = leaseReads ? new LeasePromise(electionTicks) : undefined;
+    this.#leaseMs = (electionTicks - 1) * deps.tickMs * (1 - LEASE_DRIFT);
+    this.#duties = deps.duties;
+    const { snapshot, hardState, entries } = recovered;
+    if (snapshot !== undefined) this.#storage.applySnapshot(snapshot);
+    this.#storage.append(entries);
+    this.#storage.setHardState(hardState);
+    this.#recoveredIndex = this.#storage.lastIndex();
+    const tell = (effect: ReplicaEffect): number => this.#effects.push(effect);
+    const policy = { checkpointEntries, checkpointBytes, trailingEntries };
+    this.#group = new GroupState({ machine: deps.machine, storage: this.#storage, policy, tell });
+    if (snapshot !== undefined) this.#group.restore(snapshot);
+    this.#term = hardState.term;
+    this.#settledTerm = hardState.term;
+    this.#persistence = new Persistence(this.#storage, hardState);
+    this.#raft = new RawNode({
+      id,
+      electionTick: electionTicks,
+      heartbeatTick: heartbeatTicks,
+      storage: this.#storage,
+      applied: this.#group.applied.index,
+      asyncStorageWrites: true,
+      persistsBeforeVoteRequests: true,
+      maxSizePerMsg: SIZE_PER_MESSAGE_MAX,
+      maxInflightMsgs: INFLIGHT_MESSAGES_MAX,
+      maxInflightBytes: INFLIGHT_BYTES_MAX,
+      maxUncommittedEntriesSize: UNCOMMITTED_BYTES_MAX,
+      checkQuorum: true,
+      preVote: true,
+      readOnlyOption: 'ReadOnlySafe',
+      stepDownOnRemoval: true,
+      random: deps.random.fork('elections'),
+      ...(deps.onLog === undefined ? {} : { onLog: deps.onLog }),
+    });
+    const retryTicks = RETRY_ELECTIONS * electionTicks;
+    const owner = deps.random.next();
+    this.#requests = new Requests({ raft: this.#raft, machine: deps.machine, owner, retryTicks, requestsMax, tell });
+    this.#succession = new Succession(id);
+  }
+
+  get role(): Role {
+    return this.#role;
+  }
+
+  get term(): number {
+    return this.#term;
+  }
+
+  get status(): ReplicaStatus {
+    const match = new Map<NodeId, number>();
+    this.#raft.withProgress((id, progress) => match.set(id, progress.match));
+    return {
+      id: this.id,
+      role: this.#role,
+      term: this.#term,
+      lead: this.#lead,
+      leader: this.#group.book.nameOf(this.#lead),
+      commit: this.#raft.basicStatus().hardState.commit,
+      applied: this.#group.applied.index,
+      members: this.#group.book.list.map((member) => ({ ...member, match: match.get(member.id) })),
+    };
+  }
+
+  /** It has applied all that was on its disk when it began; of what was never agreed on another leader may have put less in its place. */
+  get hasRecovered(): boolean {
+    return this.#group.applied.index >= Math.min(this.#recoveredIndex, this.#storage.lastIndex());
+  }
+
+  /** What is on disk, for checks. */
+  get storage(): ReplicaStorage {
+    return this.#storage;
+  }
+
+  /** Who the members are, in full, for checks: the same at all that have applied the same. */
+  get membership(): Pick<GroupState, 'book' | 'confState'> {
+    return this.#group;
+  }
+
+  step(event: ReplicaEvent, nowMs: number): ReplicaEffect[] {
+    this.#take(event, nowMs);
+    this.#mayBeSucceeded ||= this.#raft.isHandingOver;
+    this.#drain(nowMs);
+    for (let held = this.#held.next(this.#raft); held !== undefined; held = this.#held.next(this.#raft)) {
+      const change = held;
+      this.#requests.raftTakes((raft) => raft.step(change));
+      this.#drain(nowMs);
+    }
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
+  }
+
+  #take(event: ReplicaEvent, nowMs: number): void {
+    switch (event.type) {
+      case 'tick':
+        this.#onTick(event.electionTicks, nowMs);
+        break;
+      case 'message':
+        this.#attendance.heard(event.message.from, this.#tick);
+        if (this.#promise?.forbids(event.message, this.#term, this.#tick)) break;
+        if (this.#held.holds(event.message, this.#raft)) break;
+        // What Raft does not want (of one that is no member any more, or a proposal while it cannot take any) is as good as lost.
+        this.#requests.raftTakes((raft) => raft.step(this.#requests.distinct(event.message)));
+        break;
+      case 'persisted':
+        this.#persistence.persisted();
+        break;
+      case 'checkpointed':
+        this.#group.checkpointed(event.index, this.#awaitedIndex);
+        break;
+      case 'propose':
+        this.#requests.propose(event.requests, this.#tick);
+        break;
+      case 'read':
+        this.#read(event, nowMs);
+        break;
+      case 'changeMembers':
+        this.#changeMembers(event);
+        break;
+      case 'transfer':
+        this.#raft.transferLeader(event.to);
+        break;
+      case 'stand':
+        this.#raft.campaign();
+        break;
+      case 'unreachable':
+        this.#raft.reportUnreachable(event.peer);
+        break;
+      case 'dead':
+        this.#onDead(event.peer);
+        break;
+      case 'snapshotSent':
+        this.#raft.reportSnapshot(event.to, event.ok);
+        break;
+    }
+  }
+
+  #onTick(electionTicks: number | undefined, nowMs: number): void {
+    this.#tick += 1;
+    const isWritingVote = this.#role !== 'StateLeader' && this.#persistence.isWritingVote;
+    const vainElections = this.#role === 'StateCandidate' ? this.#term - this.#settledTerm - 1 : 0;
+    const ticks = this.#patience.countOf(electionTicks ?? 1, isWritingVote, vainElections);
+    this.#raft.tick(this.#isPatient ? ticks / LEADER_PATIENCE : ticks);
+    this.#group.takeCheckpoint();
+    const mayStand = this.#lead === NONE && this.#role === 'StateFollower';
+    if (this.#succession.isDue(this.#tick) && mayStand) this.#raft.campaign();
+    this.#requests.onTick(this.#tick, nowMs);
+    if (!this.#isOnDuty) return;
+    for (const command of this.#duties.due(nowMs)) this.#requests.offer([command]);
+    if (this.#leaseReads && this.#tick % this.#heartbeatTicks === 0) this.#requests.probe(this.#tick, nowMs);
+  }
+
+  /** Who is to take over may need long, but not once it cannot be reached: nothing is taken in until that has failed. */
+  get #isPatient(): boolean {
+    if (this.#role !== 'StateLeader') return false;
+    let isPatient = !this.#isOnDuty;
+    if (!this.#raft.isHandingOver) return isPatient;
+    const { leadTransferee } = this.#raft.basicStatus();
+    this.#raft.withProgress((id, { state }) => {
+      if (id === leadTransferee) isPatient ||= state === 'StateReplicate';
+    });
+    return isPatient;
+  }
+
+  /**
+   * The process of a member has ended. If it led, there is no need to wait for the election time-out: the lease that a leader
+   * has over its followers' votes is over too. Members stand one after the other, so that they do not split the votes.
+   */
+  #onDead(peer: NodeId): void {
+    this.#attendance.left(peer);
+    this.#raft.reportUnreachable(peer);
+    if (peer !== this.#lead || this.#leaseReads) return;
+    this.#raft.forgetLeader();
+    this.#succession.leaderDied(peer, this.#group.confState.voters, this.#tick);
+  }
+
+  #read({ id, query, consistency, deadlineMs }: Read, nowMs: number): void {
+    if (consistency === 'serializable') {
+      this.#requests.readNow(id, query);
+    } else if (consistency === 'lease' && this.#hasLease(nowMs)) {
+      // Followers may be further than a leader whose own disk is slow: what it knows to be committed may be known to clients.
+      this.#requests.readAt(this.#raft.basicStatus().hardState.commit, id, query, deadlineMs);
+    } else {
+      this.#requests.read(id, query, deadlineMs, this.#tick, nowMs);
+    }
+  }
+
+  #hasLease(nowMs: number): boolean {
+    if (!this.#leaseReads || !this.#isOnDuty || this.#mayBeSucceeded) return false;
+    return nowMs - this.#requests.confirmedSinceMs < this.#leaseMs;
+  }
+
+  /** The first entry that others need; nobody waits for one who does not lead. */
+  get #awaitedIndex(): number {
+    const isLeader = this.#role === 'StateLeader';
+    return isLeader ? this.#attendance.awaitedIndex(this.#raft, this.#tick) : Number.POSITIVE_INFINITY;
+  }
+
+  #changeMembers({ id, changes, deadlineMs }: ChangeMembers): void {
+    const planned = this.#group.book.plan(changes);
+    const isJoint = this.#group.confState.votersOutgoing.length > 0;
+    if (typeof planned === 'string' || isJoint || (this.#isOnDuty && this.#raft.isChangingMembers)) {
+      const reason = typeof planned === 'string' ? planned : 'Another change is under way.';
+      this.#requests.refuse(id, 'MEMBER_CHANGE_REFUSED', reason);
+      return;
+    }
+    const context = encodeContext({ requestId: id, added: planned.added });
+    const change = { transition: 'ConfChangeTransitionAuto' as const, changes: planned.changes, context };
+    // The leader has applied all of the terms before. Without one Raft itself refuses.
+    const isSettled = (): boolean => this.#lead === NONE || this.#group.applied.term === this.#term;
+    this.#requests.proposeMembers(id, change, deadlineMs, this.#tick, isSettled);
+  }
+
+  #drain(nowMs: number): void {
+    do {
+      while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), nowMs);
+      for (let done = this.#persistence.next(); done !== undefined; done = this.#persistence.next()) {
+        this.#written(done);
+      }
+    } while (this.#raft.hasReady());
+    this.#requests.answerReads(this.#group.applied.index);
+  }
+
+  #handle(ready: Ready, nowMs: number): void {
+    if (ready.softState !== undefined || ready.hardState !== undefined) this.#noteRole(ready, nowMs);
+    for (const state of ready.readStates) this.#requests.confirm(state, this.#tick, nowMs);
+    for (const message of ready.messages) {
+      if (message.to === LOCAL_APPEND_THREAD) this.#write(message);
+      else if (message.to === LOCAL_APPLY_THREAD) this.#apply(message, nowMs);
+      else this.#effects.push({ type: 'send', message });
+    }
+  }
+
+  #noteRole({ softState, hardState }: Ready, nowMs: number): void {
+    const term = hardState?.term ?? this.#term;
+    const { role, lead } = softState ?? { role: this.#role, lead: this.#lead };
+    const isOtherLead = term !== this.#term || lead !== this.#lead;
+    if (term !== this.#term) this.#mayBeSucceeded = false;
+    if (!isOtherLead && role === this.#role) return;
+    this.#term = term;
+    this.#role = role;
+    this.#lead = lead;
+    if (lead !== NONE) this.#settledTerm = term;
+    if (this.#isOnDuty && (role !== 'StateLeader' || isOtherLead)) {
+      this.#isOnDuty = false;
+      this.#duties.end();
+    }
+    this.#effects.push({ type: 'role', role, term, lead });
+    if (lead === NONE || !isOtherLead) return;
+    this.#succession.settled();
+    this.#requests.onLeader(this.#tick, nowMs);
+  }
+
+  #write(message: Message): void {
+    const batch = this.#persistence.take(message);
+    if (batch !== undefined) this.#effects.push({ type: 'persist', batch });
+  }
+
+  #written({ snapshot, responses = [] }: Message): void {
+    if (snapshot !== undefined) {
+      this.#group.restore(snapshot);
+      this.#effects.push({ type: 'restored', index: snapshot.metadata.index }, this.#group.membersEffect());
+    }
+    for (const response of responses) {
+      // A leader that was removed meanwhile does not want to hear from itself.
+      if (response.to === this.id) this.#requests.raftTakes((raft) => raft.step(response));
+      else this.#effects.push({ type: 'send', message: response });
+    }
+  }
+
+  #apply(message: Message, nowMs: number): void {
+    const wasMember = this.#group.book.nameOf(this.#lead) !== undefined;
+    this.#group.apply(message.entries, this.#raft, this.#requests);
+    // Who led and was taken out leads no more: there is no need to wait for it, and nothing to be asked of it.
+    const isLeadGone = wasMember && this.#group.book.nameOf(this.#lead) === undefined;
+    if (isLeadGone && this.#lead !== this.id) this.#onDead(this.#lead);
+    if (this.#role === 'StateLeader' && !this.#isOnDuty && this.#group.applied.term === this.#term) {
+      this.#isOnDuty = true;
+      this.#duties.begin(nowMs);
+    }
+    this.#group.checkpointIfDue();
+    for (const response of message.responses ?? []) this.#raft.step(response);
+  }
+}

@@ -1,0 +1,69 @@
+import { join } from 'node:path';
+import type { LogFs } from '../../../../core/wal/index.ts';
+import type { NodeId } from '../raft/index.ts';
+import { SNAPSHOT_FILE } from './snapshot-file.ts';
+
+export const LOG_FOLDER = 'log';
+/** What was forgotten last; for a person who finds that it was the last copy. */
+const FORMER_FOLDER = 'former';
+/** Stands while the rest is being put away, so that what a crash leaves of it is not taken for damage. */
+const MARK = 'forgetting';
+/**
+ * Says from then on as whom this member was taken out. It must never be that one again, nor one before, whoever has not heard of it yet:
+ * what it had acknowledged is gone.
+ */
+const TAKEN_OUT_FILE = 'taken-out';
+
+/** Puts away what the member with that id has on disk: the group has taken it out. */
+export async function forgetRaftStorage(directory: string, id: NodeId, fs: LogFs): Promise<void> {
+  // It was interrupted: what is put away already stays.
+  if ((await fs.readDirectory(directory)).includes(MARK)) return finishForgetting(directory, fs);
+  const former = join(directory, FORMER_FOLDER);
+  await fs.makeDirectory(former);
+  for (const name of await fs.readDirectory(former)) await fs.unlink(join(former, name));
+  await writeSmall(fs, join(directory, TAKEN_OUT_FILE), String(id));
+  await writeSmall(fs, join(directory, MARK), '');
+  await fs.syncDirectory(directory);
+  await finishForgetting(directory, fs);
+}
+
+/** Does nothing unless a forgetRaftStorage was interrupted. */
+export async function finishForgetting(directory: string, fs: LogFs): Promise<void> {
+  const names = await fs.readDirectory(directory);
+  if (!names.includes(MARK)) return;
+  const former = join(directory, FORMER_FOLDER);
+  const log = join(directory, LOG_FOLDER);
+  if (names.includes(LOG_FOLDER)) {
+    for (const name of await fs.readDirectory(log)) await fs.rename(join(log, name), join(former, name));
+    await fs.syncDirectory(log);
+  }
+  if (names.includes(SNAPSHOT_FILE)) await fs.rename(join(directory, SNAPSHOT_FILE), join(former, SNAPSHOT_FILE));
+  await fs.syncDirectory(directory);
+  await fs.unlink(join(directory, MARK));
+  // Lest the mark comes back after a power cut, when there is a new log.
+  await fs.syncDirectory(directory);
+}
+
+/** As whom this member was taken out last; undefined when it never was. */
+export async function readFormerId(directory: string, fs: LogFs): Promise<NodeId | undefined> {
+  if (!(await fs.readDirectory(directory)).includes(TAKEN_OUT_FILE)) return undefined;
+  const file = await fs.open(join(directory, TAKEN_OUT_FILE), 'existing');
+  try {
+    const text = Buffer.alloc(await file.size());
+    await file.pread(text, 0);
+    return Number(text.toString());
+  } finally {
+    await file.close();
+  }
+}
+
+async function writeSmall(fs: LogFs, path: string, text: string): Promise<void> {
+  const file = await fs.open(path, 'create');
+  try {
+    await file.truncate(0);
+    await file.writev([Buffer.from(text)], 0);
+    await file.datasync();
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,225 @@
+import { join } from 'node:path';
+import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
+import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';
+import type { PersistBatch, Recovered } from '../replica/index.ts';
+import { finishForgetting, LOG_FOLDER, readFormerId } from './forget.ts';
+import { damaged, decodeRecord, encodeRecord, type LogRecord } from './records.ts';
+import { Replay } from './replay.ts';
+import { readSnapshotFile, writeSnapshotFile } from './snapshot-file.ts';
+import { WaryFs } from './wary-fs.ts';
+
+const MIB = 1024 * 1024;
+const SEGMENT_BYTES = 4 * MIB;
+const LOG_BYTES_MAX = 512 * MIB;
+const RECORD_BYTES_MAX = 64 * MIB;
+/** Entries of one record; more are written as several. */
+const RECORD_ENTRY_BYTES = MIB;
+const READ_BYTES = 4 * MIB;
+const NOTHING: HardState = { term: 0, vote: 0, commit: 0 };
+
+/** What a member of a Raft group has on disk: the newest snapshot and the log behind it. */
+export interface RaftStorage {
+  /** What was found at opening. */
+  readonly recovered: Recovered;
+  /** Nothing was found: this member has never been part of the group, or has lost its disk. */
+  readonly isNew: boolean;
+  /** As whom this member was taken out of its group last; undefined when it never was. */
+  readonly formerId: NodeId | undefined;
+  /**
+   * Resolves once the batch is on disk. One at a time: one that was refused (DISK_FULL, LOG_FULL, DISK_FAILED) has to be written,
+   * the very same object, before what follows it.
+   */
+  persist(batch: PersistBatch): Promise<void>;
+  /** Writes a snapshot of the present state, and drops the log below it; also while a batch is being written. */
+  checkpoint(snapshot: Snapshot): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * Opens what is in the folder. Rejects with RAFT_STORAGE_DAMAGED when others may count on something that is not there any more;
+ * a write that was torn by a crash is none of that, since nothing was sent that hung on it.
+ */
+export async function openRaftStorage(directory: string, deps: { clock: Clock; fs?: LogFs }): Promise<RaftStorage> {
+  const { clock } = deps;
+  const fs = new WaryFs(deps.fs ?? nodeLogFs);
+  await fs.makeDirectory(directory);
+  await finishForgetting(directory, fs);
+  const options = { directory: join(directory, LOG_FOLDER), segmentBytes: SEGMENT_BYTES, bytesMax: LOG_BYTES_MAX };
+  const log = await openLog({ ...options, recordBytesMax: RECORD_BYTES_MAX }, { clock, fs });
+  try {
+    if (fs.failure !== undefined) throw fs.failure;
+    // Others would be told that it is there, and a power cut could take it away.
+    if (!log.isDurable) throw new LatticeError('DISK_FAILED', 'The disk takes nothing of what the gateways agree on.');
+    const [gap] = log.gaps;
+    if (gap !== undefined) throw damaged(`records ${gap.fromPosition} to ${gap.toPosition} are lost`);
+    // A process that was killed may have put it in its place in memory alone, and the log is about to go on behind it.
+    await fs.syncDirectory(directory);
+    const snapshot = await readSnapshotFile(fs, directory);
+    const replay = new Replay(snapshot);
+    const ends: RecordEnd[] = [];
+    for (let position = log.firstPosition; position < log.durablePosition; ) {
+      for (const read of await log.read(position, READ_BYTES)) {
+        const record = decodeRecord(read.payload);
+        replay.add(record);
+        ends.push({ position: read.position, lastIndex: record.entries.at(-1)?.index ?? 0 });
+        position = read.position + 1;
+      }
+      if (log.gaps.length > 0) throw damaged('a record cannot be read');
+    }
+    const recovered = replay.result();
+    if (snapshot !== undefined && ends.length === 0) throw damaged('there is a snapshot, and no record beside it');
+    const isNew = snapshot === undefined && recovered.hardState.term === 0 && recovered.entries.length === 0;
+    const found = { recovered, isNew, formerId: await readFormerId(directory, fs) };
+    return new DiskStorage({ fs, directory, log, ends, owedReset: replay.owedReset }, found);
+  } catch (error) {
+    await log.close();
+    throw fs.failure === undefined ? error : unreadable(fs.failure);
+  }
+}
+
+/** For now: unlike damage it may pass. */
+function unreadable(cause: unknown): LatticeError {
+  const detail = `What the gateways have agreed on cannot be read: ${messageOf(cause)}.`;
+  return new LatticeError('DISK_FAILED', detail, { cause });
+}
+
+interface RecordEnd {
+  position: number;
+  lastIndex: number;
+}
+
+class DiskStorage implements RaftStorage {
+  readonly recovered: Recovered;
+  readonly isNew: boolean;
+  readonly formerId: NodeId | undefined;
+  readonly #fs: LogFs;
+  readonly #directory: string;
+  readonly #log: SegmentedLog;
+  readonly #ends: RecordEnd[];
+  /**
+   * The newest that was asked to be written. A checkpoint that is written beside a batch ends up behind it, and what stands last holds:
+   * with an older vote it would undo that of the batch.
+   */
+  #hardState: HardState;
+  /** The newest commit index of which all entries are there. */
+  #commit: number;
+  #snapshotIndex: number;
+  /** See Replay. */
+  #owedReset: number | undefined;
+  /** How many records of the batch that was asked for last are there. Written again, they would take away what came behind them. */
+  #begun: { batch: PersistBatch | undefined; records: number } = { batch: undefined, records: 0 };
+  #snapshotWritten: Promise<void> = Promise.resolve();
+  #appended: Promise<void> = Promise.resolve();
+
+  constructor(
+    disk: { fs: LogFs; directory: string; log: SegmentedLog; ends: RecordEnd[]; owedReset: number | undefined },
+    found: Pick<RaftStorage, 'recovered' | 'isNew' | 'formerId'>,
+  ) {
+    this.#fs = disk.fs;
+    this.#directory = disk.directory;
+    this.#log = disk.log;
+    this.#ends = disk.ends;
+    this.#owedReset = disk.owedReset;
+    this.recovered = found.recovered;
+    this.isNew = found.isNew;
+    this.formerId = found.formerId;
+    this.#hardState = found.recovered.hardState;
+    this.#commit = this.#hardState.commit;
+    this.#snapshotIndex = found.recovered.snapshot?.metadata.index ?? 0;
+  }
+
+  async persist(batch: PersistBatch): Promise<void> {
+    const { hardState, entries, snapshot } = batch;
+    if (this.#begun.batch !== batch) this.#begun = { batch, records: 0 };
+    const after = hardState ?? this.#hardState;
+    this.#hardState = after;
+    if (snapshot !== undefined) {
+      // So that a snapshot without any log is known for what it is: a log that was lost, and the votes with it.
+      if (this.#ends.length === 0) await this.#append({ hardState: NOTHING, resetTo: undefined, entries: [] });
+      await this.#writeSnapshot(snapshot);
+    }
+    for (const [nth, { run, finalTo }] of inRuns(entries).entries()) {
+      if (nth < this.#begun.records) continue;
+      // The term goes first, since an entry must not be there without the term that it was taken in. Of the commit index as much as the entries
+      // are there: a change of the members must not be there without it saying that the one before is committed.
+      const commit = Math.max(this.#commit, Math.min(after.commit, finalTo));
+      const resetTo = nth === 0 ? snapshot?.metadata.index : undefined;
+      await this.#append({ hardState: { ...after, commit }, resetTo, entries: run });
+      this.#begun.records = nth + 1;
+    }
+    this.#commit = after.commit;
+    if (snapshot !== undefined) await this.#trim(snapshot.metadata.index);
+  }
+
+  async checkpoint(snapshot: Snapshot): Promise<void> {
+    await this.#writeSnapshot(snapshot);
+    // Before the record: a log that is full has no room for it otherwise, and would stay full. But what is void is known by the records before it.
+    if (this.#owedReset === undefined) await this.#trim(snapshot.metadata.index);
+    // The vote must not go with the records that are dropped.
+    const hardState = { ...this.#hardState, commit: snapshot.metadata.index };
+    await this.#append({ hardState, resetTo: undefined, entries: [] });
+    await this.#trim(snapshot.metadata.index);
+  }
+
+  async close(): Promise<void> {
+    await this.#snapshotWritten;
+    await this.#log.close();
+  }
+
+  /** One at a time; an older one does not take the place of a newer one. */
+  #writeSnapshot(snapshot: Snapshot): Promise<void> {
+    const written = this.#snapshotWritten.then(async () => {
+      if (snapshot.metadata.index <= this.#snapshotIndex) return;
+      await writeSnapshotFile(this.#fs, this.#directory, snapshot);
+      this.#snapshotIndex = snapshot.metadata.index;
+    });
+    this.#snapshotWritten = written.catch(() => {});
+    return written;
+  }
+
+  /** One at a time: of two in one write a power cut may leave the second alone, and that looks like damage. */
+  #append(record: LogRecord): Promise<void> {
+    const appended = this.#appended.then(async () => {
+      const resetTo = record.resetTo ?? this.#owedReset;
+      const position = await this.#log.append(encodeRecord({ ...record, resetTo }));
+      this.#owedReset = undefined;
+      this.#ends.push({ position, lastIndex: record.entries.at(-1)?.index ?? 0 });
+    });
+    this.#appended = appended.catch(() => {});
+    return appended;
+  }
+
+  /** Drops the records that hold nothing above the index. */
+  async #trim(index: number): Promise<void> {
+    const needed = this.#ends.findIndex(({ lastIndex }) => lastIndex > index);
+    const count = needed === -1 ? this.#ends.length - 1 : needed;
+    if (count <= 0) return;
+    this.#ends.splice(0, count);
+    await this.#log.trim(this.#ends[0]!.position);
+  }
+}
+
+/** In runs of a bounded size, at least one, each with the index up to which no later one takes the place of what is there. */
+function inRuns(entries: readonly Entry[]): { run: Entry[]; finalTo: number }[] {
+  const runs: Entry[][] = [[]];
+  let bytes = 0;
+  for (const entry of entries) {
+    if (bytes > 0 && bytes + entry.data.length > RECORD_ENTRY_BYTES) {
+      runs.push([]);
+      bytes = 0;
+    }
+    runs.at(-1)!.push(entry);
+    bytes += entry.data.length;
+  }
+  let finalTo = Number.POSITIVE_INFINITY;
+  return runs
+    .toReversed()
+    .map((run) => {
+      const one = { run, finalTo };
+      for (const { index } of run) finalTo = Math.min(finalTo, index - 1);
+      return one;
+    })
+    .toReversed();
+}

@@ -1,0 +1,63 @@
+import type { LogFile, LogFs } from '../../../../core/wal/index.ts';
+
+/** What would not be given back, by disk and folder. */
+const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();
+
+/**
+ * The log takes blocks that cannot be read for damage, and cuts them off at its end. Where others count on what is there it has to be read
+ * again, perhaps later: so nothing is changed any more once a read has failed.
+ */
+export class WaryFs implements LogFs {
+  readonly #fs: LogFs;
+  /** Why something could not be read. */
+  failure: unknown;
+
+  constructor(fs: LogFs) {
+    this.#fs = fs;
+  }
+
+  makeDirectory = (path: string): Promise<void> => this.#fs.makeDirectory(path);
+  readDirectory = (path: string): Promise<string[]> => this.#fs.readDirectory(path);
+  machineBoot = (): Promise<string> => this.#fs.machineBoot();
+  syncDirectory = (path: string): Promise<void> => this.#fs.syncDirectory(path);
+  rename = (from: string, to: string): Promise<void> => this.#change(() => this.#fs.rename(from, to));
+  unlink = (path: string): Promise<void> => this.#change(() => this.#fs.unlink(path));
+
+  /** A disk that has failed may not let a folder be given back. Then that is done when it is taken again. */
+  async lock(directory: string): Promise<() => Promise<void>> {
+    const held = HELD.get(this.#fs) ?? new Map<string, () => Promise<void>>();
+    HELD.set(this.#fs, held);
+    await held.get(directory)?.();
+    held.delete(directory);
+    const unlock = await this.#fs.lock(directory);
+    return async () => {
+      held.set(directory, unlock);
+      await unlock();
+      held.delete(directory);
+    };
+  }
+
+  async open(path: string, mode: 'create' | 'existing'): Promise<LogFile> {
+    const file = await this.#fs.open(path, mode);
+    return {
+      size: () => file.size(),
+      datasync: () => file.datasync(),
+      close: () => file.close(),
+      writev: (buffers, offset) => this.#change(() => file.writev(buffers, offset)),
+      truncate: (bytes) => this.#change(() => file.truncate(bytes)),
+      pread: async (buffer, offset) => {
+        try {
+          return await file.pread(buffer, offset);
+        } catch (error) {
+          this.failure ??= error;
+          throw error;
+        }
+      },
+    };
+  }
+
+  async #change(change: () => Promise<void>): Promise<void> {
+    if (this.failure !== undefined) throw this.failure;
+    await change();
+  }
+}

@@ -1,0 +1,38 @@
+import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import { byReplica, type ReplicaId, type VersionVector } from '../core/version-vector.ts';
+
+export const REPLICAS_MAX = 4_096;
+const REPLICA_BYTES_MAX = 192;
+/** `site/gateway~life`. */
+const REPLICA = /^[A-Za-z0-9._-]{1,64}\/[A-Za-z0-9._-]{1,64}~[A-Za-z0-9]{1,32}$/;
+
+export function isReplicaId(text: string): boolean {
+  return REPLICA.test(text);
+}
+
+export function writeVector(writer: ByteWriter, vector: VersionVector): void {
+  writer.list([...vector].sort(byReplica), (out, [replica, counter]) => {
+    out.text(replica);
+    out.varint(counter);
+  });
+}
+
+/** In order, each replica once. */
+export function readVector(reader: ByteReader, fault: (detail: string) => Error): Map<ReplicaId, number> {
+  const vector = new Map<ReplicaId, number>();
+  const count = reader.varint(REPLICAS_MAX);
+  let last = '';
+  for (let i = 0; i < count; i++) {
+    const replica = readReplica(reader, fault);
+    if (replica <= last) throw fault('Replicas that are not in order.');
+    last = replica;
+    vector.set(replica, reader.varint());
+  }
+  return vector;
+}
+
+export function readReplica(reader: ByteReader, fault: (detail: string) => Error): ReplicaId {
+  const replica = reader.text(REPLICA_BYTES_MAX);
+  if (!isReplicaId(replica)) throw fault('A name of a replica that is none.');
+  return replica;
+}

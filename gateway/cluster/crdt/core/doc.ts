@@ -1,0 +1,70 @@
+import { fnv1a } from '../../../../core/protocol/index.ts';
+import type { Entry } from './entry.ts';
+
+/** Up to so many leaves are found faster by looking at each. */
+const LIST_MAX = 16;
+
+/** A document: its leaves by name, each the first of the entries that stand side by side. */
+export class Doc {
+  readonly collection: string;
+  readonly key: string;
+  /** Of its place; entries are hashed with every change. */
+  readonly hash: number;
+  #list: Entry[] | undefined = [];
+  #map: Map<string, Entry> | undefined;
+
+  constructor(collection: string, key: string) {
+    this.collection = collection;
+    this.key = key;
+    this.hash = hashOfDoc(collection, key);
+  }
+
+  get size(): number {
+    return this.#list?.length ?? this.#map?.size ?? 0;
+  }
+
+  /** The first entry of a leaf; the others follow by `sibling`. */
+  leaf(name: string): Entry | undefined {
+    const list = this.#list;
+    if (list === undefined) return this.#map?.get(name);
+    for (let i = 0; i < list.length; i++) if ((list[i] as Entry).leaf === name) return list[i];
+    return undefined;
+  }
+
+  /** The first entry of each leaf. */
+  leaves(): Iterable<Entry> {
+    return this.#list ?? (this.#map as Map<string, Entry>).values();
+  }
+
+  setLeaf(name: string, first: Entry | undefined): void {
+    const list = this.#list;
+    if (list === undefined) {
+      if (first === undefined) this.#map?.delete(name);
+      else this.#map?.set(name, first);
+      return;
+    }
+    const at = list.findIndex(({ leaf }) => leaf === name);
+    if (first === undefined) {
+      if (at >= 0) list.splice(at, 1);
+    } else if (at >= 0) {
+      list[at] = first;
+    } else {
+      list.push(first);
+      if (list.length > LIST_MAX) this.#grow(list);
+    }
+  }
+
+  #grow(list: Entry[]): void {
+    this.#map = new Map(list.map((entry) => [entry.leaf, entry]));
+    this.#list = undefined;
+  }
+}
+
+export function hashOfDoc(collection: string, key: string): number {
+  return fnv1a(key) ^ fnv1a(collection);
+}
+
+/** The entries of a leaf. */
+export function* siblingsOf(first: Entry | undefined): Generator<Entry> {
+  for (let at = first; at !== undefined; at = at.sibling) yield at;
+}

@@ -1,0 +1,49 @@
+import { BucketSums } from '../../../../core/collections/index.ts';
+import { fnv1a } from '../../../../core/protocol/index.ts';
+import type { Entry } from './entry.ts';
+
+/** Groups of buckets, and buckets in a group. */
+export const DIGEST_FANOUT = BucketSums.FANOUT;
+export const DIGEST_BUCKETS = DIGEST_FANOUT * DIGEST_FANOUT;
+/** Of a sum: two lanes of 32 bits. */
+export const SUM_BYTES = 8;
+
+/**
+ * A hash tree of two levels over the live entries, by which replicas find where they differ: documents fall into 64 x 64 buckets, a bucket
+ * has the sum of its entries' hashes. A sum takes an entry back as easily as it takes it in, in any order. Removals are left out: of two
+ * replicas that know the same, one may have dropped them already.
+ */
+export class LiveDigest extends BucketSums {
+  add(entry: Entry): void {
+    if (entry.value !== undefined) this.#change(entry, 1);
+  }
+
+  remove(entry: Entry): void {
+    if (entry.value !== undefined) this.#change(entry, -1);
+  }
+
+  #change(entry: Entry, sign: 1 | -1): void {
+    const docHash = entry.doc.hash;
+    const dotHash = entry.history.hash ^ Math.imul(entry.counter, 0x9e3779b1) ^ Math.floor(entry.counter / 2 ** 32);
+    const leafHash = fnv1a(entry.leaf);
+    const low = mix(docHash, mix(leafHash, dotHash));
+    const high = mix(dotHash ^ 0x5bd1e995, mix(docHash ^ 0x27d4eb2f, leafHash));
+    this.addToBucket(bucketOfHash(docHash), sign * low, sign * high);
+  }
+}
+
+export function bucketOfDoc({ hash }: { hash: number }): number {
+  return bucketOfHash(hash);
+}
+
+function bucketOfHash(hash: number): number {
+  return (hash >>> 0) % DIGEST_BUCKETS;
+}
+
+/** The finaliser of MurmurHash3 over two words. */
+function mix(one: number, other: number): number {
+  let hash = Math.imul(one, 0xcc9e2d51) ^ other;
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}

@@ -1,0 +1,276 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { randomDigits } from '../../../core/random/index.ts';
+import { repeat, type Timer } from '../../../core/time/index.ts';
+import { nodeLogFs } from '../../../core/wal/index.ts';
+import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
+import {
+  type Delta,
+  dominates,
+  NAME_BYTES_MAX,
+  type Place,
+  type ReplicaId,
+  type State,
+  type StateValue,
+  type VersionVector,
+} from './core/index.ts';
+import { Keeper } from './keeper.ts';
+import type { SharedStateCounters, SharedStateOptions } from './options.ts';
+import { StateStore } from './storage/index.ts';
+import {
+  INTRODUCTIONS,
+  SYNC_DEFAULTS,
+  type SyncEffect,
+  type SyncEvent,
+  type SyncMessage,
+  SyncNode,
+  type SyncRefusal,
+} from './sync/index.ts';
+import { DocRef } from './types/index.ts';
+import { decodeVersion, encodeVersion } from './version-token.ts';
+
+const TICK_MS = 100;
+const DURABLE_POLL_MS = 20;
+/** How long a disk may take for what was written last, when the gateway stops, and when a checkpoint waits for it. */
+const STOP_TIMEOUT_MS = 1_000;
+const CHECKPOINT_TIMEOUT_MS = 60_000;
+
+/**
+ * The state that the gateways share, at one of them: read and written here at any time, written to the disk in groups, and brought to the
+ * others and from them. What is written is told to nobody before it is on the disk.
+ */
+export class SharedState {
+  readonly counters: SharedStateCounters = {
+    refused: { unknownReplica: 0, futureStamp: 0, invalid: 0, tooLarge: 0, unknownPeer: 0 },
+    persistFailures: 0,
+    renamed: 0,
+    diverged: 0,
+    checkpoints: 0,
+  };
+  readonly #options: SharedStateOptions;
+  readonly #store: StateStore;
+  readonly #node: SyncNode;
+  readonly #keeper: Keeper;
+  readonly #timers: Timer[] = [];
+  #isStopped = false;
+
+  private constructor(options: SharedStateOptions, store: StateStore) {
+    this.#options = options;
+    this.#store = store;
+    const { site, name, random, hlc, isAgreed, pullIntervalMs } = options;
+    this.#node = new SyncNode(
+      { ...SYNC_DEFAULTS, site, name, pullIntervalMs },
+      {
+        ...{ state: store.state, random: random.fork('state sync'), isAgreed },
+        believes: (stampMs, peer) => hlc.receive(stampMs, peer),
+        newReplica: () => newReplica(options),
+      },
+      store.state.vector(),
+    );
+    this.#keeper = new Keeper({
+      ...{ store, log: options.log, counters: this.counters, durable: () => this.#node.durable },
+      flushed: () => this.#flushed(CHECKPOINT_TIMEOUT_MS),
+    });
+  }
+
+  static async open(options: SharedStateOptions): Promise<SharedState> {
+    const { directory, clock, hlc, log } = options;
+    const store = await StateStore.open(
+      {
+        ...{ directory, log, turn: () => turn() },
+        stampMs: () => hlc.now(),
+        believedMsMax: () => hlc.believedMsMax,
+        newReplica: () => newReplica(options),
+      },
+      { clock, fs: nodeLogFs },
+    );
+    hlc.restore(Math.min(store.state.newestMs, hlc.believedMsMax));
+    return new SharedState(options, store);
+  }
+
+  get state(): State {
+    return this.#store.state;
+  }
+
+  /** Whether what is read has its causes; false while a large difference from another gateway is being taken in. */
+  get isWhole(): boolean {
+    return this.#node.isWhole;
+  }
+
+  get sync(): Pick<SyncNode, 'counters' | 'heldCount' | 'lagOf' | 'stability'> {
+    return this.#node;
+  }
+
+  get sizes() {
+    return { ...this.state.sizes, ...this.#store.sizes };
+  }
+
+  start(): void {
+    const { clock, flushIntervalMs } = this.#options;
+    this.#introduce();
+    this.#timers.push(
+      repeat(clock, flushIntervalMs, () => this.#step({ type: 'flush' })),
+      repeat(clock, TICK_MS, () => this.#tick()),
+    );
+  }
+
+  /** Safe twice. What was written is on the disk then, unless the disk does not take it. */
+  async stop(): Promise<void> {
+    if (this.#isStopped) return;
+    for (const timer of this.#timers) timer.cancel();
+    await this.#flushed(STOP_TIMEOUT_MS).catch(() => {});
+    this.#isStopped = true;
+    await this.#store.close();
+  }
+
+  /** Whom this replica can reach, and who has to know of a removal before it is dropped. */
+  setPeers(peers: readonly string[], required: readonly string[]): void {
+    this.#step({ type: 'peers', peers, required });
+  }
+
+  receive(from: string, message: SyncMessage): void {
+    this.#step({ type: 'message', from, message });
+  }
+
+  noteRefused(reason: SyncRefusal): void {
+    this.counters.refused[reason]++;
+  }
+
+  /** Throws STATE_VALUE_INVALID or STATE_FULL. */
+  write(place: Place, value: StateValue | undefined): void {
+    if (value !== undefined && !isStorable(value)) {
+      const why = typeof value === 'number' ? `is ${value}` : `takes more than ${VALUE_BYTES_MAX} bytes`;
+      throw new LatticeError('STATE_VALUE_INVALID', `${place.leaf.slice(1)} ${why}.`);
+    }
+    for (const name of [place.key, place.leaf]) {
+      if (Buffer.byteLength(name) <= NAME_BYTES_MAX && name.isWellFormed()) continue;
+      throw new LatticeError('STATE_VALUE_INVALID', `${name.slice(0, 64)} is no name, or too long.`);
+    }
+    const { docsMax } = this.#options;
+    if (this.state.sizes.docs >= docsMax && this.state.doc(place.collection, place.key) === undefined) {
+      throw new LatticeError('STATE_FULL', `It holds ${docsMax} documents.`);
+    }
+    this.state.write(place, value);
+  }
+
+  doc(collection: string, key: string): DocRef {
+    const { state } = this;
+    const access = {
+      get replica() {
+        return state.replica;
+      },
+      leaf: (place: Place) => state.leaf(place),
+      doc: (of: string, named: string) => state.doc(of, named),
+      write: (place: Place, value: StateValue | undefined) => this.write(place, value),
+    };
+    return new DocRef(access, collection, key);
+  }
+
+  /** Version of what can be read now, for a client to hand back. */
+  version(): string {
+    return encodeVersion(this.state.vector());
+  }
+
+  /** Resolves when what the version says can be read here. Rejects with STATE_BEHIND or STATE_VALUE_INVALID. */
+  async reach(version: string, timeoutMs: number): Promise<void> {
+    const vector = decodeVersion(version);
+    await this.#until(() => this.isWhole && dominates(this.state.vector(), vector), timeoutMs);
+  }
+
+  /** Resolves when that is on the disk here. Rejects with STATE_BEHIND, or with what the disk says. */
+  async durable(vector: VersionVector, timeoutMs: number): Promise<void> {
+    await this.#until(() => dominates(this.#node.durable, vector), timeoutMs);
+  }
+
+  /** Resolves when all that is known by now is on the disk. Asked for again and again: a flush under way may have begun before. */
+  async #flushed(timeoutMs: number): Promise<void> {
+    const vector = this.state.vector();
+    await this.#until(() => {
+      this.#step({ type: 'flush' });
+      return dominates(this.#node.durable, vector);
+    }, timeoutMs);
+  }
+
+  async #until(isReached: () => boolean, timeoutMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + timeoutMs;
+    while (!isReached()) {
+      if (this.#isStopped) throw new LatticeError('STATE_BEHIND', 'The gateway stops.');
+      if (clock.monotonicMs() >= endMs) throw new LatticeError('STATE_BEHIND', `Not within ${timeoutMs} ms.`);
+      await new Promise<void>((resolve) => clock.setTimer(DURABLE_POLL_MS, resolve));
+    }
+  }
+
+  #introduce(): void {
+    const { name, clock } = this.#options;
+    const { replica } = this.state;
+    if (this.state.doc(INTRODUCTIONS, replica) !== undefined) return;
+    this.state.write(
+      { collection: INTRODUCTIONS, key: replica, leaf: '=gateway' },
+      { name, sinceMs: Math.round(clock.wallMs()) },
+    );
+  }
+
+  #tick(): void {
+    const { hlc, log } = this.#options;
+    const restamped = this.isWhole ? this.state.restampAbove(hlc.believedMsMax) : 0;
+    if (restamped > 0) log.warn({ restamped }, 'a clock was wrong; what was written by it has new stamps');
+    this.#step({ type: 'tick' });
+  }
+
+  #step(event: SyncEvent): void {
+    if (this.#isStopped) return;
+    for (const effect of this.#node.step(event, this.#options.clock.monotonicMs())) this.#do(effect);
+  }
+
+  #do(effect: SyncEffect): void {
+    const { link, log } = this.#options;
+    switch (effect.type) {
+      case 'send':
+        link.send(effect.to, effect.message);
+        break;
+      case 'persist':
+        void this.#persist(effect.delta);
+        break;
+      case 'continue':
+        setImmediate(() => this.#step({ type: 'continue' }));
+        break;
+      case 'renamed':
+        this.counters.renamed++;
+        log.error(
+          { code: 'STATE_DAMAGED', from: effect.from, to: effect.to },
+          'others know writes of this gateway that it has forgotten; it goes on as a new replica',
+        );
+        this.#introduce();
+        this.#keeper.renamed();
+        break;
+      case 'refused':
+        this.noteRefused(effect.reason);
+        log.debug({ peer: effect.peer, reason: effect.reason }, 'state of another gateway was refused');
+        break;
+      case 'diverged':
+        this.counters.diverged++;
+        log.error(
+          { peer: effect.peer },
+          'two gateways knew the same of the state and had not the same; it is being mended',
+        );
+        break;
+    }
+  }
+
+  async #persist(delta: Delta): Promise<void> {
+    const isKept = await this.#keeper.keep(delta);
+    this.#step({ type: isKept ? 'persisted' : 'persistFailed' });
+    if (isKept) this.#keeper.checkpointWhenDue();
+  }
+
+  /** Replaces the log by a checkpoint, while work goes on; it does so by itself as the log grows. Never rejects. */
+  checkpoint(): Promise<void> {
+    return this.#keeper.checkpoint();
+  }
+}
+
+function newReplica({ site, name, random }: Pick<SharedStateOptions, 'site' | 'name' | 'random'>): ReplicaId {
+  const life = randomDigits(random, 4, 36, 36 ** 2);
+  return `${site}/${name}~${life}`;
+}

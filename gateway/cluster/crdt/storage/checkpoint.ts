@@ -1,0 +1,188 @@
+import { open } from 'node:fs/promises';
+import { crc32 } from 'node:zlib';
+import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
+import { unknownMagicVersion, writeFileAtomic } from '../../../../core/files/index.ts';
+import {
+  readEntries,
+  readFloor,
+  readReplica,
+  readVector,
+  writeEntries,
+  writeFloor,
+  writeVector,
+} from '../codec/index.ts';
+import {
+  byDot,
+  type DeltaEntry,
+  deltaEntry,
+  type Floor,
+  type ReplicaId,
+  type State,
+  siblingsOf,
+  type VersionVector,
+} from '../core/index.ts';
+
+/*
+ * A checkpoint: a header, and the entries in chunks, each with its length and CRC, and an end. It is written in slices while the state
+ * changes. `vector` is what the log held when it was begun; entries that are newer are left out, since the log holds them, and what was
+ * overwritten meanwhile is missing here and is in the log as well. So reading it and the log behind it comes to the state again.
+ */
+
+const MAGIC = 0x4c_53_43_31;
+const FRAME_HEADER_BYTES = 8;
+const FRAME_BYTES_MAX = 16 * 1024 * 1024;
+/** Leaves of documents that are looked at before others have their turn: some ms. */
+const SLICE_ENTRIES = 1_000;
+
+export interface CheckpointHeader {
+  replica: ReplicaId;
+  /** What the state is without the log. */
+  vector: VersionVector;
+  /** The first record of the log that is not in it. */
+  logPosition: number;
+}
+
+export interface Checkpoint extends CheckpointHeader {
+  /** What was removed and dropped. */
+  floor: Floor;
+  entries: DeltaEntry[];
+  bytes: number;
+}
+
+/** Writes it beside the old one, and puts it in its place when it is whole and on the disk. Resolves with its bytes. */
+export async function writeCheckpoint(
+  path: string,
+  state: State,
+  header: CheckpointHeader,
+  { turn, beforeEnd }: { turn: () => Promise<void>; beforeEnd: () => Promise<void> },
+): Promise<number> {
+  let bytes = 0;
+  await writeFileAtomic(
+    path,
+    (async function* () {
+      for await (const frame of frames(state, header, turn)) {
+        bytes += frame.length;
+        yield frame;
+      }
+      // What was overwritten while this was written has to be in the log by now.
+      await beforeEnd();
+    })(),
+  );
+  return bytes;
+}
+
+/** Undefined when there is none. Rejects with STATE_DAMAGED when it is not whole. */
+export async function readCheckpoint(path: string): Promise<Checkpoint | undefined> {
+  let file: Awaited<ReturnType<typeof open>>;
+  try {
+    file = await open(path);
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+  try {
+    const contents = await file.readFile();
+    const bodies = [...cut(contents)];
+    const header = readHeader(bodies[0]);
+    const entries: DeltaEntry[] = [];
+    for (const body of bodies.slice(1, -1)) {
+      for (const entry of readEntries(new ByteReader(body, damaged), NOTHING, header.vector)) entries.push(entry);
+    }
+    if (bodies.length < 2) throw damaged('It has no end.');
+    const end = new ByteReader(bodies.at(-1) as Buffer, damaged);
+    if (end.varint() !== bodies.length - 2) throw damaged('Some of it is missing.');
+    const floor = readFloor(end, damaged);
+    end.expectEnd();
+    return { ...header, floor, entries, bytes: contents.length };
+  } catch (error) {
+    if (error instanceof LatticeError && error.code !== 'STATE_DAMAGED') throw damaged(error.message);
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+/** The FormatCheck of the file. */
+export function unknownCheckpointFormat(file: Buffer): string | undefined {
+  const [header] = cut(file);
+  return header && unknownMagicVersion(new ByteReader(header, damaged).varint(), MAGIC);
+}
+
+const NOTHING: VersionVector = new Map();
+
+async function* frames(state: State, header: CheckpointHeader, turn: () => Promise<void>): AsyncGenerator<Buffer> {
+  const writer = new ByteWriter();
+  writer.varint(MAGIC);
+  writer.text(header.replica);
+  writeVector(writer, header.vector);
+  writer.varint(header.logPosition);
+  yield frame(writer.written());
+  let chunks = 0;
+  let slice: DeltaEntry[] = [];
+  const chunk = (): Buffer => {
+    chunks++;
+    writer.reset();
+    writeEntries(writer, slice.sort(byDot));
+    slice = [];
+    return frame(writer.written());
+  };
+  for (const collection of [...state.collections()]) {
+    for (const doc of state.docs(collection)) {
+      for (const first of doc.leaves()) {
+        for (const entry of siblingsOf(first)) {
+          if (entry.counter > (header.vector.get(entry.replica) ?? 0)) continue;
+          // Nothing is joined with these: they stand side by side as they did.
+          slice.push({ ...deltaEntry(entry), beside: [] });
+        }
+      }
+      if (slice.length < SLICE_ENTRIES) continue;
+      yield chunk();
+      await turn();
+    }
+  }
+  if (slice.length > 0) yield chunk();
+  // What was dropped while this was written is not in it.
+  writer.reset();
+  writer.varint(chunks);
+  writeFloor(writer, state.floor);
+  yield frame(writer.written());
+}
+
+function frame(body: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + body.length);
+  bytes.writeUInt32BE(body.length, 0);
+  bytes.writeUInt32BE(crc32(body), 4);
+  body.copy(bytes, FRAME_HEADER_BYTES);
+  return bytes;
+}
+
+function* cut(contents: Buffer): Generator<Buffer> {
+  let at = 0;
+  while (at < contents.length) {
+    if (at + FRAME_HEADER_BYTES > contents.length) throw damaged('It ends within a frame.');
+    const length = contents.readUInt32BE(at);
+    const start = at + FRAME_HEADER_BYTES;
+    if (length > FRAME_BYTES_MAX || start + length > contents.length) throw damaged('It ends within a frame.');
+    const body = contents.subarray(start, start + length);
+    if (crc32(body) !== contents.readUInt32BE(at + 4)) throw damaged(`The frame at byte ${at} has changed.`);
+    yield body;
+    at = start + length;
+  }
+}
+
+function readHeader(body: Buffer | undefined): CheckpointHeader {
+  const reader = new ByteReader(body ?? Buffer.alloc(0), damaged);
+  if (reader.varint() !== MAGIC) throw damaged('It is none of this version.');
+  const header = {
+    replica: readReplica(reader, damaged),
+    vector: readVector(reader, damaged),
+    logPosition: reader.varint(),
+  };
+  reader.expectEnd();
+  return header;
+}
+
+function damaged(detail: string): LatticeError {
+  return new LatticeError('STATE_DAMAGED', detail);
+}

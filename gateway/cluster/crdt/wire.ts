@@ -1,0 +1,43 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { decodeMessage, encodeMessage, type SyncMessage } from './sync/index.ts';
+
+/** The largest message that is taken, before and after it is inflated. */
+export const SYNC_BYTES_MAX = 256 * 1024 * 1024;
+/** Below, deflating costs more than it saves. */
+const DEFLATE_BYTES_MIN = 512;
+const PLAIN = 0;
+const DEFLATED = 1;
+
+/** A message as it is sent; one of more bytes than `inlineBytesMax` as it is, to be deflated beside other work and marked by packLarge(). */
+export function packMessage(message: SyncMessage, inlineBytesMax: number): Buffer | { large: Buffer } {
+  const bytes = encodeMessage(message);
+  if (bytes.length > inlineBytesMax) return { large: bytes };
+  if (bytes.length < DEFLATE_BYTES_MIN) return Buffer.concat([Buffer.of(PLAIN), bytes]);
+  return packLarge(deflateRawSync(bytes, { level: 3 }));
+}
+
+export function packLarge(deflated: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(DEFLATED), deflated]);
+}
+
+/** Throws STATE_DELTA_INVALID. */
+export function unpackMessage(packed: Buffer): SyncMessage {
+  const body = packed.subarray(1);
+  switch (packed[0]) {
+    case PLAIN:
+      return decodeMessage(body);
+    case DEFLATED:
+      return decodeMessage(inflate(body));
+    default:
+      throw new LatticeError('STATE_DELTA_INVALID', 'A message of a kind that is not known here.');
+  }
+}
+
+function inflate(body: Buffer): Buffer {
+  try {
+    return inflateRawSync(body, { maxOutputLength: SYNC_BYTES_MAX });
+  } catch (cause) {
+    throw new LatticeError('STATE_DELTA_INVALID', `${messageOf(cause)}.`, { cause });
+  }
+}

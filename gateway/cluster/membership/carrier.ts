@@ -1,0 +1,241 @@
+import type { KeyObject } from 'node:crypto';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type PeerAddress, PeerAddresses } from '../../../core/net/datagram/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { Path, SwimMessage } from './core/index.ts';
+import type { DatagramSocket, SocketAddress } from './socket/udp-socket.ts';
+import type { Connections } from './types.ts';
+import {
+  type Content,
+  decodeContent,
+  encodeContent,
+  openPacket,
+  PACKET_BYTES_MAX,
+  PacketSealer,
+  type Refusal,
+  type RefusalReason,
+  Refusals,
+  Replays,
+} from './wire/index.ts';
+
+const CHANNEL = 'membership';
+/** Whoever looks for others does not know their names. */
+const ANYBODY = '';
+
+export interface CarrierOptions {
+  /** Name of this gateway. */
+  own: string;
+  key: KeyObject;
+  clock: Clock;
+  connections: Connections;
+  onMessage: (from: string, path: Path, message: SwimMessage) => void;
+  /** From whoever holds the key of the site, agreed on or not. */
+  onHere: (from: string, here: { address: string; isAsking: boolean }, source: SocketAddress) => void;
+  onRefused: (refusal: Refusal) => void;
+  onUnresolved: (peer: string, host: string, reason: string) => void;
+}
+
+export interface CarrierCounters {
+  packetsSent: number;
+  packetsReceived: number;
+  bytesSent: number;
+  bytesReceived: number;
+  /** Messages for which there was no way. */
+  unsent: number;
+  /** Over connections, since the address for datagrams was not known or the core wanted it so. */
+  framesSent: number;
+}
+
+/**
+ * Brings messages: sealed datagrams, and frames on the connections between gateways. Where a gateway takes datagrams it tells each other
+ * one over the connection to it, so no port has to be planned; until it is known, messages go over the connection.
+ */
+export class Carrier {
+  readonly refusals: Refusals;
+  readonly counters: CarrierCounters = {
+    ...{ packetsSent: 0, packetsReceived: 0, bytesSent: 0, bytesReceived: 0, unsent: 0, framesSent: 0 },
+  };
+  readonly #options: CarrierOptions;
+  readonly #sealer: PacketSealer;
+  readonly #replays = new Replays();
+  readonly #addresses: PeerAddresses;
+  #socket: DatagramSocket | undefined;
+  /** Who is agreed on. */
+  #names: ReadonlySet<string> = new Set();
+  /** Until then a member cannot be told from a stranger: nothing of either is heard, and neither is refused. */
+  #knowsMembers = false;
+  #hosts = new Map<string, string>();
+  #fixed = new Map<string, PeerAddress>();
+  /** As they were told over connections. */
+  readonly #ports = new Map<string, number>();
+  /** Where authentic packets came from last, of those whose address nobody knows otherwise. */
+  readonly #sources = new Map<string, SocketAddress>();
+  #stops: (() => void)[] = [];
+
+  constructor(options: CarrierOptions) {
+    const { own, key, clock, onRefused, onUnresolved } = options;
+    this.#options = options;
+    this.#sealer = new PacketSealer(key, own);
+    this.refusals = new Refusals(clock, onRefused);
+    this.#addresses = new PeerAddresses({
+      ...{ clock, onUnresolved },
+      lookup: async (host) => {
+        if (this.#socket === undefined) throw new LatticeError('INTERNAL', 'The socket is not open.');
+        return this.#socket.resolve(host);
+      },
+    });
+  }
+
+  /** The socket is open from now on. */
+  start(socket: DatagramSocket): void {
+    const { connections } = this.#options;
+    this.#socket = socket;
+    this.#stops = [
+      connections.onFrame(CHANNEL, (peer, bytes) => this.#onFrame(peer, bytes)),
+      // A connection may carry frames one way only: each side tells its port on its own.
+      connections.onPeerUp((peer) => this.#tellPort(peer, true)),
+    ];
+    for (const name of this.#names) this.#tellPort(name, true);
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** `fixed` are addresses that the configuration knows. Nobody else is heard. */
+  setPeers(hosts: ReadonlyMap<string, string | undefined>, fixed: readonly PeerAddress[]): void {
+    const names = new Set(hosts.keys());
+    this.#knowsMembers = true;
+    this.#hosts = new Map([...hosts].flatMap(([name, host]) => (host === undefined ? [] : [[name, host]])));
+    this.#fixed = new Map(fixed.filter(({ name }) => names.has(name)).map((peer) => [peer.name, peer]));
+    for (const name of this.#sources.keys()) if (!names.has(name)) this.#sources.delete(name);
+    for (const name of this.#ports.keys()) if (!names.has(name)) this.#ports.delete(name);
+    const added = [...names].filter((name) => !this.#names.has(name));
+    this.#names = names;
+    this.#readdress();
+    for (const name of added) this.#tellPort(name, true);
+  }
+
+  send(to: string, path: Path, message: SwimMessage): void {
+    const content = encodeContent({ kind: 'message', message });
+    if (path === 'udp' && this.#sendPacket(to, content)) return;
+    if (this.#options.connections.send(to, CHANNEL, content)) {
+      this.counters.framesSent += 1;
+      return;
+    }
+    // What is held in all may go either way; a ping over the connection is of use only there.
+    if (path === 'tcp' && message.type === 'sync' && this.#sendPacket(to, content)) return;
+    this.counters.unsent += 1;
+  }
+
+  /** To whoever takes datagrams there. */
+  sendHere(to: SocketAddress, here: { address: string; isAsking: boolean }): void {
+    this.#sendSealed(ANYBODY, encodeContent({ kind: 'here', ...here }), to);
+  }
+
+  /** A datagram has come in. */
+  receive(bytes: Buffer, source: SocketAddress): void {
+    const address = `${source.address}:${source.port}`;
+    this.counters.packetsReceived += 1;
+    this.counters.bytesReceived += bytes.length;
+    const refuse = (reason: RefusalReason, claims: string | undefined, detail = ''): void =>
+      this.refusals.add({ reason, detail, address, claims });
+    const opened = openPacket(this.#options.key, bytes);
+    if ('fault' in opened) {
+      const { fault, from } = opened;
+      if (bytes.length > PACKET_BYTES_MAX) refuse('oversized', from, `${bytes.length} bytes`);
+      else if (fault === 'tag') refuse('forged', from);
+      else refuse('malformed', from, `${bytes.length} bytes do not fit: ${fault}`);
+      return;
+    }
+    const { from, to, session, counter, body } = opened.packet;
+    if (to !== this.#options.own && to !== ANYBODY) {
+      refuse('misdirected', from, `meant for ${to}`);
+      return;
+    }
+    if (!this.#replays.take(from, session, counter)) {
+      refuse('replayed', from);
+      return;
+    }
+    const content = this.#decoded(body, (detail) => refuse('malformed', from, detail));
+    switch (content?.kind) {
+      case 'message':
+        if (to === ANYBODY) refuse('misdirected', from, 'meant for anybody');
+        else if (!this.#names.has(from)) {
+          if (this.#knowsMembers) refuse('nobody', from);
+        } else {
+          this.#sources.set(from, source);
+          this.#options.onMessage(from, 'udp', content.message);
+        }
+        break;
+      case 'here':
+        this.#options.onHere(from, content, source);
+        break;
+      case 'port':
+        refuse('malformed', from, 'a port in a datagram');
+        break;
+    }
+  }
+
+  #onFrame(peer: string, bytes: Buffer): void {
+    const refuse = (reason: RefusalReason, detail = ''): void =>
+      this.refusals.add({ reason, detail, address: peer, claims: peer });
+    if (!this.#names.has(peer)) {
+      if (this.#knowsMembers) refuse('nobody');
+      return;
+    }
+    const content = this.#decoded(bytes, (detail) => refuse('malformed', detail));
+    switch (content?.kind) {
+      case 'message':
+        this.#options.onMessage(peer, 'tcp', content.message);
+        break;
+      case 'port':
+        this.#ports.set(peer, content.port);
+        this.#readdress();
+        if (content.isAsking) this.#tellPort(peer, false);
+        break;
+      case 'here':
+        refuse('malformed', 'an address over a connection');
+        break;
+    }
+  }
+
+  #decoded(bytes: Buffer, onFault: (detail: string) => void): Content | undefined {
+    try {
+      return decodeContent(bytes);
+    } catch (error) {
+      onFault(messageOf(error));
+      return undefined;
+    }
+  }
+
+  #tellPort(peer: string, isAsking: boolean): void {
+    const port = this.#socket?.port;
+    if (port === undefined || !this.#names.has(peer)) return;
+    this.#options.connections.send(peer, CHANNEL, encodeContent({ kind: 'port', port, isAsking }));
+  }
+
+  #readdress(): void {
+    const known = [...this.#names].flatMap((name): PeerAddress[] => {
+      const fixed = this.#fixed.get(name);
+      if (fixed !== undefined) return [fixed];
+      const host = this.#hosts.get(name);
+      const port = this.#ports.get(name);
+      return host === undefined || port === undefined ? [] : [{ name, host, port }];
+    });
+    this.#addresses.setPeers(known);
+  }
+
+  #sendPacket(to: string, content: Uint8Array): boolean {
+    const address = this.#addresses.of(to) ?? this.#sources.get(to);
+    return address !== undefined && this.#sendSealed(to, content, address);
+  }
+
+  #sendSealed(receiver: string, content: Uint8Array, to: SocketAddress): boolean {
+    const bytes = this.#sealer.seal(receiver, content);
+    if (this.#socket?.send(bytes, to) !== true) return false;
+    this.counters.packetsSent += 1;
+    this.counters.bytesSent += bytes.length;
+    return true;
+  }
+}

@@ -1,0 +1,61 @@
+import { z } from 'zod';
+import { isMeshName } from '../../../core/protocol/index.ts';
+import { SWIM_DEFAULTS } from './core/index.ts';
+
+const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const port = z.int().min(0).max(65_535);
+const place = { host: z.string().min(1).describe('Gateway host.'), port: port.min(1).describe('UDP port.') };
+
+/** How the gateways of a site notice which of them are there. Taken part in by gateways that agree at all (`agreement`). */
+export const membershipConfigSchema = z
+  .strictObject({
+    listen: z
+      .strictObject({
+        host: z.string().min(1).optional().describe('Address to bind. Default: that of `agreement.listen`.'),
+        port: port.default(0).describe('UDP port; 0 picks a free one. Set it behind a firewall.'),
+      })
+      .prefault({})
+      .describe('UDP listener for gossip.'),
+    peers: z
+      .array(z.strictObject({ name: meshName.describe('Gateway id.'), ...place }))
+      .max(64)
+      .default([])
+      .describe('Overrides of the gossip addresses that gateways advertise, as behind NAT.'),
+    probePeriodMs: z
+      .int()
+      .min(50)
+      .max(60_000)
+      .default(SWIM_DEFAULTS.probePeriodMs)
+      .describe('Interval between probes; the same on all gateways.'),
+    pingTimeoutMs: z
+      .int()
+      .min(10)
+      .max(30_000)
+      .default(SWIM_DEFAULTS.pingTimeoutMs)
+      .describe('Wait before indirect probes; set it well above the round-trip time.'),
+    suspicionPeriods: z
+      .number()
+      .min(1)
+      .max(100)
+      .default(SWIM_DEFAULTS.suspicionPeriods)
+      .describe('Timeout of a confirmed suspicion, in probe periods; scaled by log10 of the cluster size above 10.'),
+    refusedTimeoutMs: z
+      .int()
+      .min(0)
+      .max(60_000)
+      .default(SWIM_DEFAULTS.refusedTimeoutMs)
+      .describe('Suspicion timeout for a gateway whose port refuses connections.'),
+    discovery: z
+      .strictObject({
+        mdns: z.boolean().default(false).describe('Use multicast DNS, as `_lattice-gw._tcp`.'),
+        mdnsInterface: z.string().min(1).optional().describe('Address of the interface for multicast DNS.'),
+        seeds: z.array(z.strictObject(place)).max(64).default([]).describe('Gossip addresses to contact.'),
+      })
+      .prefault({})
+      .describe('Discovery of gateways outside the cluster; it adds no members.'),
+  })
+  .refine(({ probePeriodMs, pingTimeoutMs }) => pingTimeoutMs * 2 <= probePeriodMs, {
+    message: 'at most half of probePeriodMs, so that others have time to help',
+    path: ['pingTimeoutMs'],
+  });
+export type MembershipConfig = z.output<typeof membershipConfigSchema>;

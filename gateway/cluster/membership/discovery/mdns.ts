@@ -1,0 +1,106 @@
+import { createHash } from 'node:crypto';
+import Bonjour, { type Browser, type Service } from 'bonjour-service';
+import { messageOf } from '../../../../core/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
+
+/** `_lattice-gw._tcp` (RFC 6763, section 4). */
+const TYPE = 'lattice-gw';
+/** Looked anew, and what was gathered meanwhile forgotten: whoever floods the network fills nothing up. */
+const LOOK_EVERY_MS = 60_000;
+const LABEL_CHARS_MAX = 40;
+const PORT_MAX = 65_535;
+
+export interface MdnsOptions {
+  own: { site: string; name: string };
+  /** Where this gateway can be connected to, host:port; without one it only looks for others. */
+  address: string | undefined;
+  /** Address of the network interface; the system's choice when left out. */
+  interface?: string;
+  clock: Clock;
+  onFound: (found: { name: string; address: string }, source: string) => void;
+  onError: (reason: string) => void;
+}
+
+/**
+ * Finds the gateways of the site in the local network by multicast DNS, and lets them find this one. Nothing that is heard is
+ * authentic: it is shown to an operator and no more.
+ */
+export class MdnsDiscovery {
+  readonly #options: MdnsOptions;
+  #bonjour: Bonjour | undefined;
+  #browser: Browser | undefined;
+  #looking: Timer | undefined;
+  /** When an error was told last. */
+  #toldMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: MdnsOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    if (this.#bonjour !== undefined) return;
+    const { own, address, clock, onError, interface: networkInterface } = this.#options;
+    const tell = (error: unknown): void => {
+      const nowMs = clock.monotonicMs();
+      if (nowMs - this.#toldMs < LOOK_EVERY_MS) return;
+      this.#toldMs = nowMs;
+      onError(messageOf(error));
+    };
+    const options = networkInterface === undefined ? {} : { interface: networkInterface };
+    const bonjour = new Bonjour(options as ConstructorParameters<typeof Bonjour>[0], tell);
+    keepUp(bonjour, tell);
+    this.#bonjour = bonjour;
+    const port = Number(address?.slice(address.lastIndexOf(':') + 1));
+    if (address !== undefined && port > 0 && port <= PORT_MAX) {
+      // A name that another machine has too is told by the text, so none has to be claimed first.
+      bonjour.publish({ name: labelOf(own), type: TYPE, port, txt: { ...own, address }, probe: false });
+    }
+    this.#look();
+    this.#looking = repeat(clock, LOOK_EVERY_MS, () => this.#look());
+  }
+
+  /** Tells the network that this gateway goes. Safe twice. */
+  async stop(): Promise<void> {
+    const bonjour = this.#bonjour;
+    this.#bonjour = undefined;
+    this.#looking?.cancel();
+    this.#browser?.stop();
+    if (bonjour === undefined) return;
+    await new Promise<void>((resolve) => bonjour.unpublishAll(() => resolve()));
+    await new Promise<void>((resolve) => bonjour.destroy(() => resolve()));
+  }
+
+  #look(): void {
+    this.#browser?.stop();
+    this.#browser = this.#bonjour?.find({ type: TYPE }, (service) => this.#onUp(service));
+  }
+
+  #onUp({ txt, referer }: Service): void {
+    const { own, onFound } = this.#options;
+    const { site, name, address } = (txt ?? {}) as Record<string, unknown>;
+    if (site !== own.site || name === own.name) return;
+    if (typeof name !== 'string' || typeof address !== 'string' || referer === undefined) return;
+    onFound({ name, address }, referer.address);
+  }
+}
+
+/** A label has 63 bytes at most, and names of ours may be longer. */
+function labelOf({ site, name }: { site: string; name: string }): string {
+  const hash = createHash('sha256').update(`${site}/${name}`).digest('hex').slice(0, 8);
+  return `${name.replaceAll('.', '-').slice(0, LABEL_CHARS_MAX)}-${hash}`;
+}
+
+/** Errors of its sockets, and packets of others that it trips over, come nowhere else and would end the process. */
+function keepUp(bonjour: Bonjour, tell: (error: unknown) => void): void {
+  const { mdns } = (bonjour as unknown as { server: { mdns: NodeJS.EventEmitter } }).server;
+  mdns.on('error', tell);
+  const emit = mdns.emit.bind(mdns);
+  mdns.emit = (event, ...args) => {
+    try {
+      return emit(event, ...args);
+    } catch (error) {
+      tell(error);
+      return true;
+    }
+  };
+}

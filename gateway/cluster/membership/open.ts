@@ -1,0 +1,71 @@
+import type { Logger } from 'pino';
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, repeat } from '../../../core/time/index.ts';
+import { formatAddress, parseAddress } from '../transport/index.ts';
+import type { MembershipConfig } from './config.ts';
+import { Membership } from './service.ts';
+import type { Connections } from './types.ts';
+
+/** What the gateways agree by, as far as this needs it. */
+export interface Agreed {
+  readonly transport: Connections;
+  /** Where the others reach this gateway. */
+  readonly listen: { host: string; port: number };
+  onMembers(listener: (names: string[]) => void): () => void;
+  status(): Promise<{ members: readonly { name: string; address?: string | undefined }[] }>;
+}
+
+export interface OpenMembershipOptions {
+  config: MembershipConfig;
+  own: { site: string; name: string };
+  siteKey: string;
+  agreement: Agreed;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+const LOOK_EVERY_MS = 1_000;
+
+/** Begins to watch the gateways that are agreed on. `stop` lets the others know. */
+export async function openMembership(options: OpenMembershipOptions): Promise<Membership> {
+  const { agreement, clock, random, ...rest } = options;
+  const membership = new Membership({
+    ...{ ...rest, clock, random: random.fork('membership') },
+    host: agreement.listen.host,
+    address: formatAddress(agreement.listen),
+    connections: agreement.transport,
+    follow: (tell) => follow(agreement, clock, tell),
+  });
+  await membership.start();
+  return membership;
+}
+
+/** Tells who is agreed on at once, and where each is as soon as that is known: addresses are looked up every second. */
+function follow(agreement: Agreed, clock: Clock, tell: Parameters<Follow>[0]): () => void {
+  let names: string[] = [];
+  let hosts = new Map<string, string>();
+  const look = async (): Promise<void> => {
+    const status = await agreement.status().catch(() => undefined);
+    if (status === undefined || isStopped) return;
+    const known = status.members.flatMap(({ name, address }): [string, string][] =>
+      address === undefined ? [] : [[name, parseAddress(address).host]],
+    );
+    hosts = new Map(known);
+    tell(names.map((name) => ({ name, host: hosts.get(name) })));
+  };
+  let isStopped = false;
+  const stopListening = agreement.onMembers((agreed) => {
+    names = agreed;
+    tell(names.map((name) => ({ name, host: hosts.get(name) })));
+    void look();
+  });
+  const looking = repeat(clock, LOOK_EVERY_MS, look);
+  return () => {
+    isStopped = true;
+    looking.cancel();
+    stopListening();
+  };
+}
+
+type Follow = NonNullable<ConstructorParameters<typeof Membership>[0]['follow']>;

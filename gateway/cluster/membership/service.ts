@@ -1,0 +1,238 @@
+import type { Logger } from 'pino';
+import type { ErrorCode } from '../../../core/errors/index.ts';
+import type { MembershipStatus } from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import { Carrier } from './carrier.ts';
+import type { MembershipConfig } from './config.ts';
+import { type StateChange, SWIM_DEFAULTS, Swim, type SwimEffect, type SwimEvent, type SwimNote } from './core/index.ts';
+import { Discovery } from './discovery/index.ts';
+import { UdpSocket } from './socket/udp-socket.ts';
+import type { AgreedMember, Connections } from './types.ts';
+import { membershipKey, type Refusal } from './wire/index.ts';
+
+export interface MembershipOptions {
+  config: MembershipConfig;
+  own: { site: string; name: string };
+  siteKey: string;
+  /** Where datagrams are taken unless the configuration says otherwise. */
+  host: string;
+  /** Where this gateway can be connected to, host:port, for those who look for gateways. */
+  address?: string | undefined;
+  connections: Connections;
+  /** Told who is agreed on, from the start on until it is stopped by what it returns; setMembers does the same by hand. */
+  follow?: (tell: (members: readonly AgreedMember[]) => void) => () => void;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+/** Who of the agreed gateways seems to be there: runs the machine of core/ on a socket and the connections between gateways. */
+export class Membership {
+  readonly #options: MembershipOptions;
+  readonly #swim: Swim;
+  readonly #carrier: Carrier;
+  readonly #socket: UdpSocket;
+  readonly #discovery: Discovery;
+  readonly #listeners = new Set<() => void>();
+  #isAgreed = false;
+  #timer: Timer | undefined;
+  #armedForMs = Number.POSITIVE_INFINITY;
+  #dead: ReadonlySet<string> = new Set();
+  #stops: (() => void)[] = [];
+  #state: 'new' | 'started' | 'stopped' = 'new';
+
+  constructor(options: MembershipOptions) {
+    const { config, own, siteKey, host, connections, clock, random, log } = options;
+    const { probePeriodMs, pingTimeoutMs, suspicionPeriods, refusedTimeoutMs, listen } = config;
+    this.#options = options;
+    this.#swim = new Swim({
+      ...SWIM_DEFAULTS,
+      ...{ probePeriodMs, pingTimeoutMs, suspicionPeriods, refusedTimeoutMs },
+      ...{ name: own.name, random: random.fork('swim') },
+    });
+    this.#carrier = new Carrier({
+      ...{ own: own.name, key: membershipKey(siteKey, own.site), clock, connections },
+      onMessage: (from, path, message) => this.#do({ type: 'message', from, path, message }),
+      onHere: (from, here, source) => this.#discovery.onHere(from, here, source),
+      onRefused: (refusal) => this.#tellRefused(refusal),
+      onUnresolved: (peer, unresolved, reason) =>
+        log.warn(
+          { peer, host: unresolved, reason },
+          'the address of a gateway cannot be resolved; it is probed over its connection',
+        ),
+    });
+    this.#socket = new UdpSocket({
+      listen: { host: listen.host ?? host, port: listen.port },
+      onPacket: (bytes, from) => this.#carrier.receive(bytes, from),
+      onBroken: (reason, delayMs) =>
+        log.warn({ reason, delayMs }, 'the socket of the membership broke and is opened again'),
+      ...{ clock, random: random.fork('socket') },
+    });
+    this.#discovery = new Discovery({
+      ...{ config: config.discovery, own, address: options.address, clock },
+      resolve: (name) => this.#socket.resolve(name),
+      sendHere: (to, here) => this.#carrier.sendHere(to, here),
+      onError: (reason) => log.warn({ reason }, 'gateways in the network cannot be found by multicast'),
+    });
+  }
+
+  /** Once. Rejects with PORT_TAKEN, PORT_UNUSABLE and others. */
+  async start(): Promise<void> {
+    if (this.#state !== 'new') return;
+    this.#state = 'started';
+    await this.#socket.start();
+    this.#carrier.start(this.#socket);
+    this.#discovery.start();
+    const { connections, follow } = this.#options;
+    const stop = connections.onPeerDown((name, { refused }) => {
+      if (refused) this.#do({ type: 'refused', name });
+    });
+    this.#stops.push(stop);
+    if (follow !== undefined) this.#stops.push(follow((members) => this.setMembers(members)));
+  }
+
+  /** Tells the others that this gateway goes. Safe twice. */
+  async stop(): Promise<void> {
+    if (this.#state === 'started') this.#do({ type: 'leave' });
+    this.#state = 'stopped';
+    this.#timer?.cancel();
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#carrier.stop();
+    await Promise.all([this.#discovery.stop(), this.#socket.stop()]);
+  }
+
+  /** Who is agreed on, this gateway among them as long as it is. */
+  setMembers(members: readonly AgreedMember[]): void {
+    const { own, config } = this.#options;
+    const others = members.filter(({ name }) => name !== own.name);
+    this.#isAgreed = others.length < members.length;
+    const heard = this.#isAgreed ? others : [];
+    // While this gateway starts the group tells of nobody.
+    if (members.length > 0) this.#carrier.setPeers(new Map(heard.map(({ name, host }) => [name, host])), config.peers);
+    this.#do({ type: 'members', names: members.map(({ name }) => name) });
+    this.#noteDead();
+  }
+
+  /** All agreed gateways, this one among them. */
+  members(): MembershipStatus['members'] {
+    const { own, clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const { members, incarnation } = this.#swim.status();
+    const ofOthers = members.map(({ name, state, incarnation, sinceMs, heardMs }) => ({
+      ...{ name, state, incarnation, forMs: Math.round(nowMs - sinceMs) },
+      ...(heardMs === undefined ? {} : { heardAgoMs: Math.round(nowMs - heardMs) }),
+    }));
+    return this.#isAgreed ? [{ name: own.name, state: 'alive', incarnation, forMs: 0 }, ...ofOthers] : ofOthers;
+  }
+
+  dead(): ReadonlySet<string> {
+    return this.#dead;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Where datagrams are taken, once started. */
+  get port(): number | undefined {
+    return this.#socket.port;
+  }
+
+  status(): MembershipStatus {
+    const { incarnation, localHealth, queued, queueDropped, counters } = this.#swim.status();
+    const { fromNobody, ...counted } = counters;
+    const { counts } = this.#carrier.refusals;
+    return {
+      ...(this.#socket.port === undefined ? {} : { port: this.#socket.port }),
+      ...{ incarnation, localHealth, members: this.members(), found: this.#foundGateways() },
+      counters: { ...counted, queued, queueDropped, ...this.#carrier.counters },
+      refused: { ...counts, nobody: counts.nobody + fromNobody },
+    };
+  }
+
+  #foundGateways(): MembershipStatus['found'] {
+    const { clock } = this.#options;
+    const agreed = new Set(this.members().map(({ name }) => name));
+    const nowMs = clock.monotonicMs();
+    return this.#discovery.list(agreed).map(({ seenMs, ...found }) => ({
+      ...found,
+      seenAgoMs: Math.round(nowMs - seenMs),
+    }));
+  }
+
+  #do(event: SwimEvent): void {
+    if (this.#state === 'stopped') return;
+    for (const effect of this.#swim.step(event, this.#options.clock.monotonicMs())) this.#carryOut(effect);
+    this.#arm();
+  }
+
+  /** A timer that comes too early is set again: cheaper than one for every change. */
+  #arm(): void {
+    const { clock } = this.#options;
+    const dueMs = this.#swim.nextDueMs;
+    if (this.#state !== 'started' || dueMs === Number.POSITIVE_INFINITY || this.#armedForMs <= dueMs) return;
+    this.#timer?.cancel();
+    this.#armedForMs = dueMs;
+    this.#timer = clock.setTimer(Math.max(1, dueMs - clock.monotonicMs()), () => {
+      this.#armedForMs = Number.POSITIVE_INFINITY;
+      if (this.#swim.nextDueMs <= clock.monotonicMs()) this.#do({ type: 'tick' });
+      else this.#arm();
+    });
+  }
+
+  #carryOut(effect: SwimEffect): void {
+    switch (effect.type) {
+      case 'send':
+        this.#carrier.send(effect.to, effect.path, effect.message);
+        break;
+      case 'changed':
+        this.#tellChanged(effect.change);
+        this.#noteDead();
+        break;
+      case 'note':
+        this.#tellNote(effect.note);
+        break;
+    }
+  }
+
+  #noteDead(): void {
+    const gone = this.#swim.status().members.filter(({ state }) => state === 'dead' || state === 'left');
+    const dead = new Set(gone.map(({ name }) => name));
+    if (dead.size === this.#dead.size && [...dead].every((name) => this.#dead.has(name))) return;
+    this.#dead = dead;
+    for (const listener of this.#listeners) listener();
+  }
+
+  #tellChanged(change: StateChange): void {
+    const { log } = this.#options;
+    const { name, from, to, by, incarnation } = change;
+    const details = { member: name, from, to, by, incarnation };
+    if (to === 'dead') log.warn(details, 'a gateway does not answer any more and is held for dead');
+    else if (to === 'left') log.info(details, 'a gateway has stopped');
+    else if (to === 'alive' && from !== 'suspect') log.info(details, 'a gateway is there again');
+    else log.debug(details, to === 'suspect' ? 'a gateway does not answer' : 'a gateway answers again');
+  }
+
+  #tellNote(note: SwimNote): void {
+    const { log } = this.#options;
+    switch (note.kind) {
+      case 'refuted':
+        log.info(note, 'others held this gateway for gone; it has contradicted');
+        break;
+      case 'stoodStill':
+        log.debug(note, 'this process stood still, so it concludes nothing from what it did not hear');
+        break;
+      case 'fromNobody':
+        break;
+    }
+  }
+
+  #tellRefused(refusal: Refusal): void {
+    this.#options.log.warn(
+      { code: 'MEMBERSHIP_PACKET_REFUSED' satisfies ErrorCode, ...refusal },
+      'a packet about who is alive was refused',
+    );
+  }
+}

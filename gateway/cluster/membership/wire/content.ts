@@ -1,0 +1,50 @@
+import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import { decodeMessage, encodeMessage, messageFault, type SwimMessage } from '../core/index.ts';
+
+/** What gateways tell each other about who is there. */
+export type Content =
+  | { kind: 'message'; message: SwimMessage }
+  /** Over a connection alone: where its sender takes datagrams. Who is asked says the same of itself. */
+  | { kind: 'port'; port: number; isAsking: boolean }
+  /** From one that is perhaps not agreed on (yet): where it could be connected to. */
+  | { kind: 'here'; address: string; isAsking: boolean };
+
+const KINDS = ['message', 'port', 'here'] as const satisfies readonly Content['kind'][];
+const PORT_MAX = 65_535;
+export const ADDRESS_BYTES_MAX = 262;
+const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]+):\d{1,5}$/;
+
+export function encodeContent(content: Content): Buffer {
+  const kind = KINDS.indexOf(content.kind);
+  if (content.kind === 'message') return Buffer.concat([Buffer.of(kind), encodeMessage(content.message)]);
+  const writer = new ByteWriter();
+  writer.byte(kind);
+  writer.byte(content.isAsking ? 1 : 0);
+  if (content.kind === 'port') writer.varint(content.port);
+  else writer.text(content.address);
+  return writer.written();
+}
+
+/** Throws MEMBERSHIP_MESSAGE_INVALID. */
+export function decodeContent(bytes: Buffer): Content {
+  const reader = new ByteReader(bytes, messageFault);
+  const kind = reader.oneOf(KINDS);
+  switch (kind) {
+    case 'message':
+      return { kind, message: decodeMessage(bytes.subarray(reader.at)) };
+    case 'port': {
+      const isAsking = reader.flag();
+      const port = reader.varint(PORT_MAX);
+      reader.expectEnd();
+      if (port === 0) throw messageFault('Port 0.');
+      return { kind, isAsking, port };
+    }
+    case 'here': {
+      const isAsking = reader.flag();
+      const address = reader.text(ADDRESS_BYTES_MAX);
+      reader.expectEnd();
+      if (!ADDRESS.test(address)) throw messageFault('An address that is none.');
+      return { kind, isAsking, address };
+    }
+  }
+}

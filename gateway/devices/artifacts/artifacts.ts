@@ -1,0 +1,189 @@
+import type { Registry } from 'prom-client';
+import { chunkHash, type Manifest, type Release } from '../../../core/device/artifacts/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { rendezvousOrder } from '../../../core/protocol/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { PeerId } from '../../cluster/transport/index.ts';
+import { type Artifact, Catalogue } from './catalogue.ts';
+import { ChunkFiles } from './chunk-files.ts';
+import type { ArtifactsConfig } from './config.ts';
+import { ChunkExchange, type ExchangeOptions } from './exchange.ts';
+import { Keeper, type KeeperOptions } from './keeper.ts';
+import { fillArtifactMetrics } from './metrics.ts';
+
+export interface ArtifactsOptions
+  extends Pick<ExchangeOptions, 'transport' | 'clock' | 'random' | 'log'>,
+    Pick<KeeperOptions, 'gateways' | 'lookMs'> {
+  site: string;
+  /** Name of this gateway. */
+  own: string;
+  config: ArtifactsConfig;
+  directory: string;
+  group: Pick<Coordinator, 'range' | 'transaction'>;
+}
+
+/** How the copies of an artifact are. */
+export interface CopiesReport {
+  chunks: number;
+  /** Of the chunk that has the fewest. */
+  copiesMin: number;
+  /** Chunks that each gateway has read from its disk and found whole; -1 when it did not answer. */
+  gateways: { gateway: string; whole: number }[];
+}
+
+/** The artifacts of a site at one gateway: the catalogue that all agree on, and this gateway's share of the chunks. */
+export class Artifacts {
+  readonly #options: ArtifactsOptions;
+  readonly #files: ChunkFiles;
+  readonly #catalogue: Catalogue;
+  readonly #exchange: ChunkExchange;
+  readonly #keeper: Keeper;
+  /** Many devices ask for one chunk at a time. */
+  readonly #fetching = new Map<string, Promise<Buffer | undefined>>();
+
+  static async open(options: ArtifactsOptions): Promise<Artifacts> {
+    const { directory, config } = options;
+    return new Artifacts(options, await ChunkFiles.open({ directory, bytesMax: config.bytesMax }));
+  }
+
+  private constructor(options: ArtifactsOptions, files: ChunkFiles) {
+    this.#options = options;
+    this.#files = files;
+    this.#catalogue = new Catalogue(options);
+    this.#exchange = new ChunkExchange({ ...options, files, onAsked: (chunks) => this.#keeper.noteAsked(chunks) });
+    this.#keeper = new Keeper({
+      ...{ ...options, copies: options.config.copies, catalogue: this.#catalogue, files, exchange: this.#exchange },
+      fetch: (chunk) => this.#fetch(chunk),
+    });
+  }
+
+  start(): void {
+    this.#keeper.start();
+  }
+
+  /** Before the agreement. Safe twice. */
+  async stop(): Promise<void> {
+    this.#exchange.stop();
+    await this.#keeper.stop();
+  }
+
+  list(): Promise<Artifact[]> {
+    return this.#catalogue.list();
+  }
+
+  /** The newest of the name, when no version is named. */
+  get(name: string, version?: number): Promise<Artifact | undefined> {
+    return this.#catalogue.get(name, version);
+  }
+
+  /** Those of the chunks that fewer gateways have than are to: what an upload has to bring. */
+  async lacking(chunks: readonly string[]): Promise<string[]> {
+    this.#keeper.noteAsked(chunks);
+    const { gateways, config, own } = this.#options;
+    const names = gateways();
+    const copies = new Map<string, number>(chunks.map((chunk) => [chunk, this.#files.has(chunk) ? 1 : 0]));
+    for (const gateway of names) {
+      if (gateway === own) continue;
+      const held = await this.#exchange.heldBy(gateway, chunks).catch(() => new Set<string>());
+      for (const chunk of held) copies.set(chunk, (copies.get(chunk) ?? 0) + 1);
+    }
+    const enough = Math.min(config.copies, names.length);
+    return chunks.filter((chunk) => (copies.get(chunk) ?? 0) < enough);
+  }
+
+  /**
+   * Keeps a chunk at the gateways that are to hold it, or at the next best; resolves with how many have it on their disks by then. Rejects
+   * when none has: with ARTIFACT_INVALID, ARTIFACT_STORE_FULL and as the disk does.
+   */
+  async put(chunk: string, bytes: Uint8Array): Promise<{ copies: number }> {
+    const { own, gateways, config } = this.#options;
+    if (chunkHash(bytes) !== chunk) throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+    let copies = 0;
+    let fault: unknown = new LatticeError('ARTIFACT_STORE_FULL', 'No gateway took the chunk.');
+    for (const gateway of rendezvousOrder(chunk, gateways())) {
+      if (copies === config.copies) break;
+      try {
+        if (gateway === own) await this.#files.write(chunk, bytes);
+        else await this.#exchange.give(gateway, chunk, bytes);
+        copies++;
+      } catch (error) {
+        fault = error;
+      }
+    }
+    if (copies === 0) throw fault;
+    return { copies };
+  }
+
+  /** From this gateway's disk or from another's; undefined when nobody that can be reached has it. */
+  async read(chunk: string): Promise<Buffer | undefined> {
+    return (await this.#files.read(chunk)) ?? this.#fetch(chunk);
+  }
+
+  /** Rejects as `Catalogue.publish`, and with ARTIFACT_INVALID while chunks are lacking altogether. */
+  async publish(release: Release): Promise<void> {
+    const lacking = await this.lacking(release.chunks);
+    for (const chunk of lacking) {
+      if (this.#files.has(chunk) || (await this.#holders(chunk)).length > 0) continue;
+      throw new LatticeError('ARTIFACT_INVALID', `No gateway has the chunk ${chunk}.`);
+    }
+    await this.#catalogue.publish(release, this.#options.clock.wallMs());
+  }
+
+  /** False when there is none. Its chunks go after an hour, unless others have them in common. */
+  remove({ name, version }: Pick<Manifest, 'name' | 'version'>): Promise<boolean> {
+    return this.#catalogue.remove(name, version);
+  }
+
+  /** Has every gateway read its chunks of the artifact again. What is damaged is copied anew. */
+  async check({ release }: Artifact): Promise<CopiesReport> {
+    const { own, gateways } = this.#options;
+    const chunks = [...new Set(release.chunks)];
+    const copies = new Map(chunks.map((chunk) => [chunk, 0]));
+    const told: CopiesReport['gateways'] = [];
+    for (const gateway of [...gateways()].sort()) {
+      const whole = gateway === own ? this.#readAll(chunks) : this.#exchange.heldBy(gateway, chunks, { isRead: true });
+      const held = await whole.catch(() => undefined);
+      told.push({ gateway, whole: held?.size ?? -1 });
+      for (const chunk of held ?? []) copies.set(chunk, (copies.get(chunk) ?? 0) + 1);
+    }
+    return { chunks: chunks.length, copiesMin: Math.min(...copies.values()), gateways: told };
+  }
+
+  fillMetrics(registry: Registry): void {
+    fillArtifactMetrics(registry, this.#files, this.#keeper);
+  }
+
+  async #readAll(chunks: readonly string[]): Promise<Set<string>> {
+    const whole = new Set<string>();
+    for (const chunk of chunks) if ((await this.#files.read(chunk)) !== undefined) whole.add(chunk);
+    return whole;
+  }
+
+  #fetch(chunk: string): Promise<Buffer | undefined> {
+    const underWay = this.#fetching.get(chunk) ?? this.#fetchAnew(chunk).finally(() => this.#fetching.delete(chunk));
+    this.#fetching.set(chunk, underWay);
+    return underWay;
+  }
+
+  async #fetchAnew(chunk: string): Promise<Buffer | undefined> {
+    for (const peer of this.#inOrder(chunk)) {
+      const bytes = await this.#exchange.fetch(peer, chunk).catch(() => undefined);
+      if (bytes !== undefined) return bytes;
+    }
+    return undefined;
+  }
+
+  async #holders(chunk: string): Promise<PeerId[]> {
+    const asked = this.#inOrder(chunk).map(async (peer) => {
+      const held = await this.#exchange.heldBy(peer, [chunk]).catch(() => new Set<string>());
+      return held.has(chunk) ? [peer] : [];
+    });
+    return (await Promise.all(asked)).flat();
+  }
+
+  /** Those that are likely to have it first, other sites last. */
+  #inOrder(chunk: string): PeerId[] {
+    const peers = rendezvousOrder(chunk, this.#exchange.peersUp());
+    return [...peers.filter((peer) => !peer.includes('/')), ...peers.filter((peer) => peer.includes('/'))];
+  }
+}

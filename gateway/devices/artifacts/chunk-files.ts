@@ -1,0 +1,118 @@
+import { open, readdir, readFile, rename, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { chunkHash } from '../../../core/device/artifacts/index.ts';
+import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
+
+const CHUNK_NAME = /^[0-9a-f]{64}$/;
+
+export interface ChunkFilesOptions {
+  directory: string;
+  /** At the bound new chunks are refused: what is there may be the last copy. */
+  bytesMax: number;
+}
+
+/** The chunks that one gateway holds, each a file named by its hash. */
+export class ChunkFiles {
+  readonly #options: ChunkFilesOptions;
+  readonly #sizes: Map<string, number>;
+  readonly #writing = new Map<string, Promise<void>>();
+  #bytes: number;
+  readonly counters = { written: 0, damaged: 0, refusedFull: 0 };
+
+  private constructor(options: ChunkFilesOptions, sizes: Map<string, number>) {
+    this.#options = options;
+    this.#sizes = sizes;
+    this.#bytes = [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  static async open(options: ChunkFilesOptions): Promise<ChunkFiles> {
+    const { directory } = options;
+    await makePrivateDirectory(directory);
+    const sizes = new Map<string, number>();
+    for (const name of await readdir(directory)) {
+      // What a power cut left half written.
+      if (name.endsWith('.tmp')) await removeIfThere(join(directory, name));
+      else if (CHUNK_NAME.test(name)) sizes.set(name, (await stat(join(directory, name))).size);
+    }
+    return new ChunkFiles(options, sizes);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get count(): number {
+    return this.#sizes.size;
+  }
+
+  has(chunk: string): boolean {
+    return this.#sizes.has(chunk);
+  }
+
+  names(): string[] {
+    return [...this.#sizes.keys()];
+  }
+
+  /** Undefined for a chunk that is not held. One that is damaged is not held any more, and counted. */
+  async read(chunk: string): Promise<Buffer | undefined> {
+    if (!this.has(chunk)) return undefined;
+    let bytes: Buffer | undefined;
+    try {
+      bytes = await readFile(this.#pathOf(chunk));
+    } catch (error) {
+      if (errnoOf(error) !== 'ENOENT' && errnoOf(error) !== 'EIO') throw error;
+    }
+    if (bytes !== undefined && chunkHash(bytes) === chunk) return bytes;
+    // It may have been removed meanwhile.
+    if (this.has(chunk)) this.counters.damaged++;
+    await this.remove(chunk);
+    return undefined;
+  }
+
+  /** Resolves once it would be found again after a power cut. Rejects with ARTIFACT_INVALID, ARTIFACT_STORE_FULL and as the disk does. */
+  async write(chunk: string, bytes: Uint8Array): Promise<void> {
+    if (chunkHash(bytes) !== chunk) throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+    if (this.has(chunk)) return;
+    const underWay = this.#writing.get(chunk) ?? this.#write(chunk, bytes).finally(() => this.#writing.delete(chunk));
+    this.#writing.set(chunk, underWay);
+    await underWay;
+  }
+
+  async remove(chunk: string): Promise<void> {
+    this.#bytes -= this.#sizes.get(chunk) ?? 0;
+    this.#sizes.delete(chunk);
+    await removeIfThere(this.#pathOf(chunk));
+  }
+
+  async #write(chunk: string, bytes: Uint8Array): Promise<void> {
+    const { directory, bytesMax } = this.#options;
+    if (this.#bytes + bytes.length > bytesMax) {
+      this.counters.refusedFull++;
+      throw new LatticeError('ARTIFACT_STORE_FULL', `${this.#bytes} of ${bytesMax} bytes are in use.`);
+    }
+    this.#bytes += bytes.length;
+    const path = this.#pathOf(chunk);
+    try {
+      const file = await open(`${path}.tmp`, 'w', 0o600);
+      try {
+        await file.writeFile(bytes);
+        await file.datasync();
+      } finally {
+        await file.close();
+      }
+      await rename(`${path}.tmp`, path);
+      await syncDirectory(directory);
+    } catch (error) {
+      this.#bytes -= bytes.length;
+      await removeIfThere(`${path}.tmp`).catch(() => {});
+      throw error;
+    }
+    this.#sizes.set(chunk, bytes.length);
+    this.counters.written++;
+  }
+
+  #pathOf(chunk: string): string {
+    return join(this.#options.directory, chunk);
+  }
+}

@@ -1,0 +1,156 @@
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import { CHUNK_BYTES, chunkHash, hashSchema } from '../../../core/device/artifacts/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { ARTIFACT_CHANNELS, type PeerId, type Transport } from '../../cluster/transport/index.ts';
+import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
+import type { ChunkFiles } from './chunk-files.ts';
+import { Lanes } from './lanes.ts';
+
+/* How gateways hand each other chunks. Questions are calls; the bytes come as streams, which leave room for the frames between them. */
+
+const CHANNEL = ARTIFACT_CHANNELS.chunks;
+/** Of one question. */
+export const ASKED_MAX = 512;
+const ASK_TIMEOUT_MS = 10_000;
+const SEND_TIMEOUT_MS = 30_000;
+/** A connection takes four streams at a time, and others need it too. */
+const LANES_MAX = 2;
+
+/** Which of the chunks the other has; with `isRead`, after it has read them again. */
+const heldMethod = defineMethod({
+  name: 'artifact.held',
+  request: z.object({ chunks: z.array(hashSchema).max(ASKED_MAX), isRead: z.boolean() }),
+  reply: z.object({ held: z.array(z.boolean()) }),
+});
+/** Has the other send a chunk, before it answers; false when it has none. */
+const sendMethod = defineMethod({
+  name: 'artifact.send',
+  request: z.object({ chunk: hashSchema }),
+  reply: z.object({ isSent: z.boolean() }),
+});
+const metaSchema = z.object({ chunk: hashSchema, purpose: z.enum(['keep', 'answer']) });
+
+export interface ExchangeOptions {
+  transport: Transport;
+  files: ChunkFiles;
+  /** Told which chunks others ask for. */
+  onAsked: (chunks: readonly string[]) => void;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+export class ChunkExchange {
+  readonly #options: ExchangeOptions;
+  readonly #rpc: Rpc;
+  readonly #lanes = new Lanes(LANES_MAX);
+  /** By peer and chunk. */
+  readonly #awaited = new Map<string, (bytes: Buffer) => void>();
+  readonly #stops: (() => void)[];
+
+  constructor(options: ExchangeOptions) {
+    this.#options = options;
+    const { transport, files, onAsked } = options;
+    this.#rpc = new Rpc({ ...options, channel: ARTIFACT_CHANNELS.calls });
+    this.#stops = [
+      transport.onStream(CHANNEL, (peer, meta, chunks) => this.#take(peer, meta, chunks)),
+      this.#rpc.handle(heldMethod, async ({ chunks, isRead }) => {
+        onAsked(chunks);
+        const held: boolean[] = [];
+        for (const chunk of chunks) held.push(isRead ? (await files.read(chunk)) !== undefined : files.has(chunk));
+        return { held };
+      }),
+      this.#rpc.handle(sendMethod, async ({ chunk }, { peer }) => ({ isSent: await this.#send(peer, chunk) })),
+      () => this.#rpc.stop(),
+    ];
+  }
+
+  /** Safe twice. */
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** Those that are connected, of this site and others. */
+  peersUp(): PeerId[] {
+    return this.#options.transport.peers().flatMap(({ id, isUp }) => (isUp ? [id] : []));
+  }
+
+  /** Those of the chunks that a gateway has. Rejects as calls do. */
+  async heldBy(peer: PeerId, chunks: readonly string[], { isRead = false } = {}): Promise<Set<string>> {
+    const all = new Set<string>();
+    for (let at = 0; at < chunks.length; at += ASKED_MAX) {
+      const asked = chunks.slice(at, at + ASKED_MAX);
+      const { held } = await this.#rpc.call(
+        peer,
+        heldMethod,
+        { chunks: asked, isRead },
+        { deadlineMs: ASK_TIMEOUT_MS },
+      );
+      asked.forEach((chunk, index) => {
+        if (held[index]) all.add(chunk);
+      });
+    }
+    return all;
+  }
+
+  /** Resolves once the other has it on its disk. */
+  async give(peer: PeerId, chunk: string, bytes: Uint8Array): Promise<void> {
+    const { transport } = this.#options;
+    const meta = Buffer.from(JSON.stringify({ chunk, purpose: 'keep' }));
+    await this.#lanes.run(peer, () => transport.sendStream(peer, CHANNEL, meta, [bytes]));
+  }
+
+  /** Undefined when the other does not have it. Rejects as calls do. */
+  async fetch(peer: PeerId, chunk: string): Promise<Buffer | undefined> {
+    const place = `${peer} ${chunk}`;
+    let bytes: Buffer | undefined;
+    this.#awaited.set(place, (come) => {
+      bytes = come;
+    });
+    try {
+      const { isSent } = await this.#rpc.call(peer, sendMethod, { chunk }, { deadlineMs: SEND_TIMEOUT_MS });
+      return isSent ? bytes : undefined;
+    } finally {
+      this.#awaited.delete(place);
+    }
+  }
+
+  async #send(peer: PeerId, chunk: string): Promise<boolean> {
+    const { transport, files } = this.#options;
+    return this.#lanes.run(peer, async () => {
+      const bytes = await files.read(chunk);
+      if (bytes === undefined) return false;
+      const meta = Buffer.from(JSON.stringify({ chunk, purpose: 'answer' }));
+      await transport.sendStream(peer, CHANNEL, meta, [bytes]);
+      return true;
+    });
+  }
+
+  async #take(peer: PeerId, meta: Buffer, chunks: AsyncIterable<Buffer>): Promise<void> {
+    const { chunk, purpose } = metaSchema.parse(JSON.parse(meta.toString('utf8')));
+    const bytes = await collected(chunks);
+    if (purpose === 'answer') {
+      if (chunkHash(bytes) !== chunk)
+        throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+      this.#awaited.get(`${peer} ${chunk}`)?.(bytes);
+      return;
+    }
+    // Gateways of other sites have their names with a slash: they may ask, and leave nothing here.
+    if (peer.includes('/')) throw new LatticeError('ARTIFACT_INVALID', 'Chunks of other sites are fetched, not left.');
+    await this.#options.files.write(chunk, bytes);
+  }
+}
+
+async function collected(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of chunks) {
+    bytes += part.length;
+    if (bytes > CHUNK_BYTES) throw new LatticeError('ARTIFACT_INVALID', `A chunk has ${CHUNK_BYTES} bytes at most.`);
+    parts.push(part);
+  }
+  return Buffer.concat(parts);
+}

@@ -1,0 +1,170 @@
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import { type LedgerAuthor, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import {
+  type Compare,
+  type Coordinator,
+  type KeyValue,
+  retrying,
+  type WatchEvent,
+} from '../../cluster/coordination/index.ts';
+import { readCommitted, unlocked } from '../../cluster/transactions/index.ts';
+import { checkDevices, type Desired, desiredIn, SET_DESIRED, type Settings, succession } from './desired.ts';
+import { desiredKey, desiredPrefix } from './keys.ts';
+
+export interface FleetOptions {
+  site: string;
+  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
+  clock: Clock;
+  random: Random;
+  /** How long a change waits for others that hold the device, ms. Default 15,000. */
+  changeTimeoutMs?: number;
+}
+
+/** The desired state of a device as of some revision; undefined when it has none (any more). */
+export interface DesiredEvent {
+  device: string;
+  desired: Desired | undefined;
+}
+
+export interface Change {
+  device: string;
+  /** See DeviceChange; or made of what is desired at the moment of the change, which may be asked several times. */
+  settings: Settings | ((desired: Desired | undefined) => Settings);
+  /** An object takes the place of what was there, instead of being merged into it. */
+  isWhole?: boolean;
+}
+
+const CHANGE_TIMEOUT_MS = 15_000;
+const HELD_RETRY_MS = 100;
+
+/** The desired state of the devices of one site, as its gateways agree on it. Every change is an entry of the ledger. */
+export class Fleet {
+  readonly #options: FleetOptions;
+
+  constructor(options: FleetOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined for a device that nothing was ever asked of. */
+  async getDesired(device: string): Promise<Desired | undefined> {
+    const { site, group } = this.#options;
+    return desiredIn(await group.get(desiredKey(site, device)));
+  }
+
+  /**
+   * Changes settings of devices, of all or of none, as one entry of the ledger. Gives what is desired of each then, in their order; where
+   * nothing is to be changed, nothing is entered.
+   *
+   * With `guard` it is only made while these comparisons hold, and else rejects with FENCED.
+   *
+   * Rejects with COORDINATION_REJECTED when a name or the settings do not fit, or the author is none of the ledger;
+   * TRANSACTION_IN_DOUBT when a change over several sites holds a device for too long; else as the ledger does, and with what a
+   * `settings` throws. After COORDINATION_TIMEOUT the change may have been made.
+   */
+  async change(
+    author: LedgerAuthor,
+    changes: readonly Change[],
+    { by, guard = [] }: { by?: string; guard?: readonly Compare[] } = {},
+  ): Promise<(Desired | undefined)[]> {
+    const { site, group, clock, changeTimeoutMs = CHANGE_TIMEOUT_MS } = this.#options;
+    checkDevices(changes.map(({ device }) => device));
+    const keys = changes.map(({ device }) => desiredKey(site, device));
+    const deadlineMs = clock.monotonicMs() + changeTimeoutMs;
+    for (;;) {
+      const found = await this.#unheld(keys, deadlineMs);
+      const planned = changes.map(({ device, settings, isWhole }, at) => {
+        const before = desiredIn(found[at]);
+        const patch = typeof settings === 'function' ? settings(before) : settings;
+        const after = succession(before, patch, { nowMs: clock.wallMs(), isWhole });
+        return { device, patch, after, isNew: after !== before, key: keys[at] as string, found: found[at] };
+      });
+      const made = planned.filter(({ isNew }) => isNew);
+      if (made.length === 0) return planned.map(({ after }) => after);
+      const details = {
+        changes: made.map(({ device, patch, after }) => ({ site, device, settings: patch, version: after!.version })),
+        ...(by === undefined ? {} : { by }),
+      };
+      const appendTimeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
+      const { succeeded } = await ledgeredTransaction(
+        { group, clock, author, appendTimeoutMs },
+        { act: SET_DESIRED, details },
+        {
+          compare: [
+            ...guard,
+            ...made.map(({ key, found: one }) => unchanged(key, one)),
+            ...unlocked(made.map(({ key }) => key)),
+          ],
+          operations: made.map(({ key, after }) => ({ op: 'put', key, value: JSON.stringify(after) })),
+        },
+      );
+      if (succeeded) return planned.map(({ after }) => after);
+      if (guard.length > 0) await checkGuard(group, guard);
+      if (clock.monotonicMs() >= deadlineMs) {
+        const names = changes.map(({ device }) => device).join(', ');
+        throw new LatticeError('COORDINATION_TIMEOUT', `Others changed ${names} all the time; nothing was set.`);
+      }
+    }
+  }
+
+  /** What is desired of each device, and then each change, in order for one device. Ends when the signal aborts. */
+  async *watchDesired(signal: AbortSignal): AsyncGenerator<DesiredEvent, void, void> {
+    const { site, group } = this.#options;
+    const range = { prefix: desiredPrefix(site) };
+    const seen = new Map<string, number>();
+    while (!signal.aborted) {
+      try {
+        const { keyValues, revision } = await retrying(this.#options, signal, () => group.range(range, { signal }));
+        for (const found of keyValues) {
+          if (seen.get(found.key) !== found.modRevision) yield this.#note(seen, { type: 'put', keyValue: found });
+        }
+        const there = new Set(keyValues.map(({ key }) => key));
+        for (const key of seen.keys()) {
+          if (!there.has(key)) yield this.#note(seen, { type: 'delete', key, revision });
+        }
+        for await (const { events } of group.watch(range, { fromRevision: revision + 1, signal })) {
+          for (const event of events) yield this.#note(seen, event);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        // Compacted while the watch was away: what has changed is read above.
+        if (codeOf(error) !== 'REVISION_COMPACTED') throw error;
+      }
+    }
+  }
+
+  #note(seen: Map<string, number>, event: WatchEvent): DesiredEvent {
+    const key = event.type === 'put' ? event.keyValue.key : event.key;
+    const device = key.slice(desiredPrefix(this.#options.site).length);
+    if (event.type === 'put') {
+      seen.set(key, event.keyValue.modRevision);
+      return { device, desired: desiredIn(event.keyValue) };
+    }
+    seen.delete(key);
+    return { device, desired: undefined };
+  }
+
+  /** What stands at the keys once no change over several sites holds them. */
+  async #unheld(keys: string[], deadlineMs: number): Promise<(KeyValue | undefined)[]> {
+    const { group, clock } = this.#options;
+    for (;;) {
+      try {
+        return await readCommitted(group, keys, { timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()) });
+      } catch (error) {
+        if (codeOf(error) !== 'TRANSACTION_IN_DOUBT' || clock.monotonicMs() >= deadlineMs) throw error;
+        await delay(clock, HELD_RETRY_MS);
+      }
+    }
+  }
+}
+
+async function checkGuard(group: Pick<Coordinator, 'transaction'>, guard: readonly Compare[]): Promise<void> {
+  const { succeeded } = await group.transaction({ compare: [...guard], success: [], failure: [] });
+  if (!succeeded) throw new LatticeError('FENCED', 'What the change was to be made for is not so any more.');
+}
+
+/** Holds while nobody has written there since it was read. */
+export function unchanged(key: string, found: KeyValue | undefined): Compare {
+  return { key, target: 'modRevision', op: '=', value: found?.modRevision ?? 0 };
+}

@@ -1,0 +1,76 @@
+import { type DeviceMeta, deviceMetaSchema, isProbe, type MetricValue } from '../../../core/protocol/index.ts';
+import type { SharedState } from '../../cluster/crdt/index.ts';
+import type { DeviceEntry } from '../registry/index.ts';
+import { AVAILABILITY_LEAF, DEVICES, META_LEAF, metricLeaf, metricOf, SEEN_LEAF } from './places.ts';
+
+type Doc = ReturnType<SharedState['state']['doc']> & object;
+
+/** The devices of the whole fleet, as this gateway knows them by the shared state: its own, and those of all other gateways. */
+export class SharedDevices {
+  readonly #state: SharedState['state'];
+
+  constructor(state: SharedState['state']) {
+    this.#state = state;
+  }
+
+  /** In the order of their keys. */
+  *entries(): Generator<DeviceEntry> {
+    const docs = [...this.#state.docs(DEVICES)].sort((one, other) => (one.key < other.key ? -1 : 1));
+    for (const doc of docs) {
+      const entry = entryOf(doc);
+      if (entry !== undefined && !isProbe(entry.device)) yield entry;
+    }
+  }
+
+  /** The newest value of a metric, of each device that has any; in no order that means anything. */
+  *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
+    for (const doc of this.#state.docs(DEVICES)) {
+      const value = doc.leaf(metricLeaf(metric))?.value;
+      const { site, device } = nameOf(doc);
+      if (isMetricValue(value) && !isProbe(device)) yield { site, device, value, seenMs: seenMsOf(doc) };
+    }
+  }
+
+  get(site: string, device: string): DeviceEntry | undefined {
+    const doc = this.#state.doc(DEVICES, `${site}/${device}`);
+    return doc && entryOf(doc);
+  }
+}
+
+function entryOf(doc: Doc): DeviceEntry | undefined {
+  const metrics: DeviceEntry['metrics'] = {};
+  let isThere = false;
+  for (const { leaf, value } of doc.leaves()) {
+    if (value === undefined) continue;
+    isThere = true;
+    const metric = metricOf(leaf);
+    if (metric !== undefined && (value === null || isMetricValue(value))) metrics[metric] = value;
+  }
+  if (!isThere) return undefined;
+  const availability = doc.leaf(AVAILABILITY_LEAF)?.value;
+  return {
+    ...nameOf(doc),
+    availability: availability === 'online' || availability === 'offline' ? availability : undefined,
+    meta: metaOf(doc.leaf(META_LEAF)?.value),
+    lastSeenMs: seenMsOf(doc),
+    metrics,
+  };
+}
+
+function nameOf({ key }: Doc): { site: string; device: string } {
+  const slash = key.indexOf('/');
+  return { site: key.slice(0, slash), device: key.slice(slash + 1) };
+}
+
+function seenMsOf(doc: Doc): number | undefined {
+  const seenMs = doc.leaf(SEEN_LEAF)?.value;
+  return typeof seenMs === 'number' ? seenMs : undefined;
+}
+
+function metaOf(value: unknown): DeviceMeta | undefined {
+  return value === undefined ? undefined : deviceMetaSchema.safeParse(value).data;
+}
+
+function isMetricValue(value: unknown): value is MetricValue {
+  return typeof value === 'number' || typeof value === 'boolean' || typeof value === 'string';
+}

@@ -1,0 +1,212 @@
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { messageOf } from '../../../core/errors/index.ts';
+import { type DeviceMeta, deviceKey, type StateStatus, type Values } from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, HlcClock } from '../../../core/time/index.ts';
+import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
+import type { StateConfig } from './config.ts';
+import { SharedDevices } from './devices.ts';
+import { GatewayLink } from './gateway-link.ts';
+import { LastValues } from './last-values.ts';
+import { AVAILABILITY_LEAF, DEVICES, META_LEAF } from './places.ts';
+import type { SiteLink } from './site-link.ts';
+
+export interface FleetStateOptions {
+  config: StateConfig;
+  site: string;
+  /** Name of this gateway. */
+  name: string;
+  dataDir: string;
+  /** Undefined where it agrees with nobody: then the state is its own. */
+  agreement: Agreement | undefined;
+  /** The other sites, and how they are reached. */
+  otherSites: readonly string[];
+  siteLink: SiteLink | undefined;
+  clock: Clock;
+  /** The time of the mesh; as for the transport's stamps. */
+  stamps: { clock: Pick<Clock, 'wallMs' | 'monotonicMs'>; uncertaintyMs: () => number };
+  random: Random;
+  log: Logger;
+}
+
+const TOLD_INTERVAL_MS = 60_000;
+
+/** What the gateways know together of their fleet, at one of them. */
+export class FleetState {
+  readonly shared: SharedState;
+  readonly devices: SharedDevices;
+  readonly #options: FleetStateOptions;
+  readonly #lastValues: LastValues;
+  readonly #link: GatewayLink | undefined;
+  readonly #stops: (() => void)[] = [];
+  #members: string[] = [];
+  #isLeader = false;
+  #stopHearingSites: (() => void) | undefined;
+  #toldFullMs = Number.NEGATIVE_INFINITY;
+
+  private constructor(options: FleetStateOptions, shared: SharedState, link: GatewayLink | undefined) {
+    this.#options = options;
+    this.shared = shared;
+    this.#link = link;
+    this.devices = new SharedDevices(shared.state);
+    this.#lastValues = new LastValues({
+      clock: options.clock,
+      intervalMs: options.config.lastValueIntervalMs,
+      write: (place, value) => shared.write(place, value),
+      onRefused: (error) => this.#noteFull(error),
+    });
+  }
+
+  /** Rejects when the disk cannot be used at all. */
+  static async open(options: FleetStateOptions): Promise<FleetState> {
+    const { config, site, name, dataDir, agreement, siteLink, clock, stamps, random, log } = options;
+    const transport = agreement?.transport;
+    let members: string[] = [name];
+    let opened: FleetState | undefined;
+    const link =
+      transport &&
+      new GatewayLink({
+        ...{ transport, log },
+        onMessage: (from, message) => opened?.shared.receive(from, message),
+        onRefused: (_from, reason) => opened?.shared.noteRefused(reason),
+      });
+    const shared = await SharedState.open({
+      ...{ site, name, clock, random: random.fork('state'), log },
+      directory: join(dataDir, 'state'),
+      hlc: transport?.hlc ?? new HlcClock(stamps),
+      link: {
+        send: (to, message) => {
+          if (!to.startsWith('site/')) link?.send(to, message);
+          // What waited for the disk may come when another gateway leads by now.
+          else if (opened?.speaksForSite) siteLink?.send(to, message);
+        },
+      },
+      ...{ flushIntervalMs: config.flushIntervalMs, pullIntervalMs: config.pullIntervalMs, docsMax: config.docsMax },
+      isAgreed: (replica) => members.some((member) => replica.startsWith(`${site}/${member}~`)),
+    });
+    opened = new FleetState(options, shared, link);
+    if (agreement !== undefined) {
+      opened.#stops.push(agreement.onMembers((names) => (members = names)));
+    }
+    return opened;
+  }
+
+  /** The leader does, with other sites. */
+  get speaksForSite(): boolean {
+    return this.#isLeader;
+  }
+
+  start(): void {
+    const { agreement } = this.#options;
+    this.#link?.start();
+    this.shared.start();
+    this.#lastValues.start();
+    if (agreement === undefined) {
+      this.shared.setPeers([], []);
+      return;
+    }
+    const { transport } = agreement;
+    this.#stops.push(
+      agreement.onMembers((names) => {
+        this.#members = names;
+        this.#tellPeers();
+      }),
+      agreement.onLeadership((token) => {
+        this.#lead(token !== undefined);
+        this.#tellPeers();
+      }),
+      transport.onPeerUp(() => this.#tellPeers()),
+      transport.onPeerDown(() => this.#tellPeers()),
+    );
+  }
+
+  /** Safe twice. */
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#lead(false);
+    this.#lastValues.stop();
+    await this.shared.stop();
+    this.#link?.stop();
+  }
+
+  noteReading(site: string, device: string, values: Values, seenMs: number): void {
+    this.#lastValues.note(deviceKey(site, device), values, seenMs);
+  }
+
+  noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
+    this.#set(site, device, AVAILABILITY_LEAF, availability);
+  }
+
+  noteMeta(site: string, device: string, meta: DeviceMeta): void {
+    this.#set(site, device, META_LEAF, meta as StateValue);
+  }
+
+  /** Deletes the device's last values, availability and description on every gateway. */
+  remove(site: string, device: string): void {
+    this.#lastValues.flush();
+    const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
+    for (const { leaf } of leaves) this.#set(site, device, leaf, undefined);
+  }
+
+  status(): StateStatus {
+    const { shared } = this;
+    const { docs, entries, removals, logBytes, checkpointBytes } = shared.sizes;
+    const { refused } = shared.counters;
+    return {
+      ...{ replica: shared.state.replica, isWhole: shared.isWhole },
+      ...{ docs, entries, removals, logBytes, checkpointBytes },
+      held: shared.sync.heldCount,
+      waitsFor: shared.sync.stability.missing(),
+      peers: this.#peers().map((name) => ({ name, lag: shared.sync.lagOf(name) })),
+      // Another gateway's connection may be up before ours to it: what comes then is sent again, and no fault.
+      refused: Object.values(refused).reduce((sum, count) => sum + count, 0) - refused.unknownPeer,
+      diverged: shared.counters.diverged,
+    };
+  }
+
+  #set(site: string, device: string, leaf: string, value: StateValue | undefined): void {
+    const place: Place = { collection: DEVICES, key: `${site}/${device}`, leaf };
+    // Retained messages come again with each connection.
+    if (JSON.stringify(this.shared.state.leaf(place)?.value) === JSON.stringify(value)) return;
+    try {
+      this.shared.write(place, value);
+    } catch (error) {
+      this.#noteFull(error);
+    }
+  }
+
+  /** The leader speaks with other sites for all gateways of its own. */
+  #lead(isLeader: boolean): void {
+    this.#isLeader = isLeader;
+    this.#stopHearingSites?.();
+    this.#stopHearingSites = isLeader
+      ? this.#options.siteLink?.onMessage((from, message) => this.shared.receive(from, message))
+      : undefined;
+  }
+
+  #peers(): string[] {
+    const { name, agreement, otherSites } = this.#options;
+    const up = this.#members.filter((member) => member !== name && agreement?.transport.isUp(member) === true);
+    return this.#isLeader ? [...up, ...otherSites.map(siteName)] : up;
+  }
+
+  #tellPeers(): void {
+    const { name, otherSites } = this.#options;
+    const others = this.#members.filter((member) => member !== name);
+    // Who is not agreed on yet knows of nobody who has to know.
+    if (this.#members.length > 0) this.shared.setPeers(this.#peers(), [...others, ...otherSites.map(siteName)]);
+  }
+
+  #noteFull(error: unknown): void {
+    const { clock, log } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#toldFullMs < TOLD_INTERVAL_MS) return;
+    this.#toldFullMs = nowMs;
+    log.error(
+      { reason: messageOf(error) },
+      'the shared state does not take what devices say; readings are stored all the same',
+    );
+  }
+}

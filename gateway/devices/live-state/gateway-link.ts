@@ -1,0 +1,91 @@
+import { promisify } from 'node:util';
+import { deflateRaw } from 'node:zlib';
+import type { Logger } from 'pino';
+import { messageOf } from '../../../core/errors/index.ts';
+import { packLarge, packMessage, SYNC_BYTES_MAX, type SyncMessage, unpackMessage } from '../../cluster/crdt/index.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+
+const CHANNEL = 'state';
+/** Larger messages go as a stream, between the frames of others. */
+const FRAME_BYTES_MAX = 256 * 1024;
+const deflate = promisify(deflateRaw);
+
+export interface GatewayLinkOptions {
+  transport: Transport;
+  log: Logger;
+  onMessage: (from: string, message: SyncMessage) => void;
+  onRefused: (from: string, reason: 'invalid' | 'tooLarge') => void;
+}
+
+/** The messages of the shared state on the connections between the gateways of a site. */
+export class GatewayLink {
+  readonly #options: GatewayLinkOptions;
+  readonly #stops: (() => void)[] = [];
+  /** Peers that a large message is on its way to; a second one waits for its turn, which the next question gives it. */
+  readonly #streaming = new Set<string>();
+
+  constructor(options: GatewayLinkOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { transport } = this.#options;
+    this.#stops.push(
+      transport.onFrame(CHANNEL, (peer, bytes) => this.#take(peer, bytes)),
+      transport.onStream(CHANNEL, (peer, _meta, chunks) => this.#takeStream(peer, chunks)),
+    );
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  send(to: string, message: SyncMessage): void {
+    const { transport } = this.#options;
+    const packed = packMessage(message, FRAME_BYTES_MAX);
+    if (Buffer.isBuffer(packed)) transport.send(to, CHANNEL, packed);
+    else void this.#sendLarge(to, packed.large);
+  }
+
+  async #sendLarge(to: string, bytes: Buffer): Promise<void> {
+    if (this.#streaming.has(to)) return;
+    this.#streaming.add(to);
+    const { transport, log } = this.#options;
+    try {
+      await transport.sendStream(to, CHANNEL, Buffer.alloc(0), [packLarge(await deflate(bytes, { level: 3 }))]);
+    } catch (error) {
+      log.debug(
+        { peer: to, reason: messageOf(error) },
+        'a large difference of the state was not taken; it is asked for again',
+      );
+    } finally {
+      this.#streaming.delete(to);
+    }
+  }
+
+  #take(peer: string, bytes: Buffer): void {
+    let message: SyncMessage;
+    try {
+      message = unpackMessage(bytes);
+    } catch (error) {
+      this.#options.onRefused(peer, 'invalid');
+      this.#options.log.warn({ peer, reason: messageOf(error) }, 'what a gateway sent of the state was refused');
+      return;
+    }
+    this.#options.onMessage(peer, message);
+  }
+
+  async #takeStream(peer: string, chunks: AsyncIterable<Buffer>): Promise<void> {
+    const parts: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      if (bytes > SYNC_BYTES_MAX) {
+        this.#options.onRefused(peer, 'tooLarge');
+        throw new RangeError('More of the state at once than is taken.');
+      }
+      parts.push(chunk);
+    }
+    this.#take(peer, Buffer.concat(parts));
+  }
+}

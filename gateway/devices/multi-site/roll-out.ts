@@ -1,0 +1,178 @@
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { backoffMs, type Clock, delay } from '../../../core/time/index.ts';
+import { type LedgerAuthor, type LedgerOptions, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import type { Compare } from '../../cluster/coordination/index.ts';
+import {
+  randomId,
+  readCommitted,
+  type SiteChange,
+  type SiteGroup,
+  type Transactor,
+} from '../../cluster/transactions/index.ts';
+import {
+  ASK_DESIRED,
+  type DeviceChange,
+  desiredIn,
+  desiredKey,
+  type Fleet,
+  succession,
+  unchanged,
+} from '../desired-config/index.ts';
+import { leaveNote } from './ledger-notes.ts';
+
+export interface RolledOut {
+  /** Of the transaction over several sites. */
+  id?: string;
+  devices: { site: string; device: string; version: number }[];
+  /** Sites that have not confirmed yet; the change reaches them when they can be reached. */
+  pendingSites: string[];
+}
+
+export interface RollOutOptions {
+  ownSite: string;
+  /** Of the own site, which has the ledger, in whose name the change stands there, and what is desired there. */
+  group: LedgerOptions['group'];
+  fleet: Pick<Fleet, 'change'>;
+  author: LedgerAuthor;
+  /** Who asked for it. */
+  by?: string | undefined;
+  /** Has to hold at the own site for the change to be made. */
+  guard?: readonly Compare[] | undefined;
+  sites: ReadonlyMap<string, SiteGroup>;
+  transactor: Transactor;
+  clock: Clock;
+  random: Random;
+  signal: AbortSignal;
+}
+
+/**
+ * How long a roll-out that others got in the way of is tried again. Less than a site is waited for to vote: one that cannot
+ * is no reason to try again.
+ */
+const RETRY_WITHIN_MS = 3_000;
+
+/**
+ * Changes settings of devices of several sites, for all of them or for none; what others change at the same time comes before or after,
+ * never in between. Rejects with TRANSACTION_ABORTED, TRANSACTION_IN_DOUBT or COORDINATION_REJECTED, and as the own site's ledger does.
+ *
+ * At the own site alone, change and entry of the ledger are one transaction. Over several the entry is made first, once all sites were heard: as a
+ * part of the change it would hold the ledger until the other sites have voted, and with it all that is entered there, such as shards that move.
+ * What was made each site enters itself, afterwards (see ledger-notes.ts).
+ */
+export async function rollOut(options: RollOutOptions, changes: readonly DeviceChange[]): Promise<RolledOut> {
+  const { ownSite, sites } = options;
+  const names = new Set(changes.map(({ site }) => site));
+  if (names.size === 1 && names.has(ownSite)) return atOwnSite(options, changes);
+  for (const site of names) groupOf(sites, site);
+  return overSites(options, changes);
+}
+
+async function enter({ group, author, by, clock }: RollOutOptions, changes: readonly DeviceChange[]): Promise<void> {
+  const details = {
+    changes: changes.map((change) => ({ ...change })),
+    sites: [...new Set(changes.map(({ site }) => site))],
+    ...(by === undefined ? {} : { by }),
+  };
+  await ledgeredTransaction({ group, clock, author }, { act: ASK_DESIRED, details });
+}
+
+async function atOwnSite(
+  { ownSite, fleet, author, by, guard = [] }: RollOutOptions,
+  changes: readonly DeviceChange[],
+): Promise<RolledOut> {
+  const made = await fleet.change(author, changes, { guard, ...(by === undefined ? {} : { by }) });
+  return {
+    devices: changes.map(({ device }, at) => ({ site: ownSite, device, version: made[at]?.version ?? 0 })),
+    pendingSites: [],
+  };
+}
+
+async function overSites(options: RollOutOptions, changes: readonly DeviceChange[]): Promise<RolledOut> {
+  const { transactor, clock, random, signal, ownSite, guard = [] } = options;
+  const bySite = Map.groupBy(ownSiteFirst(changes, ownSite), ({ site }) => site);
+  let retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
+  let isEntered = false;
+  for (let attempt = 0; ; attempt++) {
+    try {
+      const nowMs = clock.wallMs();
+      const planned = await Promise.all([...bySite].map(([site, devices]) => plan(options, site, devices, nowMs)));
+      const devices = planned.flatMap((one) => one.devices);
+      if (planned.every(({ change: { operations } }) => operations.length === 0)) return { devices, pendingSites: [] };
+      if (!isEntered) {
+        // Not before: a roll-out is tried every few seconds while a site is away, and would fill the ledger.
+        await enter(options, changes);
+        isEntered = true;
+        retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
+      }
+      // What the guard holds here must not wait for another site's decision.
+      const change = new Map<string, SiteChange>(guard.length > 0 ? [[ownSite, { operations: [] }]] : []);
+      for (const { site, change: one } of planned) change.set(site, one);
+      if (guard.length > 0) {
+        const { compare = [], operations } = change.get(ownSite) ?? { operations: [] };
+        change.set(ownSite, { compare: [...guard, ...compare], operations });
+      }
+      const { id, pendingSites } = await transactor.commit(change, signal);
+      return { id, pendingSites, devices };
+    } catch (error) {
+      const mayPass = codeOf(error) === 'TRANSACTION_ABORTED' && clock.monotonicMs() < retryUntilMs;
+      if (!mayPass || signal.aborted) throw error;
+      await delay(clock, backoffMs(attempt, random, { firstMs: 20, lastMs: 500 }), signal);
+    }
+  }
+}
+
+/** Reads what the devices of a site are to do now, and makes of it what they are to do then. */
+async function plan(
+  { sites, signal, ownSite, author, by, random }: RollOutOptions,
+  site: string,
+  changes: readonly DeviceChange[],
+  nowMs: number,
+): Promise<{ site: string; change: SiteChange; devices: RolledOut['devices'] }> {
+  const group = groupOf(sites, site);
+  const keys = changes.map(({ device }) => desiredKey(site, device));
+  const found = await readCommitted(group, keys, { signal }).catch((cause: unknown) => {
+    throw new LatticeError('TRANSACTION_ABORTED', `${site} cannot be read: ${messageOf(cause)}`, { cause });
+  });
+  const planned = changes.map(({ device, settings }, at) => {
+    const before = desiredIn(found[at]);
+    const after = succession(before, settings, { nowMs });
+    return {
+      site,
+      device,
+      settings,
+      version: after?.version ?? 0,
+      key: keys[at] as string,
+      after,
+      isNew: after !== before,
+    };
+  });
+  const made = planned.filter(({ isNew }) => isNew);
+  const note = {
+    from: { site: ownSite, gateway: author.name },
+    ...(by === undefined ? {} : { by }),
+    changes: made.map(({ device, settings, version }) => ({ site, device, settings, version })),
+  };
+  return {
+    site,
+    devices: planned.map(({ device, version }) => ({ site, device, version })),
+    change: {
+      compare: keys.map((key, at) => unchanged(key, found[at])),
+      operations: [
+        ...made.map(({ key, after }) => ({ op: 'put', key, value: JSON.stringify(after) }) as const),
+        ...(made.length === 0 ? [] : [leaveNote(randomId(random), note)]),
+      ],
+    },
+  };
+}
+
+/** The first site decides a two-phase commit: best the one that is nearest. */
+function ownSiteFirst(changes: readonly DeviceChange[], ownSite: string): DeviceChange[] {
+  return changes.toSorted((a, b) => Number(b.site === ownSite) - Number(a.site === ownSite));
+}
+
+function groupOf(sites: ReadonlyMap<string, SiteGroup>, site: string): SiteGroup {
+  const group = sites.get(site);
+  if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `The site ${site} is not known here.`);
+  return group;
+}

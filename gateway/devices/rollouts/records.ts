@@ -1,0 +1,125 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type {
+  CallOptions,
+  Compare,
+  Coordinator,
+  KeyValue,
+  Operation,
+  ReadOptions,
+} from '../../cluster/coordination/index.ts';
+import { unlocked } from '../../cluster/transactions/index.ts';
+import { unchanged } from '../desired-config/index.ts';
+import { FIRST_PROGRESS, type Plan, type Progress, planSchema, progressSchema } from './core/index.ts';
+
+/* Roll-outs in the coordinator of the site that decides them: what was planned, which never changes, and how far it is. */
+
+const PREFIX = 'lattice/rollouts/';
+const planKey = (id: string): string => `${PREFIX}${id}/plan`;
+const progressKey = (id: string): string => `${PREFIX}${id}/progress`;
+/** Written with every start, so that of two at once one sees the other. */
+const LAST_KEY = 'lattice/rollout-started-last';
+/** Of those that are over, the newest are kept. */
+const KEPT_MAX = 20;
+
+export type Group = Pick<Coordinator, 'range' | 'transaction'>;
+
+export interface Rollout {
+  plan: Plan;
+  progress: Progress;
+  /** Where the progress was read. */
+  found: KeyValue;
+}
+
+export const isOver = ({ phase }: Pick<Progress, 'phase'>): boolean => phase === 'done' || phase === 'halted';
+
+/** The oldest first; with `isUnderWay` only those that are not over. */
+export async function readRollouts(
+  group: Group,
+  { isUnderWay = false, ...options }: ReadOptions & { isUnderWay?: boolean } = {},
+): Promise<Rollout[]> {
+  const { keyValues } = await group.range({ prefix: PREFIX }, options);
+  const values = new Map(keyValues.map(({ key, value }) => [key, value]));
+  const all = keyValues.flatMap((found): Rollout[] => {
+    const id = found.key.endsWith('/progress') ? found.key.slice(PREFIX.length, -'/progress'.length) : undefined;
+    const planText = id === undefined ? undefined : values.get(planKey(id));
+    if (planText === undefined) return [];
+    const progress = progressSchema.safeParse(JSON.parse(found.value)).data;
+    // Plans are long.
+    if (progress === undefined || (isUnderWay && isOver(progress))) return [];
+    const plan = planSchema.safeParse(JSON.parse(planText)).data;
+    return plan === undefined ? [] : [{ plan, progress, found }];
+  });
+  return all.sort((one, other) => one.plan.startedAtMs - other.plan.startedAtMs);
+}
+
+/** Holds while nobody has written the progress since it was read. */
+export function stillSo({ found }: Rollout): Compare {
+  return unchanged(found.key, found);
+}
+
+/** The start of the last one, to be read before all of them. */
+async function lastStart(group: Group): Promise<KeyValue | undefined> {
+  return (await group.range({ key: LAST_KEY })).keyValues[0];
+}
+
+/** Throws ROLLOUT_BUSY while there is one of the program. */
+function checkNotBusy(all: readonly Rollout[], name: string): void {
+  const busy = all.find(({ plan, progress }) => plan.name === name && !isOver(progress));
+  if (busy === undefined) return;
+  throw new LatticeError('ROLLOUT_BUSY', `${busy.plan.id} is under way; halt it before another one of ${name}.`);
+}
+
+/** Rejects with ROLLOUT_BUSY while there is one of the same program. */
+export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promise<Plan> {
+  for (;;) {
+    const last = await lastStart(group);
+    const all = await readRollouts(group);
+    checkNotBusy(all, plan.name);
+    const label = `${plan.name}-${plan.version}`;
+    const ids = new Set(all.map((one) => one.plan.id));
+    let id = label;
+    for (let next = 2; ids.has(id); next++) id = `${label}-${next}`;
+    const old = all.filter(({ progress }) => isOver(progress)).slice(0, Math.max(0, all.length - KEPT_MAX));
+    const { succeeded } = await group.transaction({
+      compare: [unchanged(LAST_KEY, last)],
+      success: [
+        { op: 'put', key: LAST_KEY, value: id },
+        { op: 'put', key: planKey(id), value: JSON.stringify({ ...plan, id }) },
+        { op: 'put', key: progressKey(id), value: JSON.stringify(FIRST_PROGRESS) },
+        ...old.map((one): Operation => ({ op: 'delete', range: { prefix: `${PREFIX}${one.plan.id}/` } })),
+      ],
+      failure: [],
+    });
+    if (succeeded) return { ...plan, id };
+  }
+}
+
+/** One that is over begins again. As `saveProgress`; rejects with ROLLOUT_BUSY while there is another one of the same program. */
+export async function saveRestart(group: Group, rollout: Rollout, progress: Progress): Promise<boolean> {
+  const last = await lastStart(group);
+  checkNotBusy(await readRollouts(group), rollout.plan.name);
+  return saveProgress(group, rollout, progress, {
+    guard: [unchanged(LAST_KEY, last)],
+    beside: [{ op: 'put', key: LAST_KEY, value: rollout.plan.id }],
+  });
+}
+
+/** False when somebody was first. `guard`: what has to hold beside; `beside`: what is written with it. */
+export async function saveProgress(
+  group: Group,
+  rollout: Rollout,
+  progress: Progress,
+  {
+    guard = [],
+    beside = [],
+    ...options
+  }: CallOptions & { guard?: readonly Compare[]; beside?: readonly Operation[] } = {},
+): Promise<boolean> {
+  const { key } = rollout.found;
+  const compare = [stillSo(rollout), ...unlocked([key]), ...guard];
+  const { succeeded } = await group.transaction(
+    { compare, success: [{ op: 'put', key, value: JSON.stringify(progress) }, ...beside], failure: [] },
+    options,
+  );
+  return succeeded;
+}

@@ -1,0 +1,219 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { delay } from '../../../core/time/index.ts';
+import type { SiteChange } from '../../cluster/transactions/index.ts';
+import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
+import type { Sites } from '../multi-site/index.ts';
+import {
+  halted,
+  type Outcome,
+  type Plan,
+  type Progress,
+  planWaves,
+  resumed,
+  type Standing,
+  shuffled,
+  standings,
+  waveOf,
+} from './core/index.ts';
+import { createRollout, isOver, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
+import { RolloutRunner, type RolloutRunnerOptions } from './runner.ts';
+
+export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'addresses'> {
+  sites: Pick<Sites, 'rollOut' | 'groups' | 'transactor'>;
+  artifacts: Pick<Artifacts, 'get'>;
+  /** Of all sites, as `site/device`. */
+  devices: () => Iterable<string>;
+}
+
+export interface RolloutRequest {
+  name: string;
+  /** The newest when left out. */
+  version?: number;
+  /** `site/device`, where * stands for any characters; one without a * is taken as it is. */
+  devices: string[];
+  /** Get it first, in this order; they are among the devices. */
+  first: string[];
+  /** How many have it after each wave, but for the last. */
+  waves: { share?: number; count?: number }[];
+  failingMax: number;
+  patienceMs: number;
+}
+
+export interface WaveView {
+  devices: number;
+  updated: number;
+  failed: number;
+  away: number;
+  waiting: number;
+}
+
+export interface RolloutView extends Pick<Plan, 'id' | 'name' | 'version' | 'failingMax' | 'by' | 'startedAtMs'> {
+  phase: Progress['phase'];
+  reason?: string;
+  /** From 1. */
+  wave: number;
+  waves: WaveView[];
+  /** At most 20. */
+  failures: { device: string; reason: string }[];
+}
+
+const DEVICES_MAX = 5_000;
+const FAILURES_MAX = 20;
+/** A change over several sites may hold the progress for some seconds. */
+const HELD_RETRY_MS = 100;
+
+/** Roll-outs of releases to devices, as any gateway of the site shows and changes them, and the leader brings them forward. */
+export class Rollouts {
+  readonly #options: RolloutsOptions;
+  readonly #runner: RolloutRunner;
+
+  constructor(options: RolloutsOptions) {
+    this.#options = options;
+    const addresses = async (site: string): Promise<string[]> => {
+      const group = options.sites.groups.get(site);
+      return group === undefined ? [] : [...(await gatewayAddresses(group, site)).values()];
+    };
+    this.#runner = new RolloutRunner({ ...options, addresses });
+  }
+
+  start(): void {
+    this.#runner.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#runner.stop();
+  }
+
+  /** The newest last. */
+  async list(): Promise<RolloutView[]> {
+    return (await readRollouts(this.#options.group)).map((rollout) => this.#view(rollout));
+  }
+
+  /**
+   * Gives the release to the sites that it concerns, in one transaction over them, and begins. Rejects with ARTIFACT_UNKNOWN, ROLLOUT_BUSY,
+   * COORDINATION_REJECTED when no or too many devices fit, and as changes over sites do.
+   */
+  async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
+    const { group, artifacts, clock } = this.#options;
+    const artifact = await artifacts.get(request.name, request.version);
+    if (artifact === undefined)
+      throw new LatticeError('ARTIFACT_UNKNOWN', `There is no such release of ${request.name}.`);
+    const { name, version } = artifact.manifest;
+    const first = [...new Set(request.first)];
+    const devices = shuffled([...this.#chosen(request.devices)], {
+      ...{ first, isOffline: this.#options.isOffline, seed: `${name}@${version}` },
+    });
+    if (devices.length === 0 || devices.length > DEVICES_MAX) {
+      const why = `${devices.length} devices fit; a roll-out has 1 to ${DEVICES_MAX}.`;
+      throw new LatticeError('COORDINATION_REJECTED', why);
+    }
+    await this.#publishElsewhere(artifact.release, devices);
+    const plan = await createRollout(group, {
+      ...{ name, version, devices, by, startedAtMs: Math.round(clock.wallMs()) },
+      waves: planWaves(devices.length, [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves]),
+      ...{ failingMax: request.failingMax, patienceMs: request.patienceMs },
+    });
+    return this.#viewOf(plan.id);
+  }
+
+  /** Tells nobody else, and those that have not begun to stay as they are. Rejects with ROLLOUT_UNKNOWN. */
+  halt(id: string, by: string): Promise<RolloutView> {
+    return this.#change(
+      id,
+      ({ phase }) => phase !== 'done',
+      (progress) => halted(progress, `Halted by ${by}.`),
+    );
+  }
+
+  /**
+   * Goes on with the wave that was halted; devices that failed try again. Rejects with ROLLOUT_UNKNOWN when it is not halted, and with
+   * ROLLOUT_BUSY while another one of the same program is under way: each would take its devices from the other.
+   */
+  resume(id: string): Promise<RolloutView> {
+    return this.#change(id, ({ phase }) => phase === 'halted', resumed, saveRestart);
+  }
+
+  /** Whether one that is not over needs the artifact. */
+  async isNeeded(name: string, version: number): Promise<boolean> {
+    const all = await readRollouts(this.#options.group);
+    return all.some(({ plan, progress }) => plan.name === name && plan.version === version && !isOver(progress));
+  }
+
+  #chosen(patterns: readonly string[]): Set<string> {
+    const chosen = new Set(patterns.filter((pattern) => !pattern.includes('*')));
+    const matchers = patterns.filter((pattern) => pattern.includes('*')).map(matcherOf);
+    if (matchers.length === 0) return chosen;
+    for (const device of this.#options.devices()) {
+      if (matchers.some((matches) => matches(device))) chosen.add(device);
+    }
+    return chosen;
+  }
+
+  /** Their gateways fetch the chunks by themselves, then. */
+  async #publishElsewhere(release: Parameters<typeof planPublish>[2], devices: readonly string[]): Promise<void> {
+    const { sites, clock } = this.#options;
+    const change = new Map<string, SiteChange>();
+    for (const site of new Set(devices.map((device) => device.split('/')[0] as string))) {
+      const group = sites.groups.get(site);
+      if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `The site ${site} is not known here.`);
+      const one = await planPublish(group, site, release, clock.wallMs());
+      if (one.operations.length > 0) change.set(site, one);
+    }
+    if (change.size > 0) await sites.transactor.commit(change);
+  }
+
+  async #change(
+    id: string,
+    isPossible: (progress: Progress) => boolean,
+    change: (progress: Progress) => Progress,
+    save: typeof saveRestart = saveProgress,
+  ): Promise<RolloutView> {
+    for (;;) {
+      const rollout = (await readRollouts(this.#options.group)).find(({ plan }) => plan.id === id);
+      if (rollout === undefined) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+      if (!isPossible(rollout.progress)) {
+        throw new LatticeError('ROLLOUT_UNKNOWN', `${id} is ${rollout.progress.phase}, and cannot be changed so.`);
+      }
+      if (await save(this.#options.group, rollout, change(rollout.progress))) return this.#viewOf(id);
+      await delay(this.#options.clock, HELD_RETRY_MS);
+    }
+  }
+
+  async #viewOf(id: string): Promise<RolloutView> {
+    const rollout = (await readRollouts(this.#options.group)).find(({ plan }) => plan.id === id);
+    if (rollout !== undefined) return this.#view(rollout);
+    throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+  }
+
+  #view({ plan, progress }: Rollout): RolloutView {
+    const { outcomeOf, clock } = this.#options;
+    const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
+    const told = standings(plan, progress, outcomeAt, clock.wallMs());
+    const { id, name, version, failingMax, by, startedAtMs } = plan;
+    const failures = told.flatMap((standing, place) =>
+      standing.is === 'failed' ? [{ device: plan.devices[place] as string, reason: standing.reason }] : [],
+    );
+    return {
+      ...{ id, name, version, failingMax, by, startedAtMs },
+      ...{ phase: progress.phase, wave: progress.wave + 1 },
+      ...(progress.reason === undefined ? {} : { reason: progress.reason }),
+      waves: plan.waves.map((_, wave) => {
+        const { from, to } = waveOf(plan, wave);
+        return { devices: to - from, ...countsOf(told.slice(from, to)) };
+      }),
+      failures: failures.slice(0, FAILURES_MAX),
+    };
+  }
+}
+
+function countsOf(told: readonly Standing[]): Omit<WaveView, 'devices'> {
+  const counts = { updated: 0, failed: 0, away: 0, waiting: 0 };
+  for (const { is } of told) counts[is]++;
+  return counts;
+}
+
+function matcherOf(pattern: string): (device: string) => boolean {
+  const escaped = pattern.split('*').map((part) => part.replace(/[.\\+?^${}()|[\]]/g, '\\$&'));
+  const expression = new RegExp(`^${escaped.join('.*')}$`);
+  return (device) => expression.test(device);
+}

@@ -1,0 +1,118 @@
+import { z } from 'zod';
+import { isSame, type Json, type ShadowState } from '../../../core/protocol/index.ts';
+import { AwMap, type MvRegister, type SharedState } from '../../cluster/crdt/index.ts';
+import { type Desired, desiredOf } from '../desired-config/index.ts';
+import type { Waiting } from './view.ts';
+
+/*
+ * Where shadows lie in the shared state: a document for each device, by `site/device`.
+ *
+ *   agreed             what the gateways of its site agree on, told to everybody. Several may tell it: the greatest version counts.
+ *   waiting/{setting}  what was desired where there was no majority, a multi-value register.
+ *   reported/{setting} what the device reports, last-writer registers that the owner of the device writes.
+ */
+
+export const SHADOWS = 'shadow';
+const AGREED = 'agreed';
+const WAITING = 'waiting';
+const REPORTED = 'reported';
+
+export function isWaitingPlace(leaf: string): boolean {
+  return leaf.startsWith(`~${WAITING}`);
+}
+
+export interface Reported {
+  state: ShadowState;
+  changedMs: Record<string, number>;
+}
+
+/** What the shared state holds of shadows, at one gateway. Writes throw STATE_FULL and STATE_VALUE_INVALID. */
+export class ShadowRecords {
+  readonly #shared: Pick<SharedState, 'doc' | 'state'>;
+
+  constructor(shared: Pick<SharedState, 'doc' | 'state'>) {
+    this.#shared = shared;
+  }
+
+  /** Keys of the devices of a site that have one. */
+  *keys(site: string): Generator<string> {
+    for (const { key } of this.#shared.state.docs(SHADOWS)) if (key.startsWith(`${site}/`)) yield key;
+  }
+
+  agreed(key: string): Desired | undefined {
+    const told = this.#map(key)
+      .multiValue(AGREED)
+      .values()
+      .map(({ value }) => desiredOf(value));
+    return told.reduce((newest, one) => ((one?.version ?? 0) > (newest?.version ?? 0) ? one : newest), undefined);
+  }
+
+  /** Tells everybody, unless they know as much. */
+  noteAgreed(key: string, desired: Desired | undefined): void {
+    if (desired === undefined || desired.version <= (this.agreed(key)?.version ?? 0)) return;
+    this.#map(key)
+      .multiValue(AGREED)
+      .set(desired as unknown as Json);
+  }
+
+  waiting(key: string): ReadonlyMap<string, Waiting[]> {
+    const map = this.#map(key).map(WAITING);
+    const found = new Map<string, Waiting[]>();
+    for (const setting of map.keys()) found.set(setting, writtenAt(map.multiValue(setting)));
+    return found;
+  }
+
+  /** In place of all that is known here to wait for the setting. */
+  wait(key: string, setting: string, write: Pick<Waiting, 'value' | 'base' | 'by'>): void {
+    this.#map(key)
+      .map(WAITING)
+      .multiValue(setting)
+      .set({ ...write });
+  }
+
+  /** Takes away what waited for a setting, unless something has come that `seen` does not hold. */
+  settle(key: string, setting: string, seen: readonly Waiting[] | undefined): void {
+    const register = this.#map(key).map(WAITING).multiValue(setting);
+    const now = writtenAt(register);
+    const isKnown = (one: Waiting): boolean =>
+      (seen ?? []).some(({ gateway, atMs }) => gateway === one.gateway && atMs === one.atMs);
+    if (now.every(isKnown)) register.clear();
+  }
+
+  reported(key: string): Reported {
+    const map = this.#map(key).map(REPORTED);
+    const state: [string, Json][] = [];
+    const changedMs: [string, number][] = [];
+    for (const setting of map.keys()) {
+      const { value, stampMs } = map.register(setting);
+      if (value === undefined || stampMs === undefined) continue;
+      state.push([setting, value as Json]);
+      changedMs.push([setting, stampMs]);
+    }
+    return { state: Object.fromEntries(state), changedMs: Object.fromEntries(changedMs) };
+  }
+
+  /** Writes the settings that have changed. */
+  report(key: string, before: ShadowState, after: ShadowState): void {
+    const map = this.#map(key).map(REPORTED);
+    for (const [setting, value] of Object.entries(after)) {
+      if (!isSame(before[setting], value)) map.register(setting).set(value);
+    }
+    for (const setting of Object.keys(before)) if (!Object.hasOwn(after, setting)) map.register(setting).clear();
+  }
+
+  #map(key: string): AwMap {
+    return new AwMap(this.#shared.doc(SHADOWS, key));
+  }
+}
+
+/** What other gateways write is read with each look at a shadow: what is none of this version must not end the process. */
+const writtenSchema = z.object({ value: z.json(), base: z.number(), by: z.string() });
+
+function writtenAt(register: MvRegister): Waiting[] {
+  return register.values().flatMap(({ value, replica, stampMs }) => {
+    const written = writtenSchema.safeParse(value).data;
+    // A replica's name: site/gateway~life.
+    return written === undefined ? [] : [{ ...written, gateway: replica.replace(/~.*$/, ''), atMs: stampMs }];
+  });
+}

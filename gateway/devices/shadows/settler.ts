@@ -1,0 +1,144 @@
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
+import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { SharedState } from '../../cluster/crdt/index.ts';
+import type { Fleet } from '../desired-config/index.ts';
+import { isWaitingPlace, SHADOWS, type ShadowRecords } from './records.ts';
+import { isApart } from './shadows.ts';
+import { fateOf, openSettings } from './view.ts';
+
+const LOOK_MS = 500;
+const RETRY_MS = 1_000;
+
+export interface SettlerOptions {
+  site: string;
+  shared: Pick<SharedState, 'state' | 'isWhole'>;
+  records: ShadowRecords;
+  fleet: Pick<Fleet, 'change' | 'watchDesired'>;
+  author: LedgerAuthor;
+  /** See Agreement. */
+  onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
+  clock: Clock;
+  log: Logger;
+}
+
+/**
+ * What the leader of a site does for its devices' shadows: it tells everybody what is agreed on, and brings what was written without a majority
+ * into the agreed store, where nobody has changed the same setting meanwhile. Two leaders at once do no harm: both change by comparison.
+ */
+export class Settler {
+  readonly #options: SettlerOptions;
+  readonly #stops: (() => void)[] = [];
+  /** Devices for which something may wait, each with the state in which nothing could be done about it. */
+  readonly #waiting = new Map<string, string>();
+  #timer: Timer | undefined;
+  #leading: AbortController | undefined;
+  #following: Promise<void> = Promise.resolve();
+
+  constructor(options: SettlerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { site, shared, records, clock, onLeadership } = this.#options;
+    for (const key of records.keys(site)) if (records.waiting(key).size > 0) this.#waiting.set(key, '');
+    this.#stops.push(
+      shared.state.onChange(({ collection, key, leaf }) => {
+        if (collection !== SHADOWS || !isWaitingPlace(leaf) || !key.startsWith(`${site}/`)) return;
+        if (!this.#waiting.has(key)) this.#waiting.set(key, '');
+      }),
+      onLeadership((token) => this.#lead(token !== undefined)),
+    );
+    this.#timer = repeat(clock, LOOK_MS, () => this.#look());
+  }
+
+  /** Safe twice. */
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#timer?.cancel();
+    this.#lead(false);
+    await this.#following;
+  }
+
+  #lead(isLeader: boolean): void {
+    this.#leading?.abort();
+    this.#leading = undefined;
+    if (!isLeader) return;
+    const leading = new AbortController();
+    this.#leading = leading;
+    this.#following = Promise.all([this.#following, this.#follow(leading.signal)]).then(() => {});
+  }
+
+  /** Changes that came by other ways, such as a roll-out of another site, or whose gateway died before it had told them. */
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { site, records, fleet, clock, log } = this.#options;
+    while (!signal.aborted) {
+      try {
+        for await (const { device, desired } of fleet.watchDesired(signal)) {
+          records.noteAgreed(`${site}/${device}`, desired);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'what is desired of devices cannot be followed');
+        await delay(clock, RETRY_MS, signal);
+      }
+    }
+  }
+
+  async #look(): Promise<void> {
+    const { shared, log } = this.#options;
+    const signal = this.#leading?.signal;
+    if (signal === undefined || !shared.isWhole) return;
+    for (const [key, hopeless] of [...this.#waiting]) {
+      if (signal.aborted) return;
+      try {
+        await this.#settle(key, hopeless);
+      } catch (error) {
+        // Without a majority everything waits on, and is looked at again.
+        if (isApart(error)) return;
+        // Likewise while a change over several sites holds the device.
+        if (codeOf(error) === 'TRANSACTION_IN_DOUBT') continue;
+        this.#waiting.set(key, this.#stateOf(key));
+        log.warn(
+          { key, code: codeOf(error), reason: messageOf(error) },
+          'what is desired of a device cannot be agreed on',
+        );
+      }
+    }
+  }
+
+  async #settle(key: string, hopeless: string): Promise<void> {
+    const { site, records, fleet, author, log } = this.#options;
+    const waiting = records.waiting(key);
+    if (waiting.size === 0) {
+      this.#waiting.delete(key);
+      return;
+    }
+    if (this.#stateOf(key) === hopeless) return;
+    const device = key.slice(site.length + 1);
+    const by = [...new Set([...waiting.values()].flat().map((one) => one.by))].join(', ');
+    // Decided by what the store holds at that moment: what is known here may be older.
+    const [agreed] = await fleet.change(
+      author,
+      [{ device, settings: (desired) => openSettings(waiting, desired), isWhole: true }],
+      { by },
+    );
+    records.noteAgreed(key, agreed);
+    const isLeft = [...waiting].filter(([setting, written]) => {
+      const isConflict = fateOf(setting, written, agreed) === 'conflict';
+      if (!isConflict) records.settle(key, setting, written);
+      return isConflict;
+    });
+    if (isLeft.length === 0) return;
+    this.#waiting.set(key, this.#stateOf(key));
+    const settings = isLeft.map(([setting]) => setting);
+    log.warn({ device, settings }, 'gateways that were parted desire different things of a device; settle it');
+  }
+
+  /** Where it is the same as before, there is nothing to be done. */
+  #stateOf(key: string): string {
+    const { records } = this.#options;
+    return JSON.stringify([...records.waiting(key), records.agreed(key)?.version]);
+  }
+}

@@ -1,0 +1,112 @@
+import { meshTopic, type ShadowDocument, type ShadowKind } from '../../../core/protocol/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import type { SharedState } from '../../cluster/crdt/index.ts';
+import { SHADOWS } from './records.ts';
+import type { Shadows } from './shadows.ts';
+import { deltaMessage } from './view.ts';
+
+/** What changes together is told together. */
+const GATHER_MS = 50;
+/** A message may be lost, and a shard change its owner: what a device has not reported is told again. */
+const REMIND_MS = 60_000;
+
+export interface TellerOptions {
+  site: string;
+  shared: Pick<SharedState, 'state' | 'isWhole'>;
+  shadows: Pick<Shadows, 'get' | 'records'>;
+  /** Whether this gateway answers the device. */
+  isOwner: (site: string, device: string) => boolean;
+  isOffline: (site: string, device: string) => boolean;
+  /** QoS 1. */
+  publish: (topic: string, payload: string) => Promise<void>;
+  clock: Clock;
+}
+
+/**
+ * Tells the devices that this gateway owns what is desired of them and not reported, when either changes and when they come online; and
+ * whoever listens each change.
+ */
+export class Teller {
+  readonly #options: TellerOptions;
+  /** Devices to look at, and whether their shadows have changed. */
+  readonly #due = new Map<string, boolean>();
+  /** What devices were told last, as long as it is not reported. */
+  readonly #told = new Map<string, string>();
+  readonly #timers: Timer[] = [];
+  #stopListening: () => void = () => {};
+
+  constructor(options: TellerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { site, shared, clock } = this.#options;
+    this.#stopListening = shared.state.onChange(({ collection, key }) => {
+      if (collection === SHADOWS && key.startsWith(`${site}/`)) this.#due.set(key, true);
+    });
+    this.#timers.push(
+      repeat(clock, GATHER_MS, () => this.#tell()),
+      repeat(clock, REMIND_MS, () => this.#remind()),
+    );
+  }
+
+  stop(): void {
+    this.#stopListening();
+    for (const timer of this.#timers.splice(0)) timer.cancel();
+  }
+
+  /** The device is there, and may know of nothing. */
+  online(site: string, device: string): void {
+    if (site !== this.#options.site) return;
+    this.#told.delete(`${site}/${device}`);
+    this.#lookAt(`${site}/${device}`);
+  }
+
+  #remind(): void {
+    this.#told.clear();
+    for (const key of this.#options.shadows.records.keys(this.#options.site)) this.#lookAt(key);
+  }
+
+  #lookAt(key: string): void {
+    if (!this.#due.has(key)) this.#due.set(key, false);
+  }
+
+  #tell(): void {
+    const { site, shared, shadows, isOwner } = this.#options;
+    if (this.#due.size === 0 || !shared.isWhole) return;
+    const due = [...this.#due];
+    this.#due.clear();
+    for (const [key, isChanged] of due) {
+      const device = key.slice(site.length + 1);
+      const shadow = isOwner(site, device) ? shadows.get(site, device) : undefined;
+      if (shadow === undefined) {
+        this.#told.delete(key);
+        continue;
+      }
+      if (isChanged) this.#publish(device, 'shadow/update/documents', documentsMessage(shadow)).catch(() => {});
+      this.#tellDevice(key, device, shadow);
+    }
+  }
+
+  #tellDevice(key: string, device: string, shadow: ShadowDocument): void {
+    const { site, isOffline } = this.#options;
+    const delta = deltaMessage(shadow);
+    if (delta === undefined || isOffline(site, device)) {
+      this.#told.delete(key);
+      return;
+    }
+    const told = JSON.stringify([shadow.version, shadow.state.delta]);
+    if (this.#told.get(key) === told) return;
+    this.#told.set(key, told);
+    this.#publish(device, 'shadow/update/delta', delta).catch(() => this.#told.delete(key));
+  }
+
+  #publish(device: string, kind: ShadowKind, message: object): Promise<void> {
+    return this.#options.publish(meshTopic(this.#options.site, device, kind), JSON.stringify(message));
+  }
+}
+
+/** As AWS IoT tells of a change, but for what was there before. */
+function documentsMessage({ timestamp, ...current }: ShadowDocument): object {
+  return { current, timestamp };
+}

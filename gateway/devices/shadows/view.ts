@@ -1,0 +1,128 @@
+import {
+  difference,
+  isObject,
+  isSame,
+  type Json,
+  type ShadowConflict,
+  type ShadowDocument,
+  type ShadowState,
+} from '../../../core/protocol/index.ts';
+import type { Desired, Settings } from '../desired-config/index.ts';
+
+/** A setting that was written where there was no majority. */
+export interface Waiting {
+  /** Null: to be taken away. */
+  value: Json;
+  /** The version that had changed the setting last, as far as was known where this was written; 0: none. */
+  base: number;
+  by: string;
+  gateway: string;
+  atMs: number;
+}
+
+/**
+ * What becomes of a setting that waits. `done`: the gateways agree on that value already. `open`: nobody has changed it since, so it holds,
+ * and is to be agreed on. `conflict`: others have, or several values wait.
+ */
+export type Fate = 'done' | 'open' | 'conflict';
+
+export function fateOf(setting: string, written: readonly Waiting[], agreed: Desired | undefined): Fate {
+  const [first] = written;
+  if (first === undefined) return 'done';
+  if (written.some(({ value }) => !isSame(value, first.value))) return 'conflict';
+  if (isSame(agreed?.settings[setting] ?? null, first.value)) return 'done';
+  const changedIn = agreed?.changed[setting]?.version ?? 0;
+  return written.some(({ base }) => base === changedIn) ? 'open' : 'conflict';
+}
+
+/** Of what waits, that which can be agreed on as things stand: with null for what is to be taken away. */
+export function openSettings(waiting: ReadonlyMap<string, readonly Waiting[]>, agreed: Desired | undefined): Settings {
+  const open = [...waiting].filter(([setting, written]) => fateOf(setting, written, agreed) === 'open');
+  return Object.fromEntries(open.map(([setting, written]) => [setting, written[0]?.value ?? null]));
+}
+
+export interface ShadowParts {
+  agreed: Desired | undefined;
+  waiting: ReadonlyMap<string, readonly Waiting[]>;
+  reported: { state: ShadowState; changedMs: Record<string, number> };
+  nowMs: number;
+}
+
+/** How a device is to be, as things stand: what is agreed on, and what waits and nobody has contradicted. */
+export function desiredNow({ agreed, waiting }: Pick<ShadowParts, 'agreed' | 'waiting'>): ShadowState {
+  const state = { ...agreed?.settings };
+  for (const [setting, value] of Object.entries(openSettings(waiting, agreed))) {
+    if (value === null) delete state[setting];
+    else state[setting] = value;
+  }
+  return state;
+}
+
+export function isNothingKnown({ agreed, waiting, reported }: ShadowParts): boolean {
+  return agreed === undefined && waiting.size === 0 && isEmpty(reported.state);
+}
+
+export function documentOf(parts: ShadowParts): ShadowDocument {
+  const { agreed, waiting, reported, nowMs } = parts;
+  const desired = desiredNow(parts);
+  const delta = difference(desired, reported.state);
+  const open = Object.keys(openSettings(waiting, agreed));
+  const conflicts = conflictsOf(parts);
+  const changedMs = (setting: string): number =>
+    open.includes(setting) ? (waiting.get(setting)?.[0]?.atMs ?? 0) : (agreed?.changed[setting]?.atMs ?? 0);
+  return {
+    state: {
+      ...(isEmpty(desired) ? {} : { desired }),
+      ...(isEmpty(reported.state) ? {} : { reported: reported.state }),
+      ...(delta === undefined ? {} : { delta }),
+    },
+    metadata: {
+      ...(isEmpty(desired) ? {} : { desired: metadataOf(desired, changedMs) }),
+      ...(isEmpty(reported.state)
+        ? {}
+        : { reported: metadataOf(reported.state, (setting) => reported.changedMs[setting] ?? 0) }),
+    },
+    version: agreed?.version ?? 0,
+    timestamp: seconds(nowMs),
+    ...(open.length === 0 ? {} : { waiting: open }),
+    ...(isEmpty(conflicts) ? {} : { conflicts }),
+  };
+}
+
+/** The document as it goes to the device: what it has not reported alone. */
+export function deltaMessage({ state, metadata, version, timestamp }: ShadowDocument): object | undefined {
+  const { delta } = state;
+  if (delta === undefined) return undefined;
+  const times = Object.keys(delta).map((setting) => [setting, metadata.desired?.[setting]]);
+  return { version, timestamp, state: delta, metadata: Object.fromEntries(times) };
+}
+
+function conflictsOf({ agreed, waiting }: ShadowParts): Record<string, ShadowConflict> {
+  const found = [...waiting].filter(([setting, written]) => fateOf(setting, written, agreed) === 'conflict');
+  return Object.fromEntries(
+    found.map(([setting, written]) => {
+      const value = agreed?.settings[setting];
+      const told = written.map((one) => ({
+        ...{ value: one.value, by: one.by, gateway: one.gateway },
+        timestamp: seconds(one.atMs),
+      }));
+      return [setting, { ...(value === undefined ? {} : { agreed: value }), written: told }];
+    }),
+  );
+}
+
+/** The state with a time in the place of each value, as AWS IoT tells it. */
+function metadataOf(state: ShadowState, changedMs: (setting: string) => number): ShadowState {
+  return Object.fromEntries(
+    Object.entries(state).map(([setting, value]) => [setting, stamped(value, seconds(changedMs(setting)))]),
+  );
+}
+
+function stamped(value: Json, timestamp: number): Json {
+  if (Array.isArray(value)) return value.map((one) => stamped(one, timestamp));
+  if (!isObject(value)) return { timestamp };
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, stamped(one, timestamp)]));
+}
+
+const seconds = (ms: number): number => Math.floor(ms / 1_000);
+const isEmpty = (object: object): boolean => Object.keys(object).length === 0;

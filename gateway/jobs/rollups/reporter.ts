@@ -1,0 +1,59 @@
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import { addTouched } from './book.ts';
+import type { TouchedMinutes } from './touched.ts';
+
+const INTERVAL_MS = 10_000;
+/** So long after its end most of a minute's readings are stored; one that comes later has the minute computed again. */
+const REST_MS = 10_000;
+
+export interface TouchReporterOptions {
+  touched: TouchedMinutes;
+  coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+  /** Name of this gateway. */
+  gateway: string;
+  clock: Clock;
+  log: Logger;
+}
+
+/** Tells the site which minutes this gateway has stored readings of: one change a minute while readings come. */
+export class TouchReporter {
+  readonly #options: TouchReporterOptions;
+  readonly #stopped = new AbortController();
+  #timer: Timer | undefined;
+  #reporting: Promise<void> = Promise.resolve();
+
+  constructor(options: TouchReporterOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer ??= repeat(this.#options.clock, INTERVAL_MS, () => {
+      this.#reporting = this.#report();
+      return this.#reporting;
+    });
+  }
+
+  /** Safe twice. What was not told is saved with the gateway's progress. */
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#stopped.abort();
+    await this.#reporting;
+  }
+
+  /** Never rejects. */
+  async #report(): Promise<void> {
+    const { touched, coordinator, gateway, clock, log } = this.#options;
+    const ended = touched.takeEnded(clock.wallMs() - REST_MS);
+    if (ended.length === 0) return;
+    try {
+      await addTouched(coordinator, gateway, ended, { signal: this.#stopped.signal });
+      touched.settle(true);
+    } catch (error) {
+      touched.settle(false);
+      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'rollups wait until the gateways agree again');
+    }
+  }
+}

@@ -1,0 +1,189 @@
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import {
+  bucketStart,
+  type Clock,
+  delay,
+  inBuckets,
+  newest,
+  type Span,
+  union,
+  without,
+} from '../../../core/time/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import { type FencedStore, type Policy, readPolicies, settlePolicy } from '../../outputs/index.ts';
+import type { Job, JobContext } from '../scheduler/index.ts';
+import { type Pending, readPending, savePending, takeTouched } from './book.ts';
+import { LEVELS, type Level, type LevelName, MINUTE_MS } from './levels.ts';
+import {
+  bucketsStatement,
+  fieldsStatement,
+  metricsIn,
+  newestStatement,
+  oldestStatement,
+  pointsOf,
+  timeIn,
+} from './statements.ts';
+import { Stride } from './stride.ts';
+
+export interface RollupJobOptions {
+  schedule: string;
+  store: Pick<FencedStore, 'query' | 'writeFenced'>;
+  database: string;
+  coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+  clock: Clock;
+  /** How long each level is kept, ms; Infinity for ever. */
+  keepMs: Record<LevelName, number>;
+}
+
+/** Five functions each: a statement of a hundred is long enough. */
+const METRICS_PER_STATEMENT = 20;
+/** Then what the gateways have told in the meantime has its turn, before the rest of a long time to be made up for. */
+const TURN_MS = 60_000;
+
+/**
+ * Rolls up what has changed since the last run, the newest first. It may be cut off anywhere and done twice: what is pending is taken off the
+ * list after the store has it, and a bucket is computed whole from what the store has, so a second time writes the same point again.
+ */
+export function rollupJob(options: RollupJobOptions): Job {
+  return { name: 'rollups', schedule: options.schedule, run: (context) => new RollupRun(options, context).run() };
+}
+
+class RollupRun {
+  readonly #options: RollupJobOptions;
+  readonly #context: JobContext;
+  readonly #written = { '1m': 0, '1h': 0 };
+  #policies: readonly Policy[] = [];
+  #pending: Pending = { '1m': [], '1h': [] };
+  #refusal: string | undefined;
+
+  constructor(options: RollupJobOptions, context: JobContext) {
+    this.#options = options;
+    this.#context = context;
+  }
+
+  async run(): Promise<string> {
+    const { signal } = this.#context;
+    await this.#settlePolicies();
+    const known = await readPending(this.#options.coordinator, { signal });
+    this.#pending = known ?? (await this.#begin());
+    do await this.#turn();
+    while (LEVELS.some((level) => this.#nextPiece(level, 1) !== undefined));
+    // Said at the end: one point that cannot be written must not keep the others out.
+    if (this.#refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${this.#refusal}.`);
+    return `${this.#written['1m']} points of a minute, ${this.#written['1h']} of an hour`;
+  }
+
+  async #settlePolicies(): Promise<void> {
+    const { store, database, keepMs } = this.#options;
+    const { signal } = this.#context;
+    const read = (): Promise<Policy[]> => readPolicies(store, database, signal);
+    this.#policies = await read();
+    let isChanged = false;
+    for (const { name } of LEVELS) {
+      const wanted = { database, name, keepMs: keepMs[name] };
+      isChanged = (await settlePolicy(store, wanted, this.#policies, signal)) || isChanged;
+    }
+    if (isChanged) this.#policies = await read();
+  }
+
+  /** The first time, all that the store has is pending. */
+  async #begin(): Promise<Pending> {
+    const { store, clock, coordinator } = this.#options;
+    const { signal, fence } = this.#context;
+    const oldestMs = timeIn(await store.query(oldestStatement, signal));
+    const newestMs = timeIn(await store.query(newestStatement, signal));
+    // The clock may be behind, as without a network, and nobody tells of these readings again.
+    const endMs = Math.max(clock.wallMs(), (newestMs ?? 0) + 1);
+    const all: Span[] = oldestMs === undefined ? [] : inBuckets([[oldestMs, endMs]], MINUTE_MS);
+    const pending = { '1m': all, '1h': [] };
+    await savePending(coordinator, fence, pending, { signal });
+    return pending;
+  }
+
+  async #turn(): Promise<void> {
+    const { coordinator, clock } = this.#options;
+    const { fence, signal } = this.#context;
+    this.#pending = await takeTouched(coordinator, fence, this.#pending, { signal });
+    for (const level of LEVELS) {
+      this.#pending = { ...this.#pending, [level.name]: this.#stillKept(level) };
+      await this.#rollUp(level, clock.monotonicMs() + TURN_MS);
+    }
+  }
+
+  /** Piece by piece, until nothing is due any more or the time has come. */
+  async #rollUp(level: Level, endMs: number): Promise<void> {
+    const { store, clock } = this.#options;
+    const { signal } = this.#context;
+    const stride = new Stride();
+    const metrics = metricsIn(await store.query(fieldsStatement(level), signal), level);
+    let piece = this.#nextPiece(level, stride.buckets);
+    while (piece !== undefined && clock.monotonicMs() < endMs) {
+      const startMs = clock.monotonicMs();
+      try {
+        const points = await this.#compute(level, metrics, piece);
+        await this.#strike(level, piece);
+        stride.note({ points, durationMs: clock.monotonicMs() - startMs });
+      } catch (error) {
+        if (signal.aborted || codeOf(error) === 'FENCED' || !stride.shorten()) throw error;
+      }
+      piece = this.#nextPiece(level, stride.buckets);
+      // Half of the time is for those who write and ask now.
+      const tookMs = clock.monotonicMs() - startMs;
+      if (piece !== undefined && tookMs > 0) await delay(clock, tookMs, signal);
+    }
+  }
+
+  #stillKept(level: Level): Span[] {
+    return without(this.#pending[level.name], [Number.NEGATIVE_INFINITY, this.#horizonMs(level)]);
+  }
+
+  /** The newest that is pending and due. */
+  #nextPiece(level: Level, buckets: number): Span | undefined {
+    const { name, bucketMs, restMs } = level;
+    const due: Span = [this.#horizonMs(level), bucketStart(this.#options.clock.wallMs() - restMs, bucketMs)];
+    return newest(this.#pending[name], due, buckets * bucketMs);
+  }
+
+  /**
+   * A bucket of which the store has let go a part must not be computed again: what is left of it would take the place of the whole. And the store
+   * refuses points that are too old for their own policy.
+   */
+  #horizonMs({ name, source, bucketMs }: Level): number {
+    const kept = this.#policies.filter((policy) => policy.name === name || isSource(policy, source));
+    const keepMs = Math.min(...kept.map((policy) => policy.keepMs));
+    return bucketStart(this.#options.clock.wallMs() - keepMs, bucketMs) + 2 * bucketMs;
+  }
+
+  /** Says how many points it wrote. */
+  async #compute(level: Level, metrics: readonly string[], piece: Span): Promise<number> {
+    const { store } = this.#options;
+    const { fence, signal } = this.#context;
+    let written = 0;
+    for (let at = 0; at < metrics.length; at += METRICS_PER_STATEMENT) {
+      signal.throwIfAborted();
+      const some = metrics.slice(at, at + METRICS_PER_STATEMENT);
+      const points = pointsOf(await store.query(bucketsStatement(level, some, piece), signal), some);
+      if (points.length === 0) continue;
+      const { rejected } = await store.writeFenced(fence, points, { signal, policy: level.name });
+      this.#refusal ??= rejected[0]?.reason;
+      written += points.length - rejected.length;
+    }
+    this.#written[level.name] += written;
+    return written;
+  }
+
+  /** Takes a piece off the list, and puts what is computed of it on. */
+  async #strike({ name }: Level, piece: Span): Promise<void> {
+    const { coordinator } = this.#options;
+    const { fence, signal } = this.#context;
+    const next: Pending = { ...this.#pending, [name]: without(this.#pending[name], piece) };
+    for (const { source, name: above, bucketMs } of LEVELS) {
+      if (source === name) next[above] = union(next[above], inBuckets([piece], bucketMs));
+    }
+    await savePending(coordinator, fence, next, { signal });
+    this.#pending = next;
+  }
+}
+
+const isSource = ({ name, isDefault }: Policy, source: LevelName | undefined): boolean =>
+  source === undefined ? isDefault : name === source;

@@ -1,0 +1,147 @@
+import type { Logger } from 'pino';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { FencingToken } from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { aborted, type Clock, delay } from '../../../core/time/index.ts';
+import { type Coordinator, claimFence, retrying } from '../../cluster/coordination/index.ts';
+import { cronSchedule, type Schedule } from './schedule.ts';
+import { ScheduledJob } from './scheduled-job.ts';
+import type { Job, JobCounters } from './types.ts';
+
+const TAKE_OVER_AGAIN_MS = 5_000;
+
+export interface JobRunnerOptions {
+  jobs: Job[];
+  coordinator: Pick<Coordinator, 'get' | 'transaction'>;
+  /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
+  onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
+  /** What the tokens are of; another name whenever they begin anew, as with another driver of the agreement. */
+  scope: string;
+  /** Name of this gateway. */
+  gateway: string;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /** Default: cron. */
+  schedule?: (expression: string) => Schedule;
+}
+
+/** What is done under one leadership. */
+interface Tenure {
+  ended: AbortController;
+  /** Resolves when no run is under way any more. */
+  over: Promise<void>;
+}
+
+/** Runs the jobs of a site while this gateway leads it. No run of a job overlaps another of this gateway, also over two of its leaderships. */
+export class JobRunner {
+  readonly #options: JobRunnerOptions;
+  readonly #counters: Map<string, JobCounters>;
+  #stopListening: (() => void) | undefined;
+  #tenure: Tenure | undefined;
+  #running: readonly ScheduledJob[] = [];
+
+  constructor(options: JobRunnerOptions) {
+    this.#options = options;
+    this.#counters = new Map(options.jobs.map(({ name }) => [name, noCounts()]));
+  }
+
+  /** By name of the job. */
+  get counters(): ReadonlyMap<string, Readonly<JobCounters>> {
+    return this.#counters;
+  }
+
+  get jobs(): readonly Job[] {
+    return this.#options.jobs;
+  }
+
+  /** Runs a job now, whatever its schedule says. Throws JOB_UNKNOWN, JOB_RUNNING, and JOBS_ELSEWHERE when this gateway does not lead. */
+  runNow(name: string): { startedAtMs: number } {
+    if (!this.#options.jobs.some((job) => job.name === name)) {
+      const names = this.#options.jobs.map((job) => job.name).join(', ');
+      throw new LatticeError('JOB_UNKNOWN', `There is no job ${name}; there are ${names}.`);
+    }
+    const job = this.#running.find((one) => one.name === name);
+    if (job === undefined || this.#tenure?.ended.signal.aborted !== false || !job.isReady) {
+      throw new LatticeError('JOBS_ELSEWHERE', `${this.#options.gateway} does not lead its site.`);
+    }
+    return job.runNow();
+  }
+
+  /** Runs under way. */
+  get running(): number {
+    return this.#running.filter(({ isRunning }) => isRunning).length;
+  }
+
+  start(): void {
+    this.#stopListening ??= this.#options.onLeadership((token) => {
+      this.#tenure?.ended.abort();
+      if (token !== undefined) this.#lead(token);
+    });
+  }
+
+  /** Resolves when no run is under way any more. Safe twice. */
+  async stop(): Promise<void> {
+    this.#stopListening?.();
+    this.#tenure?.ended.abort();
+    await this.#tenure?.over;
+  }
+
+  #lead(token: number): void {
+    const ended = new AbortController();
+    const before = this.#tenure?.over ?? Promise.resolve();
+    this.#tenure = { ended, over: before.then(() => this.#serve(token, ended)) };
+  }
+
+  /** Until the leadership ends. Never rejects. */
+  async #serve(token: number, ended: AbortController): Promise<void> {
+    const { clock, log } = this.#options;
+    while (!ended.signal.aborted) {
+      try {
+        await this.#serveOnce({ scope: this.#options.scope, token }, ended);
+      } catch (error) {
+        // Nobody else runs them while this gateway leads.
+        const reason = { code: codeOf(error), reason: messageOf(error), fencingToken: token };
+        log.error(reason, 'the jobs of this site could not be taken over; trying again');
+        await delay(clock, TAKE_OVER_AGAIN_MS, ended.signal);
+      }
+    }
+  }
+
+  /** Takes the jobs over, and runs them until the leadership ends. Rejects when the group refuses it. */
+  async #serveOnce(fence: FencingToken, ended: AbortController): Promise<void> {
+    const { coordinator, schedule = cronSchedule, gateway, clock, random, log } = this.#options;
+    const { signal } = ended;
+    const onFenced = (error: unknown): void => {
+      const { token: fencingToken } = fence;
+      log.warn(
+        { code: codeOf(error), reason: messageOf(error), fencingToken },
+        'a later leader runs the jobs of this site',
+      );
+      ended.abort();
+    };
+    const jobs = this.#options.jobs.map((job) => {
+      const counters = this.#counters.get(job.name)!;
+      const deps = { coordinator, schedule, gateway, clock, random, log, fence, signal, onFenced, counters };
+      return new ScheduledJob(job, deps);
+    });
+    this.#running = jobs;
+    try {
+      await retrying({ clock, random }, signal, () => claimFence(coordinator, fence, { signal }));
+      // All of them, so that none begins after it was stopped.
+      const begun = await Promise.allSettled(jobs.map((job) => job.begin()));
+      for (const result of begun) if (result.status === 'rejected') throw result.reason;
+      await aborted(signal);
+    } catch (error) {
+      if (codeOf(error) === 'FENCED') onFenced(error);
+      else if (!signal.aborted) throw error;
+    } finally {
+      await Promise.all(jobs.map((job) => job.stop()));
+      this.#running = [];
+    }
+  }
+}
+
+function noCounts(): JobCounters {
+  return { succeeded: 0, failed: 0, cutShort: 0, overlapped: 0, madeUp: 0, fenced: 0 };
+}

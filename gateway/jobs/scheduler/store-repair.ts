@@ -1,0 +1,150 @@
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { repair, type StorePair } from '../../outputs/index.ts';
+import type { Job, JobContext } from './types.ts';
+
+export interface StoreRepairsOptions {
+  schedule: string;
+  pairs: readonly StorePair[];
+  clock: Clock;
+  /** How many records this gateway could not keep for a store that was away too long, in all. */
+  missed: () => number;
+  /** Told of the time of each reading that a store has got and was asked for without it, ms. */
+  onMadeUp: (atMs: number) => void;
+}
+
+type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
+
+const HOUR_MS = 3_600_000;
+const ALL_AGAIN_MS = 24 * HOUR_MS;
+/** What is newer is still on its way to both. */
+const SETTLED_MS = 2 * 60_000;
+/** Before what was compared last: what came late. */
+const OVERLAP_MS = 2 * HOUR_MS;
+
+/** When two stores were compared, and since when they had run. */
+interface Compared {
+  starts: string;
+  allAtMs: number;
+  toMs: number;
+  /** All that the second had before its start, and may have lost with its disk. */
+  isComplete: boolean;
+}
+
+/** Has stores get from each other what they lack: after an outage that was too long for the gateways' buffers, or with a new disk. */
+export class StoreRepairs {
+  readonly #options: StoreRepairsOptions;
+  readonly #compared = new Map<StorePair, Compared>();
+  readonly #status = new Map<StorePair, RepairStatus>();
+  #missed = 0;
+  #missedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StoreRepairsOptions) {
+    this.#options = options;
+    for (const pair of options.pairs) {
+      const counts = { compared: 0, differed: 0, copied: 0, refused: 0 };
+      this.#status.set(pair, { from: pair.from.name, to: pair.to.name, state: 'waits', ...counts });
+    }
+  }
+
+  get status(): RepairStatus[] {
+    return [...this.#status.values()];
+  }
+
+  job(): Job {
+    return { name: 'repair', schedule: this.#options.schedule, run: (context) => this.#run(context) };
+  }
+
+  async #run(context: JobContext): Promise<string> {
+    const { pairs } = this.#options;
+    const failures: unknown[] = [];
+    let copied = 0;
+    this.#noteMissed();
+    for (const pair of pairs) {
+      context.signal.throwIfAborted();
+      try {
+        copied += await this.#repair(pair, context);
+      } catch (error) {
+        if (context.signal.aborted || codeOf(error) === 'FENCED') throw error;
+        failures.push(error);
+        this.#note(pair, { state: 'failed', reason: messageOf(error) });
+      }
+    }
+    await this.#noteComplete(context);
+    // Told at the end: one store that is away must not keep the others from each other.
+    if (failures.length > 0) {
+      throw new LatticeError(
+        'STORE_UNREACHABLE',
+        `${failures.length} of ${pairs.length} comparisons failed: ${messageOf(failures[0])}`,
+      );
+    }
+    return copied === 0 ? 'no store lacks what another has' : `${copied} points copied`;
+  }
+
+  #noteMissed(): void {
+    const missed = this.#options.missed();
+    if (missed > this.#missed) this.#missedAtMs = this.#options.clock.wallMs();
+    this.#missed = missed;
+  }
+
+  /** Says how many points were copied. */
+  async #repair(pair: StorePair, { fence, signal, isAskedFor }: JobContext): Promise<number> {
+    const { clock, onMadeUp } = this.#options;
+    const { from, to, isDefaultOnly = false, isWanted = () => true } = pair;
+    const started = await Promise.all([from.startedMs(signal), to.startedMs(signal)]);
+    const starts = started.join('/');
+    const nowMs = Math.floor(clock.wallMs());
+    const last = this.#compared.get(pair);
+    const isAll = isAskedFor || last?.starts !== starts || nowMs - last.allAtMs > ALL_AGAIN_MS;
+    const toMs = nowMs - SETTLED_MS;
+    const isComplete = toMs > (started[1] ?? 0);
+    const before = this.#status.get(pair) as RepairStatus;
+    const isDue = before.state === 'failed' || (last?.toMs ?? 0) < Math.max(this.#missedAtMs, nowMs - HOUR_MS);
+    if (!isAll && !isDue && last.isComplete === isComplete) return 0;
+    // Until it is complete nobody asks it for what came before its start.
+    const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
+    this.#note(pair, { state: 'compares', reason: undefined });
+    const counts = await repair(from, to, {
+      ...{ clock, fence, signal, isDefaultOnly, isWanted },
+      span: [isAll ? 0 : last.toMs - OVERLAP_MS, toMs],
+      ...(wasAsked ? { onCopied: onMadeUp } : {}),
+      onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),
+    });
+    this.#note(pair, { ...added(before, counts), state: 'done', atMs: undefined });
+    this.#compared.set(pair, { starts, allAtMs: isAll ? nowMs : last.allAtMs, toMs, isComplete });
+    return counts.copied;
+  }
+
+  /** A store of a group is complete once it was compared with each of the others about all that was before its start. */
+  async #noteComplete({ signal }: JobContext): Promise<void> {
+    const { pairs } = this.#options;
+    const byTarget = Map.groupBy(
+      pairs.filter(({ isGroup }) => isGroup),
+      ({ to }) => to,
+    );
+    for (const [to, into] of byTarget) {
+      const isComplete = into.every((pair) => {
+        return this.#status.get(pair)?.state === 'done' && this.#compared.get(pair)?.isComplete === true;
+      });
+      // One that does not answer now is told after the next run.
+      if (isComplete) await to.noteComplete(signal).catch(() => {});
+    }
+  }
+
+  #note(pair: StorePair, change: { [K in keyof RepairStatus]?: RepairStatus[K] | undefined }): void {
+    const next = Object.entries({ ...this.#status.get(pair), ...change }).filter(([, value]) => value !== undefined);
+    this.#status.set(pair, Object.fromEntries(next) as RepairStatus);
+  }
+}
+
+type Counts = Pick<RepairStatus, 'compared' | 'differed' | 'copied' | 'refused'>;
+
+function added(before: Counts, now: Counts): Counts {
+  return {
+    compared: before.compared + now.compared,
+    differed: before.differed + now.differed,
+    copied: before.copied + now.copied,
+    refused: before.refused + now.refused,
+  };
+}

@@ -1,0 +1,126 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
+import { HttpClient, quoteIdentifier, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { querySeries, startedMsIn, usageIn, writeVerdict } from '../answers.ts';
+import { exactSeries } from '../exact-series.ts';
+import { type Lines, writeInBatches } from '../line-protocol/index.ts';
+import { probeByQuery } from '../probe.ts';
+import type { ExactSeries, RepairSide, RepairWriteOptions } from '../repair/index.ts';
+import type { FencedStore, FencedWriteOptions, QuerySeries, Rewrites, StoreUsage, WriteResult } from '../types.ts';
+
+/**
+ * The driver of the embedded store, which is a process of its own: line protocol and InfluxQL over HTTP. Since that is
+ * InfluxDB's API, it also serves an InfluxDB.
+ */
+export class EmbeddedStoreClient implements FencedStore, RepairSide {
+  readonly name: string;
+  readonly database: string;
+  readonly #http: HttpClient;
+  readonly #clock: Clock;
+  /** Of a store of a group: to be asked about its own data. */
+  readonly #own: Record<string, string>;
+
+  /** `member`: its name in a group, when not the group is meant but this store alone. */
+  constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
+    this.name = `embedded ${member ?? config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.#own = member === undefined ? {} : { own: 'true' };
+    this.database = config.database;
+    this.#http = new HttpClient(config, deps);
+    this.#clock = deps.clock;
+  }
+
+  write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
+    return writeInBatches(points, (lines) => this.#send(lines, { signal }));
+  }
+
+  writeFenced(fence: FencingToken, points: readonly Point[], options: FencedWriteOptions = {}): Promise<WriteResult> {
+    return this.writeTo(points, { ...options, fence });
+  }
+
+  writeTo(points: readonly Point[], options: RepairWriteOptions): Promise<WriteResult> {
+    return writeInBatches(points, (lines) => this.#send(lines, options));
+  }
+
+  async usage(signal?: AbortSignal): Promise<StoreUsage> {
+    return usageIn(await this.#http.send({ method: 'GET', path: '/health' }, signal));
+  }
+
+  async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {
+    return querySeries(await this.#post({ q: statement, db: this.database, epoch: 'ms' }, signal));
+  }
+
+  async readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]> {
+    return exactSeries(await this.#post({ q: statement, db: this.database }, signal));
+  }
+
+  async startedMs(signal?: AbortSignal): Promise<number | undefined> {
+    return startedMsIn(await this.#http.send({ method: 'GET', path: '/health' }, signal));
+  }
+
+  noteComplete(signal?: AbortSignal): Promise<void> {
+    return this.#tell('complete', {}, signal);
+  }
+
+  /** Tells a store of a group which of them, by name, lack readings. */
+  noteBehind(members: readonly string[]): Promise<void> {
+    return this.#tell('behind', { members });
+  }
+
+  async ping(signal?: AbortSignal): Promise<void> {
+    const { status } = await this.#http.send({ method: 'GET', path: '/ping' }, signal);
+    if (status !== 204) throw new LatticeError('STORE_UNREACHABLE', `The store answered ${status} to a ping.`);
+  }
+
+  probe(signal?: AbortSignal): Promise<Rewrites> {
+    return probeByQuery(this, this.#clock, signal);
+  }
+
+  async ensureDatabase(): Promise<void> {
+    querySeries(await this.#post({ q: `CREATE DATABASE ${quoteIdentifier(this.database)}` }));
+  }
+
+  async close(): Promise<void> {
+    this.#http.close();
+  }
+
+  async #send(
+    lines: Lines,
+    options: Omit<RepairWriteOptions, 'signal'> & { signal?: AbortSignal | undefined },
+    isRetry = false,
+  ): Promise<string | undefined> {
+    const { signal, policy, fence } = options;
+    const request = {
+      method: 'POST',
+      path: '/write',
+      parameters: { ...this.#own, db: this.database, precision: 'ns', ...(policy !== undefined && { rp: policy }) },
+      contentType: 'text/plain; charset=utf-8',
+      headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
+      body: lines.bytes,
+    } as const;
+    const verdict = writeVerdict(await this.#http.send(request, signal));
+    if (verdict.type === 'stored') return undefined;
+    if (verdict.type === 'refused') return verdict.reason;
+    if (isRetry) throw new LatticeError('STORE_UNREACHABLE', `The store has no database ${this.database}.`);
+    await this.ensureDatabase();
+    return this.#send(lines, options, true);
+  }
+
+  async #tell(what: string, body: object, signal?: AbortSignal): Promise<void> {
+    const request = { method: 'POST', path: `/store/group/${what}`, body: JSON.stringify(body) } as const;
+    const { status } = await this.#http.send(request, signal);
+    if (status !== 200) throw new LatticeError('STORE_UNREACHABLE', `${this.name} answered ${status}.`);
+  }
+
+  #post(form: Record<string, string>, signal?: AbortSignal): ReturnType<HttpClient['send']> {
+    return this.#http.send(
+      {
+        method: 'POST',
+        path: '/query',
+        contentType: 'application/x-www-form-urlencoded',
+        body: new URLSearchParams({ ...form, ...this.#own }).toString(),
+      },
+      signal,
+    );
+  }
+}

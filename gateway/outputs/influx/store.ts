@@ -1,0 +1,123 @@
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
+import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
+import { querySeries, writeVerdict } from '../answers.ts';
+import { type Lines, writeInBatches } from '../line-protocol/index.ts';
+import { probeByQuery } from '../probe.ts';
+import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
+import { Lane } from './lane.ts';
+
+/** The driver of an InfluxDB 1.x, on npm `influx`. */
+export class InfluxStore implements TimeSeriesStore {
+  readonly name: string;
+  readonly #config: StoreConfig;
+  readonly #deps: StoreDeps;
+  readonly #idle: Lane[] = [];
+  readonly #closed = new AbortController();
+
+  constructor(config: StoreConfig, deps: StoreDeps) {
+    this.name = `influx ${config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.#config = config;
+    this.#deps = deps;
+  }
+
+  write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
+    return writeInBatches(points, (lines) => this.#send(lines, signal));
+  }
+
+  async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {
+    const response = await this.#run(
+      (lane) => lane.client.queryRaw(statement, { precision: 'ms', method: 'POST' }),
+      signal,
+    );
+    return querySeries(isAnswer(response) ? response : okay(response));
+  }
+
+  async ping(signal?: AbortSignal): Promise<void> {
+    const hosts = await this.#run((lane) => lane.client.ping(this.#config.timeoutMs), signal);
+    if (Array.isArray(hosts) && hosts.every((host) => host.online)) return;
+    throw new LatticeError('STORE_UNREACHABLE', 'The store did not answer a ping.');
+  }
+
+  probe(signal?: AbortSignal): Promise<Rewrites> {
+    return probeByQuery(this, this.#deps.clock, signal);
+  }
+
+  async ensureDatabase(): Promise<void> {
+    const failure = await this.#run((lane) => lane.client.createDatabase(this.#config.database));
+    if (isAnswer(failure)) querySeries(failure);
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    for (const lane of this.#idle.splice(0)) lane.destroy();
+  }
+
+  async #send(lines: Lines, signal: AbortSignal | undefined, isRetry = false): Promise<string | undefined> {
+    const text = lines.bytes.toString();
+    const answer = await this.#run((lane) => lane.write(text), signal);
+    const verdict = writeVerdict(isAnswer(answer) ? answer : { status: answer ?? 0, body: '', isFromInflux: false });
+    if (verdict.type === 'stored') return undefined;
+    if (verdict.type === 'refused') return verdict.reason;
+    if (isRetry) throw new LatticeError('STORE_UNREACHABLE', `The store has no database ${this.#config.database}.`);
+    await this.ensureDatabase();
+    return this.#send(lines, signal, true);
+  }
+
+  /** Runs one call of the client on a lane of its own. What the server refused comes back as its Answer. */
+  async #run<T>(call: (lane: Lane) => Promise<T>, signal?: AbortSignal): Promise<T | Answer> {
+    const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
+    if (signals.some((one) => one.aborted)) throw new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.');
+    const lane = this.#idle.pop() ?? new Lane(this.#config);
+    const { clock } = this.#deps;
+    const { timeoutMs } = this.#config;
+    try {
+      const result = await withDeadline(call(lane), { clock, timeoutMs, signals, cancel: () => lane.destroy() });
+      this.#idle.push(lane);
+      return result;
+    } catch (error) {
+      const refusal = refusalOf(error);
+      if (refusal === undefined) {
+        lane.destroy();
+        throw unreachable(error);
+      }
+      this.#idle.push(lane);
+      return refusal;
+    }
+  }
+}
+
+interface RefusedRequest {
+  res: { statusCode: number; headers: Record<string, string | undefined> };
+  message: string;
+}
+
+/** The server's answer in an error of the client; undefined when there was none. */
+function refusalOf(error: unknown): Answer | undefined {
+  if (error instanceof Error && error.constructor.name === 'ResultError') {
+    const reason = error.message.replace(/^Error from InfluxDB: /, '');
+    return { status: 400, body: JSON.stringify({ error: reason }), isFromInflux: true };
+  }
+  const { res, message } = error as Partial<RefusedRequest>;
+  if (res === undefined || message === undefined) return undefined;
+  return {
+    status: res.statusCode,
+    body: message.slice(message.indexOf(' error occurred: ') + ' error occurred: '.length),
+    isFromInflux: res.headers['x-influxdb-version'] !== undefined,
+  };
+}
+
+function isAnswer(value: unknown): value is Answer {
+  return typeof value === 'object' && value !== null && 'isFromInflux' in value;
+}
+
+function okay(response: unknown): Answer {
+  return { status: 200, body: JSON.stringify(response), isFromInflux: true };
+}
+
+function unreachable(error: unknown): LatticeError {
+  if (error instanceof LatticeError) return error;
+  return new LatticeError('STORE_UNREACHABLE', `${messageOf(error) || 'The store is not available'}.`, {
+    cause: error,
+  });
+}

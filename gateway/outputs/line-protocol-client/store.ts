@@ -1,0 +1,103 @@
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
+import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import { writeVerdict } from '../answers.ts';
+import { Lines, writeInBatches } from '../line-protocol/index.ts';
+import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
+import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
+
+/** VictoriaMetrics shows what it was sent once it has written it out of memory, every second. */
+const SHOWN_MS = 1_500;
+const LOOKS_MAX = 4;
+
+/**
+ * The driver of engines that take InfluxDB's line protocol and are asked in a language of their own: VictoriaMetrics, QuestDB, GreptimeDB.
+ *
+ * What is sent to them twice is theirs to make one of: `probe` finds out whether a VictoriaMetrics does, as it does when it runs with
+ * `-dedup.minScrapeInterval=1ms`. It leaves out texts, and answers 204 also to lines that it could not read.
+ */
+export class LineProtocolStore implements TimeSeriesStore {
+  readonly name: string;
+  readonly #driver: StoreConfig['driver'];
+  readonly #database: string;
+  readonly #http: HttpClient;
+  readonly #clock: Clock;
+
+  constructor(config: StoreConfig, deps: StoreDeps) {
+    this.name = `${config.driver} ${config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.#driver = config.driver;
+    this.#database = config.database;
+    this.#http = new HttpClient(config, deps);
+    this.#clock = deps.clock;
+  }
+
+  write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
+    return writeInBatches(points, (lines) => this.#send(lines, signal));
+  }
+
+  /** Rejects with QUERY_UNSUPPORTED. */
+  query(): Promise<QuerySeries[]> {
+    return Promise.reject(new LatticeError('QUERY_UNSUPPORTED', `${this.name} is written to and not asked.`));
+  }
+
+  /** By writing nothing, since not each of these engines has /ping. */
+  async ping(signal?: AbortSignal): Promise<void> {
+    await this.#send(new Lines(Buffer.alloc(0), []), signal);
+  }
+
+  /**
+   * VictoriaMetrics is asked what it would export. The parts of its cluster that take points cannot be asked, nor can the other engines,
+   * each of which has a language of its own.
+   */
+  async probe(signal?: AbortSignal): Promise<Rewrites> {
+    if (this.#driver !== 'victoriametrics') return 'unknown';
+    const twice = twicePoint(this.#clock);
+    if (!(await writeTwice(this, twice, signal))) return 'unknown';
+    let kept = 0;
+    for (let look = 0; look < LOOKS_MAX; look++) {
+      await delay(this.#clock, SHOWN_MS, signal);
+      const before = kept;
+      const parameters = { 'match[]': exportMatch(twice) };
+      const answer = await this.#http.send({ method: 'GET', path: '/api/v1/export', parameters }, signal);
+      if (answer.status !== 200) return 'unknown';
+      kept = stampsIn(answer.body);
+      if (kept > 1) return 'keeps-both';
+      // The second may be shown later than the first.
+      if (kept === 1 && before === 1) return 'overwrites';
+    }
+    return 'unknown';
+  }
+
+  /** They make it by themselves. */
+  async ensureDatabase(): Promise<void> {}
+
+  async close(): Promise<void> {
+    this.#http.close();
+  }
+
+  async #send(lines: Lines, signal: AbortSignal | undefined): Promise<string | undefined> {
+    const request = {
+      method: 'POST',
+      path: '/write',
+      parameters: { db: this.#database, precision: 'ns' },
+      contentType: 'text/plain; charset=utf-8',
+      body: lines.bytes,
+    } as const;
+    // They do not say that they are no InfluxDB, but their 400 is as final.
+    const verdict = writeVerdict({ ...(await this.#http.send(request, signal)), isFromInflux: true });
+    if (verdict.type === 'noDatabase') {
+      throw new LatticeError('STORE_UNREACHABLE', `${this.name} has no database ${this.#database}.`);
+    }
+    return verdict.type === 'refused' ? verdict.reason : undefined;
+  }
+}
+
+const exportedSchema = z.object({ timestamps: z.array(z.number()) });
+
+/** Points in an export: a JSON object in each line. https://docs.victoriametrics.com/#how-to-export-data-in-json-line-format */
+function stampsIn(text: string): number {
+  const lines = text.split('\n').filter((line) => line !== '');
+  return lines.reduce((sum, line) => sum + exportedSchema.parse(JSON.parse(line)).timestamps.length, 0);
+}

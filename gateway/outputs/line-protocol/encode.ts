@@ -1,0 +1,85 @@
+import type { Point } from '../../../core/protocol/index.ts';
+import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+
+/** Why a point cannot be written. */
+export interface PointFault {
+  fault: string;
+}
+
+const INT64_MIN = -(2n ** 63n);
+const INT64_MAX = 2n ** 63n - 1n;
+/** The stamps that influxd takes: the ends of int64 are its own marks. */
+const STAMP_MIN = INT64_MIN + 2n;
+const STAMP_MAX = INT64_MAX - 1n;
+
+/**
+ * The line of a point, without a line break. An empty tag is the same as none, and a value that is not finite is none, so both are left out.
+ * What line protocol has no form for (a line break or an ending backslash in a name, a point without a field) is a fault.
+ */
+export function encodePoint(point: Point): string | PointFault {
+  if (point.measurement === '') return { fault: 'the measurement has no name' };
+  if (!isWritable(point.measurement)) return { fault: `the measurement ${show(point.measurement)} cannot be written` };
+  // A measurement needs no escape of `=`, but a backslash before one would be taken for it.
+  let line = escapeName(point.measurement);
+  // As the store keeps them, which spares it a sort.
+  for (const name of inOrder(Object.keys(point.tags))) {
+    const value = point.tags[name];
+    if (value === undefined || value === null || value === '') continue;
+    const [writtenKey, writtenValue] = [writtenName(name), writtenName(String(value))];
+    if (writtenKey === undefined || writtenValue === undefined)
+      return { fault: `the tag ${show(name)} cannot be written` };
+    line += `,${writtenKey}=${writtenValue}`;
+  }
+  let separator = ' ';
+  for (const name of Object.keys(point.fields)) {
+    const text = encodeValue(point.fields[name]);
+    if (text === undefined) continue;
+    const written = writtenName(name);
+    if (written === undefined) return { fault: `the field ${show(name)} cannot be written` };
+    line += `${separator}${written}=${text}`;
+    separator = ',';
+  }
+  if (separator === ' ') return { fault: 'no field has a value' };
+  if (point.timeNs < STAMP_MIN || point.timeNs > STAMP_MAX)
+    return { fault: `the stamp ${point.timeNs} is out of range` };
+  return `${line} ${point.timeNs}`;
+}
+
+/** Names are mostly in their order. */
+function inOrder(names: string[]): string[] {
+  for (let at = 1; at < names.length; at++) if ((names[at - 1] as string) > (names[at] as string)) return names.sort();
+  return names;
+}
+
+function encodeValue(value: Point['fields'][string] | null | undefined): string | undefined {
+  switch (typeof value) {
+    case 'number':
+      return Number.isFinite(value) ? String(value) : undefined;
+    case 'bigint':
+      return value >= INT64_MIN && value <= INT64_MAX ? `${value}i` : undefined;
+    case 'boolean':
+      return value ? 'true' : 'false';
+    case 'string':
+      return quoteString(value);
+    default:
+      return undefined;
+  }
+}
+
+/** What most names are made of: nothing in them needs a look or an escape. */
+const PLAIN = /^[A-Za-z0-9_.-]+$/;
+
+/** The name as it stands in a line; undefined when there is no form for it. */
+function writtenName(name: string): string | undefined {
+  if (PLAIN.test(name)) return name;
+  return name !== '' && isWritable(name) ? escapeName(name) : undefined;
+}
+
+/** A line break ends the line, and a backslash at the end would escape the separator that follows. */
+function isWritable(name: string): boolean {
+  return !/[\n\r]|\\$/.test(name);
+}
+
+function show(name: string): string {
+  return JSON.stringify(name.slice(0, 80));
+}

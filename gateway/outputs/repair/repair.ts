@@ -1,0 +1,249 @@
+import type { FencingToken, Point } from '../../../core/protocol/index.ts';
+import { quoteIdentifier } from '../../../core/store-client/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import type { QuerySeries } from '../types.ts';
+import {
+  cellOf,
+  type Digests,
+  digestStatement,
+  digestsIn,
+  groupOf,
+  lackingIn,
+  pointsStatement,
+  type RepairField,
+  type RepairPlace,
+  type Stretch,
+} from './digest.ts';
+import { type RepairPolicy, settlePolicies } from './policies.ts';
+import type { ExactSeries, RepairSide } from './side.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** Days that are compared at once, and fields. */
+const STRETCH_DAYS = 7;
+const FIELDS_PER_STATEMENT = 20;
+/** Of one answer; an hour that has more is taken in pieces. */
+const POINTS_MAX = 20_000;
+/** Devices that are named in a statement; when more of them differ all are read. */
+const DEVICES_NAMED_MAX = 50;
+
+export interface RepairOptions {
+  /** In whose name points are written; nobody's when left out. */
+  fence?: FencingToken;
+  clock: Clock;
+  signal: AbortSignal;
+  /** What is compared, ms; what comes just now is on its way to both. */
+  span: Stretch;
+  /** Readings alone, and not what is computed of them: for stores that have no rollups. */
+  isDefaultOnly?: boolean;
+  /** Whether the other side is to have the points of a device, or, when that is empty, of a measurement. Default: all. */
+  isWanted?: (device: string, measurement: string) => boolean;
+  /** Told of the time of each reading that was copied, ms. */
+  onCopied?: (atMs: number) => void;
+  /** Told whenever something was done. */
+  onProgress?: (counts: Readonly<RepairCounts>) => void;
+}
+
+export interface RepairCounts {
+  /** Windows of time and device that both were asked for. */
+  compared: number;
+  /** Of those, the ones that were copied. */
+  differed: number;
+  /** Points that were written; some of them may have been there. */
+  copied: number;
+  refused: number;
+  /** Up to where all is compared, from the newest day on, ms. */
+  atMs: number;
+}
+
+/**
+ * Gives a store what it lacks and another has. Both count and sum up what they have of each device by the day; where that differs, by the
+ * hour; and the hours that differ are copied. Writing a point that is there changes nothing. Half of the time is left to those who write
+ * and ask now. Rejects when a side does not answer; what was copied stays, and the next run finds it equal.
+ */
+export async function repair(from: RepairSide, to: RepairSide, options: RepairOptions): Promise<RepairCounts> {
+  return new Repair(from, to, options).run();
+}
+
+/** `other`: the policy that its points go to on the other side. */
+type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault'>;
+
+/** Devices of which the other side lacks something, and how many points there are of them. */
+interface Lack {
+  devices: Set<string>;
+  points: number;
+}
+
+class Repair {
+  readonly #from: RepairSide;
+  readonly #to: RepairSide;
+  readonly #options: RepairOptions;
+  readonly #counts: RepairCounts;
+
+  constructor(from: RepairSide, to: RepairSide, options: RepairOptions) {
+    this.#from = from;
+    this.#to = to;
+    this.#options = options;
+    this.#counts = { compared: 0, differed: 0, copied: 0, refused: 0, atMs: options.span[1] };
+  }
+
+  async run(): Promise<RepairCounts> {
+    const { clock, span } = this.#options;
+    const policies = await settlePolicies(this.#from, this.#to, this.#options);
+    for (const policy of policies) {
+      // What is about to go is not brought back.
+      const oldestMs = Math.max(span[0], clock.wallMs() - policy.keepMs + DAY_MS);
+      for (const place of await this.#places(policy)) {
+        const bounds = await this.#boundsOf(place, [oldestMs, span[1]]);
+        if (bounds !== undefined) await this.#repairPlace(place, bounds);
+      }
+    }
+    return this.#counts;
+  }
+
+  async #places({ name: policy, other, isDefault }: RepairPolicy): Promise<Place[]> {
+    const { signal } = this.#options;
+    const places: Place[] = [];
+    for (const measurement of columnIn(await this.#from.query('SHOW MEASUREMENTS', signal), 'name')) {
+      const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
+      const answer = await this.#from.query(`SHOW FIELD KEYS FROM ${source}`, signal);
+      const fields = answer.flatMap(({ values }) =>
+        values.map(([name, type]): RepairField => ({ name: String(name), type: type as RepairField['type'] })),
+      );
+      if (fields.length > 0) places.push({ policy, other, isDefault, measurement, fields });
+    }
+    return places;
+  }
+
+  /** From the first day with points to the last one; undefined when there are none. */
+  async #boundsOf({ policy, measurement }: RepairPlace, [fromMs, toMs]: Stretch): Promise<Stretch | undefined> {
+    const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
+    const ends: bigint[] = [];
+    for (const order of ['ASC', 'DESC']) {
+      const time = `time >= ${Math.floor(fromMs)}ms AND time < ${toMs}ms`;
+      const statement = `SELECT * FROM ${source} WHERE ${time} ORDER BY time ${order} LIMIT 1`;
+      const [series] = await this.#paced(() => this.#from.readExact(statement, this.#options.signal));
+      const row = series?.rows[0];
+      if (row === undefined) return undefined;
+      ends.push(row.timeNs);
+    }
+    const [firstMs, lastMs] = ends.map((end) => Number(end / 1_000_000n)) as [number, number];
+    return [Math.max(firstMs, Math.floor(fromMs)), Math.min(lastMs + 1, toMs)];
+  }
+
+  /** The newest days first: they are asked for most. */
+  async #repairPlace(place: Place, [firstMs, endMs]: Stretch): Promise<void> {
+    const firstDayMs = Math.floor(firstMs / DAY_MS) * DAY_MS;
+    for (let toMs = endMs; toMs > firstDayMs; ) {
+      const fromMs = Math.max(firstDayMs, (Math.ceil(toMs / DAY_MS) - STRETCH_DAYS) * DAY_MS);
+      const days = await this.#lacking(place, [Math.max(fromMs, firstMs), toMs], DAY_MS);
+      for (const dayMs of [...days.keys()].sort((a, b) => b - a)) {
+        const day: Stretch = [Math.max(dayMs, firstMs), Math.min(dayMs + DAY_MS, toMs)];
+        for (const { fromMs, toMs, ...found } of joined(await this.#lacking(place, day, HOUR_MS))) {
+          await this.#copy(place, [Math.max(fromMs, day[0]), Math.min(toMs, day[1])], found);
+        }
+      }
+      toMs = fromMs;
+      this.#counts.atMs = toMs;
+      this.#tell();
+    }
+  }
+
+  /** By the start of the window; windows in which nothing lacks are left out. */
+  async #lacking(place: Place, stretch: Stretch, windowMs: number): Promise<Map<number, Lack>> {
+    const { signal, isWanted = () => true } = this.#options;
+    const found = new Map<number, Lack>();
+    for (let start = 0; start < place.fields.length; start += FIELDS_PER_STATEMENT) {
+      const fields = place.fields.slice(start, start + FIELDS_PER_STATEMENT);
+      const ask = async (side: RepairSide, policy: string): Promise<Digests> => {
+        const statement = digestStatement({ ...place, policy, fields }, stretch, windowMs);
+        return digestsIn(await side.readExact(statement, signal), fields);
+      };
+      const [own, other] = await this.#paced(() => {
+        return Promise.all([ask(this.#from, place.policy), ask(this.#to, place.other)]);
+      });
+      this.#counts.compared += own.size;
+      for (const key of lackingIn(other, own)) {
+        const { windowMs: at, device } = cellOf(key);
+        if (!isWanted(device, place.measurement)) continue;
+        const cell = found.get(at) ?? { devices: new Set(), points: 0 };
+        found.set(at, cell);
+        if (cell.devices.has(device)) continue;
+        cell.devices.add(device);
+        cell.points += Math.max(...(own.get(key) ?? []).map(({ count }) => count));
+      }
+    }
+    return found;
+  }
+
+  async #copy(
+    place: Place,
+    [fromMs, toMs]: Stretch,
+    { devices, points, windows }: Lack & { windows: number },
+  ): Promise<void> {
+    const { signal, fence, onCopied } = this.#options;
+    this.#counts.differed += devices.size * windows;
+    const named = devices.size <= DEVICES_NAMED_MAX ? [...devices] : [];
+    const stepMs = Math.ceil((toMs - fromMs) / Math.ceil(points / POINTS_MAX));
+    for (let startMs = fromMs; startMs < toMs; startMs += stepMs) {
+      const statement = pointsStatement(place, [startMs, Math.min(startMs + stepMs, toMs)], named);
+      await this.#paced(async () => {
+        const series = await this.#from.readExact(statement, signal);
+        const lacking = series.filter(({ tags }) => devices.has(groupOf(tags)));
+        const written = lacking.flatMap((one) => pointsOf(place, one));
+        const { rejected } = await this.#to.writeTo(written, { signal, policy: place.other, fence });
+        this.#counts.copied += written.length - rejected.length;
+        this.#counts.refused += rejected.length;
+        if (place.isDefault && onCopied) for (const { timeNs } of written) onCopied(Number(timeNs / 1_000_000n));
+      });
+      this.#tell();
+    }
+  }
+
+  async #paced<T>(work: () => Promise<T>): Promise<T> {
+    const { clock, signal } = this.#options;
+    signal.throwIfAborted();
+    const startMs = clock.monotonicMs();
+    const result = await work();
+    await delay(clock, clock.monotonicMs() - startMs, signal);
+    return result;
+  }
+
+  #tell(): void {
+    this.#options.onProgress?.({ ...this.#counts });
+  }
+}
+
+/** Hours that follow each other and lack the same devices, as one stretch: a store that has lost a day gets it in one go. */
+function joined(hours: ReadonlyMap<number, Lack>): (Lack & { fromMs: number; toMs: number; windows: number })[] {
+  const stretches: (Lack & { fromMs: number; toMs: number; windows: number })[] = [];
+  for (const [fromMs, { devices, points }] of [...hours].sort(([a], [b]) => a - b)) {
+    const last = stretches.at(-1);
+    const isNext = last?.toMs === fromMs && last.points + points <= POINTS_MAX;
+    if (isNext && last.devices.size === devices.size && [...devices].every((one) => last.devices.has(one))) {
+      last.toMs += HOUR_MS;
+      last.points += points;
+      last.windows++;
+    } else stretches.push({ fromMs, toMs: fromMs + HOUR_MS, devices, points, windows: 1 });
+  }
+  return stretches;
+}
+
+function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, rows }: ExactSeries): Point[] {
+  const types = new Map(fields.map(({ name, type }) => [name, type]));
+  const present = Object.fromEntries(Object.entries(tags).filter(([, value]) => value !== ''));
+  return rows.map(({ timeNs, values }) => {
+    const known = columns.flatMap((name, at): [string, string | number | bigint | boolean][] => {
+      const value = values[at];
+      if (value === null || value === undefined) return [];
+      const isWhole = types.get(name) === 'integer';
+      // It was read as it is written, which says nothing of its type.
+      return [[name, isWhole ? BigInt(value) : typeof value === 'bigint' ? Number(value) : value]];
+    });
+    return { measurement, tags: present, fields: Object.fromEntries(known), timeNs };
+  });
+}
+
+function columnIn(answer: readonly QuerySeries[], name: string): string[] {
+  return answer.flatMap(({ columns, values }) => values.map((row) => String(row[columns.indexOf(name)])));
+}

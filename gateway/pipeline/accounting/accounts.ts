@@ -1,0 +1,47 @@
+import { type ReadingAccount, SHARD_COUNT, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
+import type { Ledger } from './ledger.ts';
+import type { Tally } from './tally.ts';
+import { type LedgerTotals, lostIn, missingIn } from './totals.ts';
+
+const NOTHING = sumAccounts([]);
+
+/** Of numbered readings. */
+function accountOf(totals: LedgerTotals): ReadingAccount {
+  const { sent, stored, rejected, buffered, dropped } = totals;
+  return { ...NOTHING, sent, stored, rejected, buffered, dropped, missing: missingIn(totals), lost: lostIn(totals) };
+}
+
+/** The account of the numbered readings of each of these shards. */
+export function shardAccounts(ledger: Ledger, shards: Iterable<number>): ShardAccount[] {
+  return [...shards].map((shard) => ({
+    shard,
+    devices: ledger.devicesIn(shard),
+    account: accountOf(ledger.shardTotals(shard)),
+  }));
+}
+
+/** What a gateway accounts for whichever shards it owns: readings without a number, and what it counts by itself. */
+export function ownAccount(
+  ledger: Ledger,
+  tally: Tally,
+  counters: { received: number; refused: number },
+): ReadingAccount {
+  const { taken, stored, rejected, buffered, dropped } = tally.unnumbered;
+  const unnumbered = {
+    ...NOTHING,
+    ...{ sent: taken, unnumbered: taken, stored, rejected, buffered, dropped },
+    lost: Math.max(0, taken - stored - rejected - buffered - dropped),
+  };
+  const counted = { ...NOTHING, ...counters, duplicates: ledger.duplicates };
+  return sumAccounts([unnumbered, counted, accountOf(ledger.earlierTotals)]);
+}
+
+/** Of a gateway that owns the same shards for ever: all that it has ever taken is its own. */
+export function wholeAccount(
+  ledger: Ledger,
+  tally: Tally,
+  counters: { received: number; refused: number },
+): ReadingAccount {
+  const all = shardAccounts(ledger, Array(SHARD_COUNT).keys());
+  return sumAccounts([ownAccount(ledger, tally, counters), ...all.map(({ account }) => account)]);
+}

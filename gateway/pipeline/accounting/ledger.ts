@@ -1,0 +1,260 @@
+import { z } from 'zod';
+import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
+import { BootLedger, bootFatesSchema, bootSnapshotSchema } from './boot-ledger.ts';
+import { addTo, type LedgerTotals, missingIn, noTotals, totalsSchema } from './totals.ts';
+
+/** A device that restarts all the time must not fill the ledger; only its newest lives can still send duplicates. */
+const BOOTS_PER_DEVICE_MAX = 16;
+/** Lives whose numbers were given up are remembered by name, so that a late reading does not look like a new life. */
+const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
+/** Devices may be made up by anybody with an account; beyond this the oldest is only counted any more. */
+const DEVICES_MAX = 40_000;
+
+/**
+ * The ledger of one gateway: which sequence numbers of which life of which device have been taken, which were declared
+ * dropped, and what became of those taken. From it follow duplicates (a number taken before), gaps (numbers never seen) and
+ * the account
+ *
+ *     sent = taken + dropped + missing,  taken = stored + buffered + rejected by the store + lost to damage
+ *
+ * by shard, since shards move: a gateway tells the account of those that it owns. What other gateways have stored of a device
+ * they tell as `fates`, and it is united with what is known here.
+ *
+ * A pure fold: the caller feeds it what the buffer's log holds, in the log's order, and what became of it, and saves it as a
+ * snapshot together with the positions up to which it has been fed.
+ */
+export class Ledger {
+  readonly #devices = new Map<string, DeviceEntry>();
+  readonly #shards: ShardEntry[] = Array.from({ length: SHARD_COUNT }, () => ({
+    devices: new Map(),
+    folded: noTotals(),
+    version: 0,
+  }));
+  #duplicates = 0;
+  /** Lives given up at a bound by a version that did not know of shards, and what it could not say of single numbers. */
+  #earlier = noTotals();
+
+  /** Whether a reading with this number has been taken before, here or by another gateway that has said so. */
+  has(key: ReadingKey): boolean {
+    return this.#find(key)?.has(key.seq) ?? false;
+  }
+
+  /** Whether there is nothing to do about this number any more. */
+  isSettled(key: ReadingKey): boolean {
+    return this.#find(key)?.isSettled(key.seq) ?? false;
+  }
+
+  /** Notes a reading as taken, and in the buffer; false when it had been. */
+  take(key: ReadingKey): boolean {
+    return this.#boot(key)?.take(key.seq) ?? false;
+  }
+
+  settle(key: ReadingKey, fate: 'stored' | 'rejected'): void {
+    const device = this.#devices.get(deviceKey(key.site, key.device));
+    device?.boots.get(key.boot)?.settle(key.seq, fate);
+    this.touch(device?.shard ?? shardOf(key.site, key.device));
+  }
+
+  /** A reading that was taken is given up at a bound of the buffer, and counts as dropped; false when it had been settled. */
+  giveUp(key: ReadingKey): boolean {
+    const isGivenUp = this.#find(key)?.giveUp(key.seq) ?? false;
+    if (isGivenUp) this.touch(shardOf(key.site, key.device));
+    return isGivenUp;
+  }
+
+  /** The reading is (still) in the buffer; for what is counted again. With `unsettle` it was held for stored without a proof. */
+  noteBuffered(key: ReadingKey, { unsettle = false } = {}): void {
+    const boot = this.#find(key);
+    if (unsettle) boot?.unsettle(key.seq);
+    else boot?.noteBuffered(key.seq);
+  }
+
+  /** The buffer has nothing more to give: what should still be in it was damaged. */
+  noteDrained(): void {
+    for (const { boots } of this.#devices.values()) for (const boot of boots.values()) boot.noteDrained();
+  }
+
+  countDuplicate(): void {
+    this.#duplicates++;
+  }
+
+  /** Readings that came again and were left out. */
+  get duplicates(): number {
+    return this.#duplicates;
+  }
+
+  /** Notes numbers as dropped on purpose by whoever declared it. */
+  declareDropped(device: Omit<ReadingKey, 'seq'>, fromSeq: number, toSeq: number): void {
+    this.#boot(device)?.declareDropped(fromSeq, toSeq);
+    this.touch(shardOf(device.site, device.device));
+  }
+
+  /** Something of the shard was settled here; see `version`. */
+  touch(shard: number): void {
+    (this.#shards[shard] as ShardEntry).version++;
+  }
+
+  /** Changes whenever something of the shard was settled here, which other gateways may not know. */
+  version(shard: number): number {
+    return (this.#shards[shard] as ShardEntry).version;
+  }
+
+  /** The devices that have been heard of, by this gateway or another. */
+  devicesIn(shard: number): number {
+    return (this.#shards[shard] as ShardEntry).devices.size;
+  }
+
+  /** The account of one shard. */
+  shardTotals(shard: number): LedgerTotals {
+    const { devices, folded } = this.#shards[shard] as ShardEntry;
+    const totals = { ...folded };
+    for (const { boots } of devices.values()) for (const boot of boots.values()) addTo(totals, boot.count());
+    return totals;
+  }
+
+  /** What cannot be told of single shards. */
+  get earlierTotals(): LedgerTotals {
+    return { ...this.#earlier };
+  }
+
+  /** All shards together. `missing`: numbers that were skipped, on their way or lost. */
+  totals(): LedgerTotals & { missing: number } {
+    const totals = this.earlierTotals;
+    for (let shard = 0; shard < SHARD_COUNT; shard++) addTo(totals, this.shardTotals(shard));
+    return { ...totals, missing: missingIn(totals) };
+  }
+
+  /** What has become of the numbers of the shard's devices, as far as it is settled. */
+  fates(shard: number): DeviceFates[] {
+    const { devices } = this.#shards[shard] as ShardEntry;
+    return [...devices].map(([key, { boots }]) => {
+      const told = [...boots].filter(([, boot]) => !boot.isOpenBelow);
+      return { key, boots: told.map(([name, boot]) => boot.fates(name)) };
+    });
+  }
+
+  /** Takes over what another gateway knows of devices of the shard; what is of other shards is passed over. */
+  merge(shard: number, fates: readonly DeviceFates[]): void {
+    for (const { key, boots } of fates) {
+      const [site, device] = key.split('/');
+      if (site === undefined || device === undefined || shardOf(site, device) !== shard) continue;
+      for (const of of boots) this.#boot({ site, device, boot: of.boot })?.merge(of);
+    }
+  }
+
+  snapshot(): LedgerSnapshot {
+    return {
+      duplicates: this.#duplicates,
+      folded: { ...this.#earlier },
+      shards: this.#shards.flatMap(({ folded }, shard) => (folded.sent > 0 ? [{ shard, folded: { ...folded } }] : [])),
+      devices: [...this.#devices].map(([key, { boots, closed }]) => ({
+        key,
+        closed: [...closed],
+        boots: [...boots].map(([name, boot]) => boot.snapshot(name)),
+      })),
+    };
+  }
+
+  static restore(snapshot: z.input<typeof ledgerSnapshotSchema>): Ledger {
+    const { duplicates, folded, shards, devices } = ledgerSnapshotSchema.parse(snapshot);
+    const ledger = new Ledger();
+    ledger.#duplicates = duplicates;
+    ledger.#earlier = folded;
+    for (const { shard, folded: of } of shards) (ledger.#shards[shard] as ShardEntry).folded = of;
+    for (const { key, boots, closed } of devices) {
+      const entry = ledger.#addDevice(key);
+      for (const boot of boots) entry.boots.set(boot.boot, BootLedger.restore(boot));
+      for (const boot of closed) entry.closed.add(boot);
+    }
+    return ledger;
+  }
+
+  /** Sets right what a version that counted only said, and single numbers do not show. */
+  addEarlier(totals: LedgerTotals): void {
+    addTo(this.#earlier, totals);
+  }
+
+  #find(key: Omit<ReadingKey, 'seq'>): BootLedger | undefined {
+    return this.#devices.get(deviceKey(key.site, key.device))?.boots.get(key.boot);
+  }
+
+  /** The life of a device, made when it is new; undefined when it is one whose numbers were given up. */
+  #boot(key: Omit<ReadingKey, 'seq'>): BootLedger | undefined {
+    const name = deviceKey(key.site, key.device);
+    const device = this.#devices.get(name) ?? this.#addDevice(name);
+    const known = device.boots.get(key.boot);
+    if (known !== undefined || device.closed.has(key.boot)) return known;
+    const boot = new BootLedger();
+    device.boots.set(key.boot, boot);
+    if (device.boots.size > BOOTS_PER_DEVICE_MAX) this.#closeOldest(device);
+    return boot;
+  }
+
+  #addDevice(name: string): DeviceEntry {
+    const [site = '', id = ''] = name.split('/');
+    const device: DeviceEntry = { boots: new Map(), closed: new Set(), shard: shardOf(site, id) };
+    this.#devices.set(name, device);
+    (this.#shards[device.shard] as ShardEntry).devices.set(name, device);
+    if (this.#devices.size > DEVICES_MAX) this.#foldOldestDevice();
+    return device;
+  }
+
+  /** Maps and sets keep the order of insertion, so the first is the oldest. */
+  #closeOldest({ boots, closed, shard }: DeviceEntry): void {
+    const [name, boot] = boots.entries().next().value as [string, BootLedger];
+    boots.delete(name);
+    this.#fold(shard, boot);
+    closed.add(name);
+    if (closed.size > CLOSED_BOOTS_PER_DEVICE_MAX) closed.delete(closed.values().next().value as string);
+  }
+
+  #foldOldestDevice(): void {
+    const [name, { boots, shard }] = this.#devices.entries().next().value as [string, DeviceEntry];
+    this.#devices.delete(name);
+    (this.#shards[shard] as ShardEntry).devices.delete(name);
+    for (const boot of boots.values()) this.#fold(shard, boot);
+  }
+
+  /** What is still in the buffer of a life that is given up nobody will hear of when it is stored: it counts as stored. */
+  #fold(shard: number, boot: BootLedger): void {
+    const { buffered, stored, ...count } = boot.count();
+    addTo((this.#shards[shard] as ShardEntry).folded, { ...count, stored: stored + buffered, buffered: 0 });
+  }
+}
+
+export interface ReadingKey {
+  site: string;
+  device: string;
+  boot: string;
+  seq: number;
+}
+
+interface DeviceEntry {
+  boots: Map<string, BootLedger>;
+  closed: Set<string>;
+  shard: number;
+}
+
+interface ShardEntry {
+  devices: Map<string, DeviceEntry>;
+  /** Lives whose numbers were given up at a bound, as totals. */
+  folded: LedgerTotals;
+  version: number;
+}
+
+export const ledgerSnapshotSchema = z.object({
+  duplicates: z.int(),
+  folded: totalsSchema,
+  shards: z.array(z.object({ shard: z.int().min(0).max(63), folded: totalsSchema })).default([]),
+  devices: z.array(
+    z.object({ key: z.string(), closed: z.array(z.string()).default([]), boots: z.array(bootSnapshotSchema) }),
+  ),
+});
+export type LedgerSnapshot = z.output<typeof ledgerSnapshotSchema>;
+
+export const deviceFatesSchema = z.object({
+  /** site/device */
+  key: z.string(),
+  boots: z.array(bootFatesSchema).max(BOOTS_PER_DEVICE_MAX),
+});
+export type DeviceFates = z.infer<typeof deviceFatesSchema>;

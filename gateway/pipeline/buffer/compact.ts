@@ -1,0 +1,166 @@
+import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+
+/*
+ * Readings and gaps in half the bytes of their JSON, and in less time. Numbers are varints; `text` is UTF-8 behind its length.
+ *
+ *   reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   number of metrics   (name   value)…
+ *            flags: 1 boot, 2 seq, 4 tie break, then the time quality, times 8
+ *            name: its place in NAMES from 1 on, or 0 and a text
+ *            value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
+ *   gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
+ *
+ * JSON begins with a brace, so the two are told apart by the first byte.
+ */
+export const READING_MARK = 1;
+export const GAP_MARK = 2;
+
+/** Names that take one byte. Only ever add at the end: what is on disks counts on their places. */
+const NAMES = [
+  ...['temperature', 'humidity', 'pressure', 'illuminance', 'battery', 'voltage', 'current', 'power', 'uptime'],
+  ...[
+    'light',
+    'cpu_temperature',
+    'cpu_load',
+    'memory_used',
+    'disk_used',
+    'rssi',
+    'co2',
+    'pm25',
+    'energy',
+    'flow',
+    'level',
+  ],
+];
+const PLACES = new Map(NAMES.map((name, at) => [name, at + 1]));
+
+const VALUE = { text: 0, false: 1, true: 2, double: 3, decimal: 4 } as const;
+const DECIMALS_MAX = 4;
+const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
+/** Beyond it a varint is no shorter than a double. */
+const DIGITS_MAX = 2 ** 49;
+const TEXT_BYTES_MAX = 64 * 1024;
+
+const writer = new ByteWriter();
+
+/** Undefined for one that has no such form: a stamp before 1970. */
+export function encodeReading(reading: StampedReading): Uint8Array | undefined {
+  const { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics } = reading;
+  if (tsMs < 0) return undefined;
+  const has = Number(boot !== undefined) + 2 * Number(seq !== undefined) + 4 * Number(tieBreak !== undefined);
+  writer.reset();
+  writer.byte(READING_MARK);
+  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality));
+  writer.text(site);
+  writer.text(device);
+  if (boot !== undefined) writer.text(boot);
+  if (seq !== undefined) writer.varint(seq);
+  writer.varint(tsMs);
+  if (tieBreak !== undefined) writer.varint(tieBreak);
+  const names = Object.keys(metrics);
+  writer.varint(names.length);
+  for (const name of names) {
+    const place = PLACES.get(name) ?? 0;
+    writer.varint(place);
+    if (place === 0) writer.text(name);
+    writeValue(metrics[name] as MetricValue);
+  }
+  return writer.copy();
+}
+
+/** Throws when the bytes are no reading. */
+export function decodeReading(bytes: Buffer): StampedReading {
+  const reader = new ByteReader(bytes, fault, 1);
+  const flags = reader.byte();
+  const timeQuality = TIME_QUALITIES[flags >> 3];
+  if (timeQuality === undefined) throw fault('An unknown quality of time.');
+  const site = reader.text(TEXT_BYTES_MAX);
+  const device = reader.text(TEXT_BYTES_MAX);
+  const boot = (flags & 1) === 0 ? undefined : reader.text(TEXT_BYTES_MAX);
+  const seq = (flags & 2) === 0 ? undefined : reader.varint();
+  const tsMs = reader.varint();
+  const tieBreak = (flags & 4) === 0 ? undefined : reader.varint();
+  const metrics: StampedReading['metrics'] = {};
+  for (let left = reader.varint(); left > 0; left--) {
+    const place = reader.varint();
+    const name = place === 0 ? reader.text(TEXT_BYTES_MAX) : NAMES[place - 1];
+    if (name === undefined) throw fault('A name of a later version.');
+    metrics[name] = readValue(reader);
+  }
+  reader.expectEnd();
+  return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics };
+}
+
+export interface DeclaredGap {
+  site: string;
+  device: string;
+  atMs: number;
+  gap: Gap;
+}
+
+export function encodeGap({ site, device, atMs, gap }: DeclaredGap): Uint8Array {
+  writer.reset();
+  writer.byte(GAP_MARK);
+  writer.text(site);
+  writer.text(device);
+  writer.varint(Math.max(0, atMs));
+  writer.text(gap.boot);
+  writer.varint(gap.fromSeq);
+  writer.varint(gap.toSeq - gap.fromSeq);
+  writer.varint(gap.count ?? 0);
+  writer.text(gap.cause);
+  return writer.copy();
+}
+
+/** Throws when the bytes are no gap. */
+export function decodeGap(bytes: Buffer): DeclaredGap {
+  const reader = new ByteReader(bytes, fault, 1);
+  const [site, device, atMs] = [reader.text(TEXT_BYTES_MAX), reader.text(TEXT_BYTES_MAX), reader.varint()];
+  const [boot, fromSeq] = [reader.text(TEXT_BYTES_MAX), reader.varint()];
+  const toSeq = fromSeq + reader.varint();
+  const count = reader.varint();
+  const cause = reader.text(TEXT_BYTES_MAX);
+  reader.expectEnd();
+  return { site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(count > 0 && { count }) } };
+}
+
+function writeValue(value: MetricValue): void {
+  if (typeof value === 'string') {
+    writer.byte(VALUE.text);
+    writer.text(value);
+    return;
+  }
+  if (typeof value === 'boolean') {
+    writer.byte(value ? VALUE.true : VALUE.false);
+    return;
+  }
+  // Sensors send few decimals: 21.5 is 215 tenths, in three bytes and not nine.
+  const size = Math.abs(value);
+  for (let decimals = 0; decimals <= DECIMALS_MAX; decimals++) {
+    const power = POWERS[decimals] as number;
+    const digits = Math.round(size * power);
+    if (digits > DIGITS_MAX) break;
+    if (digits / power !== size) continue;
+    writer.byte(VALUE.decimal + 2 * decimals + Number(value < 0));
+    writer.varint(digits);
+    return;
+  }
+  writer.byte(VALUE.double);
+  writer.finite(value);
+}
+
+function readValue(reader: ByteReader): MetricValue {
+  const kind = reader.byte();
+  if (kind === VALUE.text) return reader.text(TEXT_BYTES_MAX);
+  if (kind === VALUE.false || kind === VALUE.true) return kind === VALUE.true;
+  if (kind === VALUE.double) return reader.finite();
+  const power = POWERS[(kind - VALUE.decimal) >> 1];
+  if (power === undefined) throw fault('A value of a later version.');
+  const size = reader.varint() / power;
+  return (kind - VALUE.decimal) % 2 === 1 ? -size : size;
+}
+
+/** The caller only wants to know that it is none, thousands of times perhaps: no trace is made. */
+function fault(detail: string): Error {
+  return new RangeError(detail);
+}

@@ -1,0 +1,67 @@
+import { z } from 'zod';
+import type { LogOptions } from '../../../core/wal/index.ts';
+
+const MIB = 1024 * 1024;
+/** So that a part of a small buffer can be given up, and not half of it. */
+const SEGMENTS_MIN = 16;
+
+export const bufferConfigSchema = z.strictObject({
+  bytesMax: z
+    .int()
+    .min(MIB)
+    .default(1024 * MIB)
+    .describe('Disk limit for buffered readings.'),
+  segmentBytes: z
+    .int()
+    .min(64 * 1024)
+    .default(16 * MIB)
+    .describe('Size of a segment file, capped at a sixteenth of `bytesMax`.'),
+  atBound: z
+    .enum(['reject', 'drop-oldest', 'thin'])
+    .default('reject')
+    .describe(
+      'Policy when the buffer or disk is full: `reject` applies backpressure to the brokers, `drop-oldest` drops and `thin` downsamples the oldest readings. Drops are stored as gaps.',
+    ),
+  keepEvery: z.int().min(2).max(1_000).default(2).describe('`thin` keeps every nth reading of a series.'),
+  freeBytesMin: z
+    .int()
+    .min(0)
+    .default(64 * MIB)
+    .describe('Disk space to leave free.'),
+  ageMsMax: z.int().min(0).default(0).describe('Age at which unstored readings are dropped; 0 is never.'),
+  wear: z
+    .enum(['normal', 'low'])
+    .default('normal')
+    .describe(
+      '`low` spares SD cards by syncing every 500 ms or 32 KiB. It adds that latency and loses nothing acknowledged.',
+    ),
+  scrubBytesPerSecond: z
+    .int()
+    .min(0)
+    .default(256 * 1024)
+    .describe('Read rate of the corruption scan, which starts at most hourly; 0 disables it.'),
+});
+export type BufferConfig = z.output<typeof bufferConfigSchema>;
+
+/** Of the files, as they come out. */
+export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'bytesMax' | 'segmentBytes'>): number =>
+  Math.min(segmentBytes, Math.floor(bytesMax / SEGMENTS_MIN));
+
+/**
+ * How long records gather before they are synced. A page of 4 KiB is what a disk writes at least, and a card erases far more for it, so it is the
+ * number of syncs that wears it. 32 KiB are fewer readings than a broker sends without an acknowledgement: it need not wait for the time to pass.
+ */
+export const gatheringOf = ({
+  wear,
+}: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
+  wear === 'low' ? { groupDelayMs: 500, groupDelayBytesMax: 32 * 1024 } : {};
+
+/** Of the buffer's log, but for its folder. What goes at a bound that is not `reject` the gateway itself gives up, since the log cannot tell what it is. */
+export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'> => ({
+  ...{ atBound: 'reject', bytesMax: config.bytesMax, segmentBytes: segmentBytesOf(config) },
+  ...gatheringOf(config),
+});
+
+/** What low wear costs and risks, for the log. */
+export const LOW_WEAR =
+  'buffer.wear is low: readings are synced and acknowledged every 500 ms, so they are stored half a second later; nothing acknowledged is lost, a power cut loses what was not acknowledged yet';

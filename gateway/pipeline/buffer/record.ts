@@ -1,0 +1,114 @@
+import { z } from 'zod';
+import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
+import { unknownJsonKind } from '../../../core/files/index.ts';
+import {
+  type Gap,
+  gapSchema,
+  type Health,
+  healthSchema,
+  isProbe,
+  type LinkGap,
+  linkGapSchema,
+  type StampedReading,
+  TIME_QUALITIES,
+} from '../../../core/protocol/index.ts';
+import { decodeGap, decodeReading, encodeGap, encodeReading, GAP_MARK, READING_MARK } from './compact.ts';
+
+/** What a gateway keeps on disk until the store has it: readings, declared gaps, and the mesh's own health and gaps. */
+export type BufferRecord =
+  | { type: 'reading'; reading: StampedReading }
+  | { type: 'gap'; site: string; device: string; atMs: number; gap: Gap }
+  | { type: 'health'; site: string; health: Health }
+  | { type: 'linkgap'; site: string; gap: LinkGap }
+  /** Bytes that passed the log's checksum and are no record of this version; kept so that they can be told of. */
+  | { type: 'unreadable'; bytes: Uint8Array };
+
+export type Readable = Exclude<BufferRecord, { type: 'unreadable' }>;
+
+/** Whether a record is part of the account: a reading of the fleet, not a probe's. */
+export function isCounted(record: BufferRecord): record is Extract<BufferRecord, { type: 'reading' }> {
+  return record.type === 'reading' && !isProbe(record.reading.device);
+}
+
+/** Records as JSON with short keys: for people, for what is rare, and on disk in buffers of earlier versions. */
+const stored = z.union([
+  z.object({
+    r: z.tuple([
+      z.string(),
+      z.string(),
+      z.string().nullable(),
+      z.int().nullable(),
+      z.int(),
+      z.enum(TIME_QUALITIES),
+      z.int().nullish(),
+    ]),
+    m: z.record(z.string(), z.union([z.number(), z.boolean(), z.string()])),
+  }),
+  z.object({ g: z.tuple([z.string(), z.string(), z.int()]), gap: gapSchema }),
+  z.object({ h: z.string(), health: healthSchema }),
+  z.object({ l: z.string(), linkGap: linkGapSchema }),
+]);
+
+/** The form on disk: compact for readings and gaps, of which there are many, and JSON for the rest. */
+export function encodeRecord(record: Readable): Uint8Array {
+  const compact =
+    record.type === 'reading' ? encodeReading(record.reading) : record.type === 'gap' ? encodeGap(record) : undefined;
+  return compact ?? Buffer.from(recordText(record));
+}
+
+/** The record as JSON; decodeRecord reads that too. */
+export function recordText(record: Readable): string {
+  return JSON.stringify(toStored(record));
+}
+
+/** The FormatCheck of the buffer. A malformed record of a known kind passes, and decodes as `unreadable`. */
+export function unknownRecordFormat(record: Buffer): string | undefined {
+  if (record[0] === READING_MARK || record[0] === GAP_MARK) return undefined;
+  return unknownJsonKind(record, ['r', 'g', 'h', 'l']);
+}
+
+export function decodeRecord(bytes: Uint8Array): BufferRecord {
+  try {
+    if (bytes[0] === READING_MARK) return { type: 'reading', reading: decodeReading(asBuffer(bytes)) };
+    if (bytes[0] === GAP_MARK) return { type: 'gap', ...decodeGap(asBuffer(bytes)) };
+  } catch {
+    return { type: 'unreadable', bytes };
+  }
+  const value = tryParseJson(bytes, stored);
+  if (value === undefined) return { type: 'unreadable', bytes };
+  if ('r' in value) {
+    const [site, device, boot, seq, tsMs, timeQuality, tieBreak] = value.r;
+    const reading = {
+      site,
+      device,
+      boot: boot ?? undefined,
+      seq: seq ?? undefined,
+      tsMs,
+      timeQuality,
+      tieBreak: tieBreak ?? undefined,
+      metrics: value.m,
+    };
+    return { type: 'reading', reading };
+  }
+  if ('g' in value) {
+    const [site, device, atMs] = value.g;
+    return { type: 'gap', site, device, atMs, gap: value.gap };
+  }
+  if ('l' in value) return { type: 'linkgap', site: value.l, gap: value.linkGap };
+  return { type: 'health', site: value.h, health: value.health };
+}
+
+function toStored(record: Readable): z.input<typeof stored> {
+  switch (record.type) {
+    case 'reading': {
+      const { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics } = record.reading;
+      return { r: [site, device, boot ?? null, seq ?? null, tsMs, timeQuality, tieBreak ?? null], m: metrics };
+    }
+    case 'gap':
+      return { g: [record.site, record.device, record.atMs], gap: record.gap };
+    case 'health':
+      return { h: record.site, health: record.health };
+    case 'linkgap':
+      return { l: record.site, linkGap: record.gap };
+  }
+}

@@ -1,0 +1,80 @@
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
+
+const STEP_MS = 1_000;
+const ROUND_MS_MIN = 60 * 60_000;
+
+export interface ScrubberOptions {
+  log: Pick<DurableLog, 'read' | 'firstPosition' | 'durablePosition' | 'gaps'>;
+  clock: Clock;
+  bytesPerSecond: number;
+  /** Told once of each damage that was not known when the log was opened, whoever came upon it. */
+  onDamage: (gap: LogGap) => void;
+  /** Told when the disk refuses to be read; the next step tries again. */
+  onError: (error: unknown) => void;
+}
+
+/**
+ * Reads the whole log again and again, slowly: reading checks every checksum, so damage is told and counted while the stand-by or a device may still
+ * have what is lost, and not when a store asks for it. What the system still has in its memory is checked there; the disk's turn comes
+ * when the memory was needed for something else.
+ */
+export class Scrubber {
+  readonly #options: ScrubberOptions;
+  readonly #told = new Set<string>();
+  #position = 0;
+  #roundStartMs = Number.NEGATIVE_INFINITY;
+  #timer: Timer | undefined;
+  #stepping: Promise<void> = Promise.resolve();
+  /** Times that the log was read to its end. */
+  rounds = 0;
+
+  constructor(options: ScrubberOptions) {
+    this.#options = options;
+    for (const gap of options.log.gaps) this.#told.add(nameOf(gap));
+  }
+
+  start(): void {
+    if (this.#options.bytesPerSecond === 0) return;
+    this.#timer ??= repeat(this.#options.clock, STEP_MS, () => {
+      this.#stepping = this.step().catch(this.#options.onError);
+      return this.#stepping;
+    });
+  }
+
+  /** Resolves when it reads no more: the log may be closed then. */
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    await this.#stepping;
+  }
+
+  /** Reads what a second may cost. */
+  async step(): Promise<void> {
+    const { log, clock, bytesPerSecond } = this.#options;
+    const isBetween = this.#position >= log.durablePosition;
+    if (isBetween) {
+      if (clock.monotonicMs() - this.#roundStartMs < ROUND_MS_MIN) return;
+      this.#roundStartMs = clock.monotonicMs();
+      this.#position = log.firstPosition;
+    }
+    const end = log.durablePosition;
+    const last = (await log.read(this.#position, bytesPerSecond)).at(-1);
+    this.#position = (last?.position ?? end - 1) + 1;
+    if (this.#position >= log.durablePosition) {
+      this.#position = Number.POSITIVE_INFINITY;
+      this.rounds++;
+    }
+    this.#tell();
+  }
+
+  #tell(): void {
+    for (const gap of this.#options.log.gaps) {
+      const name = nameOf(gap);
+      if (this.#told.has(name)) continue;
+      this.#told.add(name);
+      this.#options.onDamage(gap);
+    }
+  }
+}
+
+const nameOf = ({ fromPosition, toPosition }: LogGap): string => `${fromPosition}-${toPosition}`;

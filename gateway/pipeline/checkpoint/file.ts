@@ -1,0 +1,75 @@
+import { readFile } from 'node:fs/promises';
+import { z } from 'zod';
+import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { writeFileAtomic } from '../../../core/files/index.ts';
+import { spansSchema } from '../../jobs/rollups/index.ts';
+import { ledgerSnapshotSchema } from '../accounting/index.ts';
+import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
+
+export const PROGRESS_VERSIONS = [1, 2, 3];
+
+const count = z.int().min(0);
+
+/** What every version has saved: records of the log below this position are in the ledger. */
+const positions = { takenPosition: count };
+/** Of the time when there was one store: records below this position are in it. */
+const inOneStore = { replicatedPosition: count };
+
+/**
+ * What a gateway knows beside its buffer's log, saved every few seconds. After a crash the log is read again from
+ * `takenPosition` on, and what `replication` does not cover is written to the stores again, where it changes nothing.
+ */
+const progressSchema = z.object({
+  version: z.literal(3),
+  ...positions,
+  replication: replicationProgressSchema,
+  ledger: ledgerSnapshotSchema,
+  /** What this gateway itself has written to the store. */
+  written: z.object({ stored: count, rejected: count }),
+  unnumbered: z.object({ taken: count, stored: count, rejected: count, buffered: count, dropped: count.default(0) }),
+  /** Minutes of which readings were stored, and the site does not know yet. */
+  touched: spansSchema.default([]),
+});
+export type GatewayProgress = z.output<typeof progressSchema>;
+
+const secondProgressSchema = progressSchema
+  .omit({ replication: true })
+  .extend({ version: z.literal(2), ...inOneStore })
+  .transform(({ replicatedPosition, ...rest }): GatewayProgress => {
+    return { ...rest, version: 3, replication: progressBelow(replicatedPosition) };
+  });
+
+/** Before it was known of each number what became of it. */
+const firstProgressSchema = z.object({
+  version: z.literal(1),
+  ...positions,
+  ...inOneStore,
+  stored: count,
+  rejected: count,
+  buffered: count,
+  ledger: ledgerSnapshotSchema.extend({ unsequenced: count }),
+});
+export type FirstProgress = z.output<typeof firstProgressSchema>;
+
+/** Resolves with its length. */
+export async function saveProgress(path: string, progress: GatewayProgress): Promise<number> {
+  const text = JSON.stringify(progress);
+  await writeFileAtomic(path, text);
+  return text.length;
+}
+
+/** The saved progress; undefined on the first start. Throws PROGRESS_DAMAGED when the file is there but damaged. */
+export async function loadProgress(path: string): Promise<GatewayProgress | FirstProgress | undefined> {
+  let text: string;
+  try {
+    text = await readFile(path, 'utf8');
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+  try {
+    return z.union([progressSchema, secondProgressSchema, firstProgressSchema]).parse(JSON.parse(text));
+  } catch (cause) {
+    throw new LatticeError('PROGRESS_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,123 @@
+import type { Logger } from 'pino';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { DurableLog } from '../../../core/wal/index.ts';
+import { TouchedMinutes } from '../../jobs/rollups/index.ts';
+import { Ledger, Tally } from '../accounting/index.ts';
+import { type BufferRecord, decodeRecord, isCounted } from '../buffer/index.ts';
+import { keyOf, noteRecord } from '../ingest/index.ts';
+import { Coverage, cutProgress, progressBelow, type ReplicationProgress } from '../replication/index.ts';
+import { type FirstProgress, type GatewayProgress, loadProgress } from './file.ts';
+
+const READ_BYTES = 1024 * 1024;
+
+export interface Recovered {
+  ledger: Ledger;
+  tally: Tally;
+  /** Every record of the log below this position is in the ledger. */
+  takenPosition: number;
+  /** What the stores have. */
+  replication: ReplicationProgress;
+  touched: TouchedMinutes;
+}
+
+/** What a gateway knew when it stopped or was killed: the saved progress, and the log's records since then. */
+export async function recover(progressFile: string, buffer: DurableLog, log: Logger): Promise<Recovered> {
+  const progress = await loadProgress(progressFile).catch((error: unknown) => {
+    if (!(error instanceof LatticeError)) throw error;
+    log.error({ code: error.code, reason: error.message }, error.remedy);
+    return undefined;
+  });
+  const start = startOf(progress);
+  const { takenPosition, replication } = start;
+  if (takenPosition <= buffer.durablePosition) {
+    const { floor } = replication.settled;
+    const isHoled = buffer.gaps.some((gap) => gap.toPosition >= floor && gap.fromPosition < takenPosition);
+    // What waited in the hole waits no more: it is lost.
+    return replay(buffer, isHoled ? { ...start, recount: start.recount ?? 'buffered' } : start);
+  }
+  // The log ends before what was in it: its tail was damaged, or its folder removed. What was buffered is read again from
+  // what is there, and the account shows the rest as lost; the positions that come next must not be taken for known.
+  const { durablePosition: end } = buffer;
+  log.error({ code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 }, 'the end is lost');
+  return replay(buffer, {
+    ...start,
+    takenPosition: end,
+    replication: cutProgress(replication, end),
+    recount: start.recount ?? 'buffered',
+  });
+}
+
+interface Start extends Recovered {
+  /** What is in the buffer has to be counted again; `stored`: and was held for stored until it is found there. */
+  recount: 'buffered' | 'stored' | undefined;
+  /** To be called behind it. */
+  finish: () => void;
+}
+
+/** Without progress what the store has is not known: everything that is still there is written again. */
+function startOf(progress: GatewayProgress | FirstProgress | undefined): Start {
+  const finish = (): void => {};
+  if (progress === undefined) {
+    const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
+    const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
+    const replication = progressBelow(0);
+    const touched = new TouchedMinutes();
+    return { ledger: new Ledger(), tally, takenPosition: 0, replication, touched, recount: undefined, finish };
+  }
+  const { takenPosition } = progress;
+  const ledger = Ledger.restore(progress.ledger);
+  if (progress.version === 1) {
+    const replication = progressBelow(progress.replicatedPosition);
+    return { ...firstStart(progress, ledger), takenPosition, replication, touched: new TouchedMinutes() };
+  }
+  const { replication } = progress;
+  const touched = new TouchedMinutes(progress.touched);
+  return { ledger, tally: new Tally(progress), takenPosition, replication, touched, recount: undefined, finish };
+}
+
+/** What the first version counted only is taken for stored, but what is found in the buffer; its other counts are kept beside. */
+function firstStart(progress: FirstProgress, ledger: Ledger): Pick<Start, 'ledger' | 'tally' | 'recount' | 'finish'> {
+  const { stored, rejected, buffered } = progress;
+  const { unsequenced: taken } = progress.ledger;
+  const unnumbered = { taken, stored: taken, rejected: 0, buffered: 0, dropped: 0 };
+  const tally = new Tally({ written: { stored, rejected }, unnumbered });
+  const { taken: earlier } = ledger.earlierTotals;
+  const lost = Math.max(0, ledger.totals().taken + taken - stored - rejected - buffered);
+  const more = { stored: earlier - rejected - lost, rejected };
+  const finish = (): void => ledger.addEarlier({ sent: 0, taken: 0, dropped: 0, buffered: 0, ...more });
+  return { ledger, tally, recount: 'stored', finish };
+}
+
+async function replay(buffer: DurableLog, start: Start): Promise<Recovered> {
+  const { ledger, tally, takenPosition, replication, touched, recount } = start;
+  const settled = new Coverage(replication.settled);
+  if (recount !== undefined) {
+    ledger.noteDrained();
+    tally.noteDrained();
+  }
+  let position = recount === undefined ? takenPosition : Math.min(takenPosition, settled.floor);
+  while (position < buffer.durablePosition) {
+    const end = buffer.durablePosition;
+    const records = await buffer.read(position, READ_BYTES);
+    for (const { position: at, payload } of records) {
+      const record = decodeRecord(payload);
+      if (at >= takenPosition) noteRecord(start, record);
+      else if (!settled.has(at)) countAgain(start, record);
+    }
+    position = (records.at(-1)?.position ?? end - 1) + 1;
+  }
+  start.finish();
+  return { ledger, tally, takenPosition: buffer.durablePosition, replication, touched };
+}
+
+function countAgain({ ledger, tally, recount }: Start, record: BufferRecord): void {
+  if (!isCounted(record)) return;
+  const key = keyOf(record.reading);
+  const unsettle = recount === 'stored';
+  if (key !== undefined) {
+    ledger.noteBuffered(key, { unsettle });
+    return;
+  }
+  tally.unnumbered.buffered++;
+  if (unsettle) tally.unnumbered.stored--;
+}

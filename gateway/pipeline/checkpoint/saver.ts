@@ -1,0 +1,73 @@
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { DurableLog } from '../../../core/wal/index.ts';
+import { type GatewayProgress, saveProgress } from './file.ts';
+import { Reserve } from './reserve.ts';
+
+/** A save tells of every device, and holds all else up while it is put together: of ten thousand devices that takes its time. */
+const COST_SHARE_MAX = 0.02;
+
+/**
+ * Saves what a gateway knows, one save at a time, and lets the buffer forget what the saved progress covers: it is in the
+ * ledger and in every store, and is not needed again.
+ */
+export class ProgressSaver {
+  readonly #path: string;
+  readonly #reserve: Reserve;
+  readonly #buffer: DurableLog;
+  readonly #current: () => GatewayProgress;
+  readonly #log: Logger;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  /** Before this it is not worth its time again. */
+  #nextMs = Number.NEGATIVE_INFINITY;
+  #saving: Promise<void> = Promise.resolve();
+  /** What changed last, as text. */
+  #saved: string | undefined;
+
+  constructor(options: {
+    path: string;
+    buffer: DurableLog;
+    current: () => GatewayProgress;
+    log: Logger;
+    clock: Pick<Clock, 'monotonicMs'>;
+  }) {
+    this.#clock = options.clock;
+    this.#path = options.path;
+    this.#reserve = new Reserve(`${options.path}.reserve`);
+    this.#buffer = options.buffer;
+    this.#current = options.current;
+    this.#log = options.log;
+  }
+
+  /** For every few seconds: saves more seldom where that takes long. What is not saved is read from the log again after a crash. */
+  saveNowAndThen(): Promise<void> {
+    return this.#clock.monotonicMs() < this.#nextMs ? this.#saving : this.save();
+  }
+
+  /** Saves, if anything has changed. A failure is logged, and the next call tries again. */
+  save(): Promise<void> {
+    this.#saving = this.#saving.then(() => this.#saveNow());
+    return this.#saving;
+  }
+
+  async #saveNow(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
+    const progress = this.#current();
+    const { takenPosition, replication, written } = progress;
+    // Dead letters that were written again change what is written alone.
+    const state = JSON.stringify([takenPosition, replication, written]);
+    if (state === this.#saved) return;
+    try {
+      const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));
+      this.#saved = state;
+      const endMs = this.#clock.monotonicMs();
+      this.#nextMs = endMs + (endMs - startMs) / COST_SHARE_MAX;
+      const floors = Object.values(replication.targets).map(({ floor }) => floor);
+      await this.#buffer.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
+      await this.#reserve.keep(bytes);
+    } catch (error) {
+      this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'the progress could not be saved');
+    }
+  }
+}

@@ -1,0 +1,69 @@
+import type { TimeSeriesStore } from '../../outputs/index.ts';
+import { type Readable, recordPoint } from '../buffer/index.ts';
+import type { KeptLetter, KeptLetters } from './kept.ts';
+
+export interface ReplayOptions {
+  letters: Pick<KeptLetters, 'list' | 'letGo'>;
+  stores: readonly TimeSeriesStore[];
+  /** Told of each record that a store has taken after all. */
+  onStored: (record: Readable) => void;
+}
+
+/** Which letters are meant: these, or all that there are. */
+export type Choice = readonly number[] | 'all';
+
+export interface ReplayResult {
+  stored: number;
+  /** Refused again, with the store's newest reason. */
+  refused: { id: number; reason: string }[];
+  /** Of stores that are not configured any more. */
+  withoutStore: number;
+}
+
+const PAGE = 1_000;
+
+/** Writes letters again to the stores that refused them, and forgets those that are taken. Rejects with STORE_UNREACHABLE. */
+export async function replay({ letters, stores, onStored }: ReplayOptions, choice: Choice): Promise<ReplayResult> {
+  const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
+  for await (const page of pagesOf(letters, choice)) {
+    for (const [name, own] of Map.groupBy(page, ({ store }) => store)) {
+      const store = stores.find((one) => one.name === name);
+      if (store === undefined) {
+        result.withoutStore += own.length;
+        continue;
+      }
+      const { rejected } = await store.write(own.map(({ record }) => recordPoint(record)));
+      const reasons = new Map(rejected.map(({ index, reason }) => [index, reason]));
+      const taken = own.filter((_letter, at) => !reasons.has(at));
+      for (const [at, reason] of reasons) result.refused.push({ id: own[at]?.id ?? 0, reason });
+      await letters.letGo(taken.map(({ id }) => id));
+      for (const { record } of taken) onStored(record);
+      result.stored += taken.length;
+    }
+  }
+  return result;
+}
+
+/** Lets letters go without writing them; says how many. */
+export async function discard(letters: Pick<KeptLetters, 'list' | 'letGo'>, choice: Choice): Promise<number> {
+  let count = 0;
+  for await (const page of pagesOf(letters, choice)) {
+    await letters.letGo(page.map(({ id }) => id));
+    count += page.length;
+  }
+  return count;
+}
+
+async function* pagesOf(letters: Pick<KeptLetters, 'list'>, choice: Choice): AsyncGenerator<KeptLetter[]> {
+  const wanted = choice === 'all' ? undefined : new Set(choice);
+  let from = wanted === undefined ? 0 : Math.min(...wanted);
+  for (;;) {
+    const page = await letters.list(from, PAGE);
+    const last = page.at(-1);
+    if (last === undefined) return;
+    const chosen = wanted === undefined ? page : page.filter(({ id }) => wanted.has(id));
+    if (chosen.length > 0) yield chosen;
+    from = last.id + 1;
+    if (wanted !== undefined && from > Math.max(...wanted)) return;
+  }
+}

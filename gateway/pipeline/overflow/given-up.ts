@@ -1,0 +1,122 @@
+import type { LinkGap } from '../../../core/protocol/index.ts';
+import { type BufferRecord, isCounted, type Readable } from '../buffer/index.ts';
+
+/** Why, in the gap records; an error's code. */
+const CAUSE = 'BUFFER_BOUND';
+/** Who did not get them, in the gaps of what has no number. */
+const TO = 'store';
+
+export interface GivenUpReading {
+  position: number;
+  /** Undefined for a reading without a number. */
+  life: Life | undefined;
+  seq: number;
+}
+
+/** One life of one device. */
+export interface Life {
+  site: string;
+  device: string;
+  boot: string;
+}
+
+interface LifeGap extends Life {
+  cause: string;
+  atMs: number;
+  fromSeq: number;
+  toSeq: number;
+  count: number;
+}
+
+/**
+ * Gathers what is given up into as few gap records as there are lives of devices, so that they take far less room than what they stand for.
+ * Gaps that had to go themselves are united with them: none is forgotten, and they do not pile up.
+ */
+export class GivenUp {
+  readonly readings: GivenUpReading[] = [];
+  /** Records that are neither readings of the account nor gaps: the mesh's own health, and probes. */
+  others = 0;
+  readonly #gateway: string;
+  readonly #lives = new Map<string, LifeGap>();
+  readonly #unnumbered = new Map<string, { site: string; gap: LinkGap }>();
+
+  constructor(gateway: string) {
+    this.#gateway = gateway;
+  }
+
+  add(position: number, record: BufferRecord): void {
+    switch (record.type) {
+      case 'reading':
+        this.#addReading(position, record);
+        return;
+      case 'gap': {
+        const { boot, fromSeq, toSeq, cause, count = toSeq - fromSeq + 1 } = record.gap;
+        const { site, device, atMs } = record;
+        this.#unite({ site, device, boot, cause, atMs, fromSeq, toSeq, count });
+        return;
+      }
+      case 'linkgap':
+        this.#uniteUnnumbered(record.site, record.gap);
+        return;
+      case 'health':
+        this.others++;
+        this.#addUnnumbered(record.site, record.health.atMs);
+        return;
+      case 'unreadable':
+        this.others++;
+    }
+  }
+
+  /** The gap records. A stamp is that of the newest reading in it: told twice after a crash, it is the same point of the store. */
+  gaps(): Readable[] {
+    const numbered = [...this.#lives.values()].map((life): Readable => {
+      const { site, device, atMs, boot, fromSeq, toSeq, count, cause } = life;
+      const isWhole = count >= toSeq - fromSeq + 1;
+      return { type: 'gap', site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(!isWhole && { count }) } };
+    });
+    const unnumbered = [...this.#unnumbered.values()].map((of): Readable => ({ type: 'linkgap', ...of }));
+    return [...numbered, ...unnumbered];
+  }
+
+  #addReading(position: number, record: Extract<BufferRecord, { type: 'reading' }>): void {
+    const { site, device, boot, seq, tsMs } = record.reading;
+    const isNumbered = boot !== undefined && seq !== undefined;
+    const life = isNumbered
+      ? this.#unite({ site, device, boot, cause: CAUSE, atMs: tsMs, fromSeq: seq, toSeq: seq, count: 1 })
+      : undefined;
+    if (life === undefined) this.#addUnnumbered(site, tsMs);
+    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0 });
+    else this.others++;
+  }
+
+  #unite(gap: LifeGap): LifeGap {
+    const key = `${gap.site}/${gap.device}/${gap.boot}/${gap.cause}`;
+    const known = this.#lives.get(key);
+    if (known === undefined) {
+      this.#lives.set(key, gap);
+      return gap;
+    }
+    known.atMs = Math.max(known.atMs, gap.atMs);
+    known.fromSeq = Math.min(known.fromSeq, gap.fromSeq);
+    known.toSeq = Math.max(known.toSeq, gap.toSeq);
+    known.count += gap.count;
+    return known;
+  }
+
+  #addUnnumbered(site: string, atMs: number): void {
+    const at = Math.round(atMs);
+    this.#uniteUnnumbered(site, { node: this.#gateway, to: TO, cause: CAUSE, count: 1, fromMs: at, toMs: at });
+  }
+
+  #uniteUnnumbered(site: string, gap: LinkGap): void {
+    const key = `${site}/${gap.node}/${gap.to}/${gap.cause}`;
+    const known = this.#unnumbered.get(key)?.gap;
+    if (known === undefined) {
+      this.#unnumbered.set(key, { site, gap: { ...gap } });
+      return;
+    }
+    known.count += gap.count;
+    known.fromMs = Math.min(known.fromMs, gap.fromMs);
+    known.toMs = Math.max(known.toMs, gap.toMs);
+  }
+}

@@ -1,0 +1,95 @@
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+
+export interface CircuitOptions {
+  clock: Clock;
+  random: Random;
+  backoffMsMin: number;
+  backoffMsMax: number;
+  /** Told when the other end stops or starts answering. */
+  onState: (isUp: boolean, error: unknown) => void;
+}
+
+/**
+ * A circuit breaker (Nygard 2007) for all requests to one store: while it is away only one at a time asks whether it is back, with
+ * exponential back-off and full jitter (Brooker 2015), so that gateways that lost one store do not come back in step.
+ */
+export class Circuit {
+  readonly #options: CircuitOptions;
+  #failures = 0;
+  #retryMs = 0;
+  #isProbing = false;
+  #wake: (() => void)[] = [];
+  retries = 0;
+
+  constructor(options: CircuitOptions) {
+    this.#options = options;
+  }
+
+  get isUp(): boolean {
+    return this.#failures === 0;
+  }
+
+  /** Tries until it is done; undefined when the signal aborts before. */
+  async run<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+    while (await this.#enter(signal)) {
+      try {
+        const result = await attempt();
+        this.#succeeded();
+        return result;
+      } catch (error) {
+        if (signal.aborted) return undefined;
+        this.#failed(error);
+      }
+    }
+    return undefined;
+  }
+
+  /** Resolves with true when a request may be tried, with false when the signal aborts. */
+  async #enter(signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      if (this.isUp) return true;
+      const waitMs = this.#retryMs - clock.monotonicMs();
+      if (waitMs <= 0 && !this.#isProbing) {
+        this.#isProbing = true;
+        return true;
+      }
+      if (waitMs > 0) await delay(clock, waitMs, signal);
+      else await this.#decided(signal);
+    }
+    return false;
+  }
+
+  /** Resolves when whoever asks has an answer. */
+  #decided(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        signal.removeEventListener('abort', wake);
+        resolve();
+      };
+      signal.addEventListener('abort', wake, { once: true });
+      this.#wake.push(wake);
+    });
+  }
+
+  #succeeded(): void {
+    const wasUp = this.isUp;
+    this.#failures = 0;
+    this.#isProbing = false;
+    for (const wake of this.#wake.splice(0)) wake();
+    if (!wasUp) this.#options.onState(true, undefined);
+  }
+
+  #failed(error: unknown): void {
+    const { clock, random, backoffMsMin, backoffMsMax, onState } = this.#options;
+    const wasUp = this.isUp;
+    this.retries++;
+    this.#isProbing = false;
+    const ceilingMs = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(this.#failures, 16));
+    this.#failures++;
+    this.#retryMs = clock.monotonicMs() + backoffMsMin / 2 + random.next() * (ceilingMs - backoffMsMin / 2);
+    for (const wake of this.#wake.splice(0)) wake();
+    if (wasUp) onState(false, error);
+  }
+}

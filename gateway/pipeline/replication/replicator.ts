@@ -1,0 +1,221 @@
+import type { TimeSeriesStore } from '../../outputs/index.ts';
+import { type BufferRecord, isCounted, type LocatedRecord, type Readable } from '../buffer/index.ts';
+import { Coverage } from './coverage.ts';
+import type { RecentLatency } from './latency.ts';
+import { everyStore, type Owners } from './owners.ts';
+import { type ReplicationProgress, startOf } from './progress.ts';
+import { type Copied, type LaneOptions, type RejectedRecord, Target, type TargetEvents } from './target.ts';
+
+/** How many of the stores have to have a reading for it to count as stored. */
+export type Consistency = 'one' | 'majority' | 'all';
+
+export interface ReplicatorOptions extends LaneOptions {
+  /** The first is the one that is asked. */
+  stores: readonly TimeSeriesStore[];
+  /** Of those that are to have a record. */
+  consistency: Consistency;
+  /** Which stores are to have which records; all of them everything when left out. */
+  owners?: Owners | undefined;
+  latency: RecentLatency;
+  start: ReplicationProgress;
+  /** Bytes of the log beyond which nothing more is kept for a store that is away while enough others have it. */
+  handOffBytesMax: number;
+  /** Told of each record that enough stores have, or have refused for good. All of a batch in the turn in which `position` moves on. */
+  onSettled: (record: Readable, fate: 'stored' | 'rejected') => void;
+  /** Told of what a store has got, in the turn in which its progress says so. */
+  onCopied?: (store: TimeSeriesStore, records: readonly LocatedRecord[]) => void;
+  /** Keeps what a store refused for good; the replicator moves on once it resolves. Never rejects. */
+  keepRejected: (rejected: readonly RejectedRecord[], store: TimeSeriesStore) => Promise<void>;
+  /** Told of bytes in the log that are no record of this version. */
+  onUnreadable: (bytes: Uint8Array) => void;
+  /** Told when a store starts or stops answering. */
+  onStoreState: (store: TimeSeriesStore, isUp: boolean, error: unknown) => void;
+  /** Told when records were given up for a store, which will lack them. */
+  onMissed: (store: TimeSeriesStore, records: number) => void;
+}
+
+export interface TargetStatus {
+  name: string;
+  isUp: boolean;
+  /** Records in the buffer that it does not have yet. */
+  behind: number;
+  rejected: number;
+  /** Records that it will lack, since it was away for longer than there was room. */
+  missed: number;
+}
+
+/** Refusals that are remembered until enough stores have decided; only with several stores. */
+const REFUSALS_MAX = 10_000;
+
+/**
+ * Copies the buffer to every store, each at its own pace. A record is settled once enough of them have it. Writing one again after a lost
+ * answer changes nothing, since a point's identity is its series and stamp; what a store refuses for good is handed on, never tried for ever.
+ */
+export class Replicator {
+  readonly #options: ReplicatorOptions;
+  readonly #targets: readonly Target[];
+  readonly #settled: Coverage;
+  readonly #storesNeeded: number;
+  readonly #owners: Owners;
+  /** How many stores have refused a record, by its position. */
+  readonly #refusals = new Map<number, number>();
+
+  constructor(options: ReplicatorOptions) {
+    this.#options = options;
+    const { stores, consistency, start } = options;
+    const owners = options.owners ?? everyStore(stores.length);
+    this.#owners = owners;
+    this.#storesNeeded = storesNeeded(consistency, owners.copies);
+    this.#settled = new Coverage(start.settled);
+    const names = stores.map(({ name }) => name);
+    const starts = startOf(start, names, this.#storesNeeded);
+    this.#targets = stores.map((store, at) => {
+      const isOwn = (record: BufferRecord): boolean => owners.isOwner(at, record);
+      const events: TargetEvents = {
+        keepRejected: (rejected) => options.keepRejected(rejected, store),
+        onCopied: (copied) => {
+          options.onCopied?.(
+            store,
+            copied.records.filter(({ record }) => isOwn(record)),
+          );
+          this.#noteCopied(copied);
+          options.recent?.forgetBelow(Math.min(...this.#targets.map(({ coverage }) => coverage.floor)));
+        },
+        onState: (isUp, error) => options.onStoreState(store, isUp, error),
+      };
+      return new Target(store, starts[at] ?? { floor: 0, ranges: [] }, options, events, isOwn);
+    });
+  }
+
+  /** Every record below this position is settled. */
+  get position(): number {
+    return this.#settled.floor;
+  }
+
+  isSettled(position: number): boolean {
+    return this.#settled.has(position);
+  }
+
+  /** Whether of every record enough stores take writes. */
+  get isStoreUp(): boolean {
+    return this.#targets.filter(({ isUp }) => !isUp).length <= this.#owners.copies - this.#storesNeeded;
+  }
+
+  get counters(): { batches: number; retries: number } {
+    const sum = (of: (target: Target) => number): number => this.#targets.reduce((total, one) => total + of(one), 0);
+    return { batches: sum(({ counters }) => counters.batches), retries: sum(({ retries }) => retries) };
+  }
+
+  start(): void {
+    for (const target of this.#targets) target.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#targets.map((target) => target.stop()));
+  }
+
+  progress(): ReplicationProgress {
+    const targets = this.#targets.map(({ store, coverage }) => [store.name, coverage.snapshot()]);
+    return {
+      storesNeeded: this.#storesNeeded,
+      settled: this.#settled.snapshot(),
+      targets: Object.fromEntries(targets),
+    };
+  }
+
+  status(): TargetStatus[] {
+    const end = this.#options.log.durablePosition;
+    return this.#targets.map(({ store, coverage, counters, isUp }) => ({
+      ...{ name: store.name, isUp, behind: coverage.missingBelow(end) },
+      ...{ rejected: counters.rejected, missed: counters.missed },
+    }));
+  }
+
+  /** Stores, by their places, that lack something below a position of the log. */
+  lacking(below: number): number[] {
+    return this.#targets.flatMap(({ coverage }, at) => (coverage.floor < below ? [at] : []));
+  }
+
+  /**
+   * Keeps a store that is away from filling the disk, while enough others have what it lacks (hinted hand-off with a bound). To be called now
+   * and then; `bytesMax`: what the log may have for it, when that is less than usual.
+   */
+  giveUpBeyondBound(bytesMax = this.#options.handOffBytesMax): void {
+    const { log, handOffBytesMax, onMissed } = this.#options;
+    const bound = Math.max(0, Math.min(bytesMax, handOffBytesMax));
+    const records = log.nextPosition - log.firstPosition;
+    if (log.bytes <= bound || records === 0) return;
+    const tooMany = Math.ceil((log.bytes - bound) / (log.bytes / records));
+    const below = Math.min(this.#settled.floor, log.firstPosition + tooMany);
+    for (const target of this.#targets) {
+      const missed = target.coverage.floor < below ? target.giveUpBelow(below) : 0;
+      if (missed > 0) onMissed(target.store, missed);
+    }
+  }
+
+  /**
+   * Gives up all records below the position, for every store: the caller has declared those that were not settled. A write of them that is
+   * tried again leaves them out.
+   */
+  giveUpBelow(position: number): void {
+    for (const target of this.#targets) target.giveUpBelow(position);
+    this.#settled.add({ from: 0, to: position });
+  }
+
+  /** Positions without a record are settled too: what was damaged is waited for by nobody. */
+  #noteCopied({ span, records, rejected }: Copied): void {
+    let from = span.from;
+    for (const { position, record } of records) {
+      const reason = rejected.get(position);
+      if (this.#settled.has(position)) continue;
+      if (reason !== undefined) this.#noteRefusal(position);
+      if (!this.#isReached(position, record)) {
+        this.#settled.add({ from, to: position });
+        from = position + 1;
+      } else if (record.type === 'unreadable') this.#options.onUnreadable(record.bytes);
+      else this.#settle(record, this.#fateOf(position, record));
+    }
+    this.#settled.add({ from, to: span.to });
+  }
+
+  #isReached(position: number, record: BufferRecord): boolean {
+    let reached = 0;
+    for (const owner of this.#owners.of(record)) if (this.#targets[owner]?.coverage.has(position)) reached++;
+    return reached >= this.#storesNeeded;
+  }
+
+  #noteRefusal(position: number): void {
+    const oldest = this.#refusals.keys().next().value;
+    if (this.#refusals.size >= REFUSALS_MAX && oldest !== undefined) this.#refusals.delete(oldest);
+    this.#refusals.set(position, (this.#refusals.get(position) ?? 0) + 1);
+  }
+
+  /** Rejected when every store that has decided refused it. */
+  #fateOf(position: number, record: BufferRecord): 'stored' | 'rejected' {
+    const refusals = this.#refusals.get(position);
+    if (refusals === undefined) return 'stored';
+    this.#refusals.delete(position);
+    const decided = this.#owners.of(record).filter((owner) => this.#targets[owner]?.coverage.has(position)).length;
+    return refusals >= decided ? 'rejected' : 'stored';
+  }
+
+  #settle(record: Readable, fate: 'stored' | 'rejected'): void {
+    const { clock, latency, onSettled } = this.#options;
+    onSettled(record, fate);
+    // A stamp made on receipt says nothing of the way from the device.
+    if (fate === 'stored' && isCounted(record) && record.reading.timeQuality !== 'none') {
+      latency.record(clock.wallMs() - record.reading.tsMs);
+    }
+  }
+}
+
+function storesNeeded(consistency: Consistency, stores: number): number {
+  switch (consistency) {
+    case 'one':
+      return 1;
+    case 'majority':
+      return Math.floor(stores / 2) + 1;
+    case 'all':
+      return stores;
+  }
+}

@@ -1,0 +1,203 @@
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { encodeShardMap, type FencingToken, type ShardMap } from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
+import { type LedgerAuthor, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import { type Coordinator, claimFence, isHolder, retrying } from '../../cluster/coordination/index.ts';
+import { type Balance, lookAtLoads, movedShards, NEW_BALANCE, nextMap } from './core/index.ts';
+import { kindOfKey, SHARDS_KEY } from './keys.ts';
+import { readShards, type SharedShards } from './shared-state.ts';
+import type { Suspicions } from './suspicions.ts';
+
+export interface MapKeeperOptions {
+  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
+  /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
+  onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
+  /** What the tokens are of; as for the jobs. */
+  scope: string;
+  /** In whose name the gateway changes the map; it has to be an author of the ledger. */
+  author: LedgerAuthor;
+  suspicions: Suspicions;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /** Until it is tried again, ms, half of it random. Default 500: a dead owner's shards wait for it. */
+  retryMs?: number;
+  /** Between two looks at the load of the gateways, ms. Default 10,000. */
+  balanceMs?: number;
+}
+
+const RETRY_MS = 500;
+const BALANCE_MS = 10_000;
+
+/** Word of the ledger for a new map. */
+const SET_MAP = 'fleet.shards.map';
+
+/**
+ * While this gateway leads its site, it sees to it that the map of shards fits the members, who of them is dead, what they
+ * report and what operators have set. It writes under the fence of its leadership, so of two that think they lead one writes.
+ */
+export class MapKeeper {
+  readonly #options: MapKeeperOptions;
+  readonly #stops: (() => void)[] = [];
+  #members: readonly string[] = [];
+  #balances: Map<string, Balance> = new Map();
+  #token: number | undefined;
+  /** Ends what belongs to one leadership. */
+  #leading = new AbortController();
+  #watching: Promise<void> = Promise.resolve();
+  #timer: Timer | undefined;
+  #changed = new AbortController();
+  #isStopped = false;
+  #isWorking = false;
+  #working: Promise<void> = Promise.resolve();
+
+  constructor(options: MapKeeperOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    if (this.#stops.length > 0 || this.#isStopped) return;
+    this.#stops.push(
+      this.#options.suspicions.onChange(() => this.#look()),
+      this.#options.onLeadership((token) => this.#lead(token)),
+    );
+  }
+
+  /** The gateways that the shards are divided among, as this gateway knows them; none while it does not know yet. */
+  setMembers(names: readonly string[]): void {
+    this.#members = [...names].sort();
+    this.#look();
+  }
+
+  /** Safe twice. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#lead(undefined);
+    this.#changed.abort();
+    await Promise.all([this.#working, this.#watching]);
+  }
+
+  #lead(token: number | undefined): void {
+    const { clock, balanceMs = BALANCE_MS } = this.#options;
+    this.#leading.abort();
+    this.#timer?.cancel();
+    this.#token = token;
+    this.#balances = new Map();
+    if (token === undefined || this.#isStopped) return;
+    this.#leading = new AbortController();
+    this.#timer = repeat(clock, balanceMs, () => this.#balance());
+    this.#watching = this.#watch(this.#leading.signal);
+    this.#look();
+  }
+
+  /** What gateways report and operators set is looked at as soon as it changes. */
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { group } = this.#options;
+    while (!signal.aborted) {
+      try {
+        const { revision } = await retrying(this.#options, signal, () => readShards(group, { signal }));
+        this.#look();
+        for await (const { events } of group.watch({ prefix: SHARDS_KEY }, { fromRevision: revision + 1, signal })) {
+          const keys = events.map((event) => (event.type === 'put' ? event.keyValue.key : event.key));
+          if (keys.some((key) => kindOfKey(key)?.kind !== 'map')) this.#look();
+        }
+      } catch (error) {
+        if (signal.aborted || codeOf(error) === 'REVISION_COMPACTED') continue;
+        this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'reports of gateways cannot be read');
+        await delay(this.#options.clock, RETRY_MS, signal);
+      }
+    }
+  }
+
+  async #balance(): Promise<void> {
+    const { group, log } = this.#options;
+    const { signal } = this.#leading;
+    try {
+      const { reports, map } = await readShards(group, { signal });
+      this.#keepFactors(map);
+      const dead = this.#options.suspicions.dead();
+      // What the dead said last says nothing of how they will be.
+      const present = new Set(this.#members.filter((member) => !dead.has(member)));
+      const loads = new Map(
+        [...reports].flatMap(([gateway, { load }]) => (load && present.has(gateway) ? [[gateway, load] as const] : [])),
+      );
+      this.#balances = lookAtLoads(this.#balances, loads);
+      this.#look();
+    } catch (error) {
+      if (!signal.aborted) log.debug({ code: codeOf(error) }, 'the load of the gateways could not be looked at');
+    }
+  }
+
+  /** A new leader goes on with the weights that the one before came to. */
+  #keepFactors(map: ShardMap | undefined): void {
+    for (const [gateway, { factor }] of Object.entries(map?.weights ?? {})) {
+      if (!this.#balances.has(gateway)) this.#balances.set(gateway, { ...NEW_BALANCE, factor });
+    }
+  }
+
+  #look(): void {
+    this.#changed.abort();
+    if (this.#isWorking) return;
+    this.#isWorking = true;
+    this.#working = this.#work();
+  }
+
+  /** Never rejects. Ends when there is nothing to do for now. */
+  async #work(): Promise<void> {
+    const { clock, random, log, scope, retryMs = RETRY_MS } = this.#options;
+    for (;;) {
+      this.#changed = new AbortController();
+      const { signal } = this.#changed;
+      if (this.#isStopped || this.#token === undefined || this.#members.length === 0) break;
+      try {
+        await this.#write({ scope, token: this.#token });
+        if (!signal.aborted) break;
+      } catch (error) {
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the map of shards could not be written');
+        if (codeOf(error) === 'FENCED' && !signal.aborted) break;
+        await delay(clock, retryMs * (0.5 + random.next() / 2), signal);
+      }
+    }
+    this.#isWorking = false;
+  }
+
+  /** Rejects with FENCED when a later leader was there. */
+  async #write(fence: FencingToken): Promise<void> {
+    const { group, clock, author, log } = this.#options;
+    for (;;) {
+      await claimFence(group, fence);
+      const shared = await readShards(group);
+      const next = this.#next(shared, fence.token);
+      if (next === undefined) return;
+      const { epoch, term, members, weights } = next;
+      const told = { epoch, term, members, weights, moved: movedShards(shared.map, next), dead: this.#deadMembers() };
+      const { succeeded } = await ledgeredTransaction(
+        { group, clock, author },
+        { act: SET_MAP, details: told },
+        {
+          compare: [isHolder(fence), { key: SHARDS_KEY, target: 'modRevision', op: '=', value: shared.modRevision }],
+          operations: [{ op: 'put', key: SHARDS_KEY, value: encodeShardMap(next) }],
+        },
+      );
+      if (!succeeded) continue;
+      log.info(told, 'the shards have a new map');
+      return;
+    }
+  }
+
+  #next(shared: SharedShards, term: number): ShardMap | undefined {
+    this.#keepFactors(shared.map);
+    const factors = new Map([...this.#balances].map(([gateway, { factor }]) => [gateway, factor]));
+    const { reports, setWeights } = shared;
+    const dead = this.#options.suspicions.dead();
+    return nextMap(shared.map, { members: this.#members, dead, setWeights, factors, reports }, term);
+  }
+
+  #deadMembers(): string[] {
+    const dead = this.#options.suspicions.dead();
+    return this.#members.filter((member) => dead.has(member));
+  }
+}

@@ -1,0 +1,82 @@
+import type { Logger } from 'pino';
+import { codeOf } from '../../../core/errors/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { LoadReport, ShardReport } from './core/index.ts';
+import { reportKey } from './keys.ts';
+
+export interface ReporterOptions {
+  gateway: string;
+  group: Pick<Coordinator, 'put'>;
+  load: () => LoadReport;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /** Between two reports of the load, ms. Default 15,000. */
+  loadMs?: number;
+}
+
+const LOAD_MS = 15_000;
+const RETRY_MS = 250;
+const PUT_TIMEOUT_MS = 2_000;
+
+/** Tells the leader what this gateway is ready for, at once, and how much it has to do, now and then. The newest is told until it stands. */
+export class Reporter {
+  readonly #options: ReporterOptions;
+  readonly #stopped = new AbortController();
+  #timer: Timer | undefined;
+  #wanted: Pick<ShardReport, 'epoch' | 'ready'> = { epoch: 0, ready: [] };
+  #load: LoadReport | undefined;
+  #isDue = false;
+  #sending: Promise<void> | undefined;
+
+  constructor(options: ReporterOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { clock, loadMs = LOAD_MS, load } = this.#options;
+    this.#timer ??= repeat(clock, loadMs, () => {
+      this.#load = load();
+      this.#send();
+    });
+  }
+
+  /** The shards that this gateway was named `next` for by the map of this epoch, and gets the readings of. */
+  ready(epoch: number, shards: readonly number[]): void {
+    const isNews = shards.length > 0 && JSON.stringify([epoch, shards]) !== JSON.stringify(Object.values(this.#wanted));
+    this.#wanted = { epoch, ready: [...shards] };
+    if (isNews) this.#send();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#timer?.cancel();
+    await this.#sending;
+  }
+
+  #send(): void {
+    this.#isDue = true;
+    this.#sending ??= this.#sendAll().finally(() => {
+      this.#sending = undefined;
+    });
+  }
+
+  async #sendAll(): Promise<void> {
+    const { gateway, group, clock, random, log } = this.#options;
+    const { signal } = this.#stopped;
+    while (this.#isDue && !signal.aborted) {
+      this.#isDue = false;
+      const report: ShardReport = { ...this.#wanted, ...(this.#load && { load: this.#load }) };
+      try {
+        await group.put(reportKey(gateway), JSON.stringify(report), { signal, timeoutMs: PUT_TIMEOUT_MS });
+      } catch (error) {
+        if (signal.aborted) return;
+        log.debug({ code: codeOf(error) }, 'the report of this gateway does not get through');
+        this.#isDue = true;
+        await delay(clock, RETRY_MS * (0.5 + random.next()), signal);
+      }
+    }
+  }
+}

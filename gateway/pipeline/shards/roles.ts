@@ -1,0 +1,81 @@
+import { roleIn, SHARD_COUNT, type ShardEntry, type ShardMap, type ShardRole } from '../../../core/protocol/index.ts';
+import { planShards } from './core/index.ts';
+
+/** What changed for a gateway from one map to the next. */
+export interface RoleChange {
+  /** Shards that it owns from now on; `fromDead`: those that nobody handed over, since their owner died. */
+  gained: Set<number>;
+  fromDead: Set<number>;
+  lost: Set<number>;
+}
+
+/** What one gateway is to each shard. */
+export class Roles {
+  readonly #gateway: string;
+  readonly #members: readonly string[];
+  #map: ShardMap | undefined;
+  #entries: readonly ShardEntry[];
+
+  /** Without a map the members divide the shards by hashing alone, as the first map will. */
+  constructor(gateway: string, members: readonly string[], map: ShardMap | undefined) {
+    this.#gateway = gateway;
+    this.#members = members;
+    this.#map = map;
+    this.#entries = map?.shards ?? firstShards(members);
+  }
+
+  get map(): ShardMap | undefined {
+    return this.#map;
+  }
+
+  get epoch(): number {
+    return this.#map?.epoch ?? 0;
+  }
+
+  get entries(): readonly ShardEntry[] {
+    return this.#entries;
+  }
+
+  of(shard: number): ShardRole | undefined {
+    return roleIn(this.#entries[shard], this.#gateway);
+  }
+
+  /** Whether the gateway is named as the next of a shard, whatever else it is to it. */
+  isNext(shard: number): boolean {
+    return this.#entries[shard]?.next === this.#gateway;
+  }
+
+  /** The shards with this role, or with any. */
+  with(role?: ShardRole): number[] {
+    const shards = [...Array(SHARD_COUNT).keys()];
+    return shards.filter((shard) => (role === undefined ? this.of(shard) !== undefined : this.of(shard) === role));
+  }
+
+  /** The other gateways that have to do with a shard. */
+  othersOf(shard: number): string[] {
+    const { owner, standBy, next } = this.#entries[shard] as ShardEntry;
+    const named = [owner, standBy, next].filter((name) => name !== undefined && name !== this.#gateway);
+    return [...new Set(named as string[])];
+  }
+
+  /** Goes by this map from now on. */
+  change(map: ShardMap): RoleChange {
+    const before = this.#entries;
+    this.#map = map;
+    this.#entries = map.shards.length > 0 ? map.shards : firstShards(this.#members);
+    const change: RoleChange = { gained: new Set(), fromDead: new Set(), lost: new Set() };
+    for (const shard of Array(SHARD_COUNT).keys()) {
+      const was = before[shard]?.owner === this.#gateway;
+      const is = this.#entries[shard]?.owner === this.#gateway;
+      if (was && !is) change.lost.add(shard);
+      if (was || !is) continue;
+      change.gained.add(shard);
+      if (before[shard]?.next !== this.#gateway) change.fromDead.add(shard);
+    }
+    return change;
+  }
+}
+
+function firstShards(members: readonly string[]): ShardEntry[] {
+  return planShards([], { members, dead: new Set(), weights: new Map(), epoch: 0, isReady: () => false });
+}

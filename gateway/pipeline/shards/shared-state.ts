@@ -1,0 +1,63 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { decodeShardMap, SHARD_WEIGHT_MAX, type ShardMap } from '../../../core/protocol/index.ts';
+import type { Coordinator, KeyValue, ReadOptions } from '../../cluster/coordination/index.ts';
+import { decodeReport, type ShardReport } from './core/index.ts';
+import { kindOfKey, SHARDS_KEY } from './keys.ts';
+
+/** What the gateways of a site have agreed on about its shards, as of one revision. */
+export interface SharedShards {
+  map: ShardMap | undefined;
+  /** Revision of the last change of the map; 0 while there is none. */
+  modRevision: number;
+  setWeights: Map<string, number>;
+  reports: Map<string, ShardReport>;
+  /** Of the whole store. */
+  revision: number;
+}
+
+/** Rejects with COORDINATION_REJECTED when the key of the map holds something else, and as the group does. */
+export async function readShards(group: Pick<Coordinator, 'range'>, options?: ReadOptions): Promise<SharedShards> {
+  const { keyValues, revision } = await group.range({ prefix: SHARDS_KEY }, options);
+  const shared: SharedShards = {
+    ...{ map: undefined, modRevision: 0, revision },
+    ...{ setWeights: new Map(), reports: new Map() },
+  };
+  for (const found of keyValues) {
+    const of = kindOfKey(found.key);
+    if (of?.kind === 'map') {
+      shared.map = mapIn(found);
+      shared.modRevision = found.modRevision;
+    } else if (of?.kind === 'weight') {
+      const weight = weightIn(found.value);
+      if (weight !== undefined) shared.setWeights.set(of.gateway, weight);
+    } else if (of?.kind === 'report') {
+      const report = decodeReport(found.value);
+      if (report !== undefined) shared.reports.set(of.gateway, report);
+    }
+  }
+  return shared;
+}
+
+/** Undefined before the first leader has written one. Rejects with COORDINATION_REJECTED when the key holds something else. */
+export async function currentMap(
+  group: Pick<Coordinator, 'get'>,
+  options?: ReadOptions,
+): Promise<ShardMap | undefined> {
+  const found = await group.get(SHARDS_KEY, options);
+  return found && mapIn(found);
+}
+
+/** Throws COORDINATION_REJECTED: to begin anew would give an epoch twice. */
+export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
+  try {
+    return decodeShardMap(value);
+  } catch (cause) {
+    throw new LatticeError('COORDINATION_REJECTED', `${SHARDS_KEY} does not hold a map of shards.`, { cause });
+  }
+}
+
+/** Undefined for what is no weight. */
+export function weightIn(text: string): number | undefined {
+  const weight = Number(text);
+  return text.trim() !== '' && weight >= 0 && weight <= SHARD_WEIGHT_MAX ? weight : undefined;
+}

@@ -1,0 +1,183 @@
+import type { Registry } from 'prom-client';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import { enrolAuthor, type LedgerAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
+import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import { keepMsOf, retentionJob, rollupJob, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
+import {
+  fillJobMetrics,
+  type Job,
+  JobRunner,
+  type JobsView,
+  jobsView,
+  ledgerVerifyJob,
+  readJobRecords,
+  StoreRepairs,
+  storeUsageJob,
+} from '../jobs/scheduler/index.ts';
+import { asFencedStore, type RepairSide, repairPairs, type TimeSeriesStore } from '../outputs/index.ts';
+import { MapKeeper, type Suspicions } from '../pipeline/shards/index.ts';
+import type { GatewayDeps } from './deps.ts';
+
+const ENROL_AGAIN_MS = 1_000;
+
+export interface SiteDutiesOptions extends GatewayDeps {
+  config: GatewayConfig;
+  agreement: Agreement;
+  /** In whose name this gateway stands in the ledger. */
+  author: LedgerAuthor;
+  store: TimeSeriesStore;
+  /** Who of the site's gateways is thought to be dead. */
+  suspicions: Suspicions;
+  /** The minutes of which this gateway has stored readings. */
+  touched: TouchedMinutes;
+  /** How many records it could not keep for a store that was away too long. */
+  missed: () => number;
+  /** The time by which readings are stamped. */
+  meshClock: Clock;
+}
+
+/** What this gateway does for its site as a whole while it leads it, and in whose name. */
+export class SiteDuties {
+  readonly #options: SiteDutiesOptions;
+  readonly #runner: JobRunner;
+  /** Undefined where there is one store, or none that can be compared. */
+  readonly #repairs: StoreRepairs | undefined;
+  readonly #repairSides: readonly RepairSide[];
+  readonly #shards: MapKeeper;
+  readonly #reporter: TouchReporter | undefined;
+  readonly #stopped = new AbortController();
+  #stopListening: () => void = () => {};
+  #enrolling: Promise<void> = Promise.resolve();
+
+  constructor(options: SiteDutiesOptions) {
+    const { config, agreement, author, suspicions, touched, meshClock, clock, random, log } = options;
+    this.#options = options;
+    const shared = {
+      ...{ clock, log },
+      onLeadership: (listener: (token: number | undefined) => void) => agreement.onLeadership(listener),
+      // Terms of Raft and revisions of etcd are not to be compared.
+      scope: `${config.site}/leader/${agreement.driver}`,
+    };
+    const { coordinator } = agreement;
+    const { pairs, sides } = repairPairs(config.store, config.copies, { clock });
+    this.#repairSides = sides;
+    const schedule = config.jobs.repair;
+    const { missed } = options;
+    // What was rolled up without them is rolled up again.
+    const onMadeUp = (atMs: number): void => touched.note(atMs);
+    this.#repairs =
+      pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onMadeUp });
+    this.#runner = new JobRunner({
+      ...{ ...shared, coordinator, gateway: config.id },
+      jobs: this.#jobs(),
+      random: random.fork('jobs'),
+    });
+    this.#reporter = this.#rollsUp
+      ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
+      : undefined;
+    this.#shards = new MapKeeper({
+      ...{ ...shared, group: coordinator, author, suspicions },
+      random: random.fork('shards'),
+    });
+  }
+
+  start(): void {
+    this.#enrolling = this.#enrol();
+    this.#runner.start();
+    this.#reporter?.start();
+    this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
+  }
+
+  /** Safe twice. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#stopListening();
+    await Promise.all([this.#runner.stop(), this.#reporter?.stop(), this.#shards.stop(), this.#enrolling]);
+    await Promise.all(this.#repairSides.map((side) => side.close()));
+  }
+
+  /** How far stores are compared, where this gateway has done so. */
+  get repairs(): NonNullable<GatewayStatus['repairs']> {
+    return this.#repairs?.status.filter(({ state }) => state !== 'waits') ?? [];
+  }
+
+  fillMetrics(registry: Registry): void {
+    fillJobMetrics(registry, this.#runner);
+  }
+
+  /** What the leader does by the clock, as every gateway knows it. */
+  async view(): Promise<JobsView> {
+    const { agreement } = this.#options;
+    const [{ leader }, records] = await Promise.all([agreement.status(), readJobRecords(agreement.coordinator)]);
+    return jobsView(this.#runner.jobs, records, leader);
+  }
+
+  /** Runs a job now. Throws JOB_UNKNOWN, JOB_RUNNING, and JOBS_ELSEWHERE where this gateway does not lead. */
+  runNow(name: string): { startedAtMs: number } {
+    return this.#runner.runNow(name);
+  }
+
+  #jobs(): Job[] {
+    const { config, agreement, log } = this.#options;
+    const { jobs, siteKey } = config;
+    const group = agreement.coordinator;
+    const all = [
+      ledgerVerifyJob({
+        schedule: jobs['ledger-verify'],
+        group,
+        trust: () => ({ rootKey: siteRootKey(siteKey).publicKey }),
+        publish: (verdict) => log.info({ verdict }, 'the ledger of administrative acts was checked'),
+      }),
+      ...this.#storeJobs(),
+      ...(this.#repairs === undefined ? [] : [this.#repairs.job()]),
+    ];
+    return all.filter(({ schedule }) => schedule !== 'off');
+  }
+
+  /** Only a store that checks tokens can be written to by a leader that may not know yet that it leads no more. */
+  #storeJobs(): Job[] {
+    const { config, agreement, store, meshClock } = this.#options;
+    const { jobs, site, retention } = config;
+    const fenced = asFencedStore(store);
+    if (fenced === undefined) return [];
+    const { database } = config.store;
+    const shared = { store: fenced, database, coordinator: agreement.coordinator, clock: meshClock };
+    const { readingsDays } = retention;
+    return [
+      storeUsageJob({ schedule: jobs['store-usage'], site, store: fenced, clock: meshClock }),
+      rollupJob({ ...shared, schedule: jobs.rollups, keepMs: keepMsOf(retention) }),
+      ...(readingsDays === undefined
+        ? []
+        : [retentionJob({ ...shared, schedule: jobs.retention, readingsDays, isRolledUp: this.#rollsUp })]),
+    ];
+  }
+
+  get #rollsUp(): boolean {
+    const { config, store } = this.#options;
+    return config.jobs.rollups !== 'off' && asFencedStore(store) !== undefined;
+  }
+
+  /** What this gateway does for its site stands in the ledger in its own name. */
+  async #enrol(): Promise<void> {
+    const { config, agreement, author, clock, log } = this.#options;
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      try {
+        await enrolAuthor({ group: agreement.coordinator, clock }, config.siteKey, author);
+        // What it writes is entered in the ledger.
+        if (!signal.aborted) this.#shards.start();
+        return;
+      } catch (error) {
+        const isPassing = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT'].includes(codeOf(error));
+        log[isPassing ? 'debug' : 'warn'](
+          { code: codeOf(error), reason: messageOf(error) },
+          'this gateway is no author of the ledger yet',
+        );
+        await delay(clock, ENROL_AGAIN_MS, signal);
+      }
+    }
+  }
+}

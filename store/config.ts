@@ -1,0 +1,73 @@
+import { z } from 'zod';
+import { accountSchema } from '../core/auth/index.ts';
+import { brokerUrlSchema } from '../core/protocol/index.ts';
+import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
+
+const MIB = 1024 * 1024;
+
+/** Bounds of the embedded store. What is beyond one is refused with a message that names it; nothing dies of it. */
+export const storeLimitsSchema = z.strictObject({
+  bodyBytesMax: z.int().min(1024).default(25_000_000).describe('Largest request body after decompression.'),
+  writeQueueBytesMax: z
+    .int()
+    .min(1024)
+    .default(64 * MIB)
+    .describe('Writes waiting for the disk; more get HTTP 503.'),
+  seriesMax: z.int().min(1).default(100_000).describe('Series (about 500 B of RAM each); more are quarantined.'),
+  newSeriesPerHourMax: z.int().min(1).default(100_000).describe('New series per hour; more are quarantined.'),
+  fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(1_000).describe('Fields per measurement.'),
+  headBytesMax: z
+    .int()
+    .min(64 * 1024)
+    .default(24 * MIB)
+    .describe('Memory for points before a flush; up to twice this during one.'),
+  cacheBytesMax: z
+    .int()
+    .min(0)
+    .default(24 * MIB)
+    .describe('Query cache of decompressed points.'),
+  malformedReportedMax: z.int().min(1).default(20).describe('Malformed lines reported per request.'),
+  queryMsMax: z.int().min(1).default(300_000).describe('Query timeout.'),
+  queryRowsMax: z.int().min(1).default(1_000_000).describe('Rows of ten columns a query may hold in memory.'),
+  queryPointsMax: z.int().min(1).default(20_000_000).describe('Rows a statement may read from disk.'),
+  gatherBytesMax: z
+    .int()
+    .min(1024)
+    .default(128 * MIB)
+    .describe('Raw points a statement may fetch from other stores of the cluster.'),
+  queryBucketsMax: z.int().min(1).default(500_000).describe('Time buckets per series in a statement.'),
+});
+export type StoreLimits = z.output<typeof storeLimitsSchema>;
+
+/** Configuration of the process of the embedded store. */
+export const storeConfigSchema = z.strictObject({
+  site: z.string().min(1).max(64).describe('Site whose accounts may log in.'),
+  dataDir: z.string().min(1).describe("Directory for this store's data."),
+  listen: z
+    .strictObject({
+      host: z.string().default('127.0.0.1').describe('Address to bind.'),
+      port: z.int().min(0).max(65_535).describe('TCP port; 0 picks a free one.'),
+    })
+    .describe('HTTP listener.'),
+  database: z.string().min(1).default('lattice').describe('Database created at startup if missing.'),
+  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  brokers: z.array(brokerUrlSchema).default([]).describe('Brokers from which the store receives account changes.'),
+  limits: storeLimitsSchema.prefault({}).describe('Resource limits.'),
+  group: storeGroupSchema
+    .extend({
+      name: z.string().describe("This store's name in `members`."),
+      placedBy: z.string().min(1).default(PLACED_BY).describe('Tag to shard by; gateways need `device`.'),
+    })
+    .refine(({ name, members }) => members.some((member) => member.name === name), 'name has to be one of the members')
+    .optional()
+    .describe('Sharding and replication across stores. Default: this store holds all data.'),
+  retention: z
+    .strictObject({
+      durationHours: z.number().positive().optional().describe('Default retention policy; forever if unset.'),
+      checkIntervalMs: z.int().min(1_000).default(600_000).describe('Interval between retention checks.'),
+    })
+    .prefault({})
+    .describe('Deletion of old points.'),
+});
+export type StoreProcessConfig = z.output<typeof storeConfigSchema>;

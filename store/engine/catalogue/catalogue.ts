@@ -1,0 +1,277 @@
+import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { compareBytes } from '../../line-protocol/index.ts';
+import { toEraTime } from '../era.ts';
+import type { HeadTable } from '../head/index.ts';
+import type { Deletion } from '../read/index.ts';
+import { RollupState } from '../rollup-state.ts';
+import type { Field, FieldType, Series } from '../types.ts';
+import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
+import { KeyIndex } from './key-index.ts';
+import { type Layout, SeriesRecord } from './series-record.ts';
+
+export interface MeasurementRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly policy: PolicyRecord;
+  readonly fields: Map<string, Field>;
+  readonly seriesByKey: Map<string, SeriesRecord>;
+  /** In order of their keys; undefined until somebody asks again after a change. */
+  sorted: readonly SeriesRecord[] | undefined;
+  /** Ids are never given twice, so that what is left of a dropped series belongs to nobody. */
+  nextSeries: number;
+  /** Points that are not sealed yet, by their era. */
+  readonly tables: Map<number, HeadTable>;
+  /** The one that was written to last. */
+  table: HeadTable | undefined;
+  /** Sets of fields that senders write together, by their names and types. */
+  readonly layouts: Map<string, Layout>;
+  deletions: Deletion[];
+  /** Of a measurement that holds rollups. */
+  rollup: RollupState | undefined;
+}
+
+export interface PolicyRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly database: DatabaseRecord;
+  durationNs: bigint;
+  isDefault: boolean;
+  readonly measurements: Map<string, MeasurementRecord>;
+  /** Series by their keys as lines spell them. */
+  readonly keys: KeyIndex<SeriesRecord>;
+}
+
+export interface DatabaseRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly policies: Map<string, PolicyRecord>;
+}
+
+/**
+ * Databases, policies, measurements, fields and series in memory. What changes is noted, and goes to the file with the next
+ * points that are sealed; until then the log tells the same.
+ */
+export class Catalogue {
+  readonly databases = new Map<string, DatabaseRecord>();
+  #seriesCount = 0;
+  #nextId = 1;
+  #changes: CatalogueChange[] = [];
+
+  get seriesCount(): number {
+    return this.#seriesCount;
+  }
+
+  /** An id that nothing in this store has had: of databases, policies, measurements, files and deletions alike. */
+  newId(): number {
+    return this.#nextId++;
+  }
+
+  note(change: CatalogueChange): void {
+    this.#changes.push(change);
+  }
+
+  /** Takes what has changed since the last time. */
+  takeChanges(): CatalogueChange[] {
+    this.#noteRollups();
+    const changes = this.#changes;
+    this.#changes = [];
+    if (changes.length > 0) changes.push(['putState', 'next_id', this.#nextId]);
+    return changes;
+  }
+
+  load(stored: StoredCatalogue): void {
+    const noted = stored.state.find(({ name }) => name === 'next_id')?.value ?? 1;
+    // What is in use is never given out again, whatever was noted.
+    this.#nextId = stored.files.reduce((next, { id, generation }) => Math.max(next, id + 1, generation + 1), noted);
+    const databases = new Map<number, DatabaseRecord>();
+    for (const { id, name } of stored.databases) databases.set(id, this.#putDatabase(id, name));
+    const policies = new Map<number, PolicyRecord>();
+    for (const { id, databaseId, name, durationNs, isDefault } of stored.policies) {
+      const database = databases.get(databaseId);
+      if (database === undefined) continue;
+      policies.set(id, putPolicy(database, { id, name, durationNs: BigInt(durationNs), isDefault: isDefault === 1 }));
+    }
+    const measurements = new Map<number, MeasurementRecord>();
+    for (const { id, policyId, name, nextSeries } of stored.measurements) {
+      const policy = policies.get(policyId);
+      if (policy !== undefined) measurements.set(id, putMeasurement(policy, id, name, nextSeries));
+    }
+    for (const { measurementId, name, type } of stored.fields) {
+      const home = measurements.get(measurementId);
+      home?.fields.set(name, { id: home.fields.size, name, type });
+    }
+    for (const { measurementId, id, key } of stored.series) {
+      const home = measurements.get(measurementId);
+      if (home !== undefined) this.#putSeries(home, id, key);
+    }
+    for (const { id, measurementId, series, fromNs, toNs, generation } of stored.deletions) {
+      measurements.get(measurementId)?.deletions.push({
+        id,
+        measurement: measurementId,
+        series: new Set(JSON.parse(series) as number[]),
+        from: toEraTime(BigInt(fromNs)),
+        to: toEraTime(BigInt(toNs)),
+        generation,
+      });
+    }
+    for (const { measurementId, verified, pending } of stored.rollups) {
+      const home = measurements.get(measurementId);
+      if (home?.rollup === undefined) continue;
+      home.rollup = new RollupState(home.rollup.bucketMs, {
+        verified: JSON.parse(verified),
+        pending: JSON.parse(pending),
+      });
+    }
+  }
+
+  addDatabase(name: string): DatabaseRecord {
+    const record = this.#putDatabase(this.newId(), name);
+    this.note(['addDatabase', record.id, name]);
+    return record;
+  }
+
+  removeDatabase(record: DatabaseRecord): void {
+    for (const policy of record.policies.values()) this.removePolicy(policy);
+    this.note(['dropDatabase', record.id]);
+    this.databases.delete(record.name);
+  }
+
+  addPolicy(database: DatabaseRecord, name: string, durationNs: bigint, isDefault: boolean): PolicyRecord {
+    const record = putPolicy(database, { id: this.newId(), name, durationNs, isDefault: false });
+    if (isDefault) this.setDefaultPolicy(record);
+    else this.#notePolicy(record);
+    return record;
+  }
+
+  setPolicyDuration(policy: PolicyRecord, durationNs: bigint): void {
+    policy.durationNs = durationNs;
+    this.#notePolicy(policy);
+  }
+
+  setDefaultPolicy(policy: PolicyRecord): void {
+    for (const other of policy.database.policies.values()) {
+      other.isDefault = other === policy;
+      this.#notePolicy(other);
+    }
+  }
+
+  removePolicy(policy: PolicyRecord): void {
+    for (const measurement of policy.measurements.values()) this.removeMeasurement(measurement);
+    this.note(['dropPolicy', policy.id]);
+    policy.database.policies.delete(policy.name);
+  }
+
+  addMeasurement(policy: PolicyRecord, name: string): MeasurementRecord {
+    const record = putMeasurement(policy, this.newId(), name, 0);
+    this.#noteMeasurement(record);
+    return record;
+  }
+
+  removeMeasurement(measurement: MeasurementRecord): void {
+    const { id, policy, name } = measurement;
+    this.note(['dropMeasurement', id]);
+    this.note(['dropFields', id]);
+    this.note(['dropAllSeries', id]);
+    for (const deletion of measurement.deletions) this.note(['dropDeletion', deletion.id]);
+    if (measurement.rollup !== undefined) this.note(['dropRollup', id]);
+    policy.measurements.delete(name);
+    policy.keys.clear();
+    this.#seriesCount -= measurement.seriesByKey.size;
+  }
+
+  addField(measurement: MeasurementRecord, name: string, type: FieldType): Field {
+    const field: Field = { id: measurement.fields.size, name, type };
+    measurement.fields.set(name, field);
+    this.note(['addField', measurement.id, field.id, name, type]);
+    return field;
+  }
+
+  /** The key must be canonical. */
+  addSeries(measurement: MeasurementRecord, key: string): SeriesRecord {
+    const series = this.#putSeries(measurement, measurement.nextSeries, key);
+    this.note(['addSeries', measurement.id, series.id, series.key]);
+    return series;
+  }
+
+  removeSeries(series: SeriesRecord): void {
+    const { measurement } = series;
+    if (!measurement.seriesByKey.delete(series.key)) return;
+    measurement.sorted = undefined;
+    this.#seriesCount--;
+    this.note(['dropSeries', measurement.id, series.id]);
+    this.#noteMeasurement(measurement);
+    measurement.policy.keys.clear();
+  }
+
+  #noteRollups(): void {
+    for (const { policies } of this.databases.values()) {
+      for (const { measurements } of policies.values()) {
+        for (const { id, rollup } of measurements.values()) {
+          const changed = rollup?.takeChanged();
+          if (changed === undefined) continue;
+          this.note(['putRollup', id, JSON.stringify(changed.verified), JSON.stringify(changed.pending)]);
+        }
+      }
+    }
+  }
+
+  #notePolicy({ id, database, name, durationNs, isDefault }: PolicyRecord): void {
+    this.note(['putPolicy', id, database.id, name, durationNs, Number(isDefault)]);
+  }
+
+  /** The next series' id is only noted where the series themselves do not tell it. */
+  #noteMeasurement({ id, policy, name, nextSeries }: MeasurementRecord): void {
+    this.note(['putMeasurement', id, policy.id, name, nextSeries]);
+  }
+
+  #putDatabase(id: number, name: string): DatabaseRecord {
+    const record: DatabaseRecord = { id, name, policies: new Map() };
+    this.databases.set(name, record);
+    return record;
+  }
+
+  #putSeries(measurement: MeasurementRecord, id: number, key: string): SeriesRecord {
+    const series = new SeriesRecord(measurement, id, key);
+    measurement.seriesByKey.set(key, series);
+    measurement.sorted = undefined;
+    measurement.nextSeries = Math.max(measurement.nextSeries, id + 1);
+    this.#seriesCount++;
+    return series;
+  }
+}
+
+/** In the order of their keys' bytes, as influxd lists them. */
+export function sortedSeries(measurement: MeasurementRecord): readonly Series[] {
+  measurement.sorted ??= [...measurement.seriesByKey.values()].sort((a, b) => compareBytes(a.key, b.key));
+  return measurement.sorted;
+}
+
+function putPolicy(
+  database: DatabaseRecord,
+  policy: Pick<PolicyRecord, 'id' | 'name' | 'durationNs' | 'isDefault'>,
+): PolicyRecord {
+  const record: PolicyRecord = { ...policy, database, measurements: new Map(), keys: new KeyIndex() };
+  database.policies.set(policy.name, record);
+  return record;
+}
+
+function putMeasurement(policy: PolicyRecord, id: number, name: string, nextSeries: number): MeasurementRecord {
+  const record: MeasurementRecord = {
+    id,
+    name,
+    policy,
+    fields: new Map(),
+    seriesByKey: new Map(),
+    sorted: undefined,
+    nextSeries,
+    tables: new Map(),
+    table: undefined,
+    layouts: new Map(),
+    deletions: [],
+    rollup: Object.hasOwn(ROLLUP_BUCKET_MS, policy.name)
+      ? new RollupState(ROLLUP_BUCKET_MS[policy.name as RollupLevel])
+      : undefined,
+  };
+  policy.measurements.set(name, record);
+  return record;
+}

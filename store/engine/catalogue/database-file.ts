@@ -1,0 +1,239 @@
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
+import { crc32 } from 'node:zlib';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
+import { checkFileFormat, unknownVersion } from '../../../core/files/index.ts';
+import type { FieldType } from '../types.ts';
+import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
+
+/*
+ * What the store knows beside the points themselves: names, ids, which chunk files count, and from which position on the log
+ * is needed. One transaction moves all of it together, so that a crash leaves the state before or after, and the log leads
+ * on from either.
+ */
+const ROLLUP_TABLE = `
+  CREATE TABLE rollup(measurement_id INTEGER PRIMARY KEY, verified TEXT NOT NULL, pending TEXT NOT NULL) STRICT;
+`;
+const SCHEMA = `
+  CREATE TABLE database(id INTEGER PRIMARY KEY, name TEXT NOT NULL) STRICT;
+  CREATE TABLE policy(
+    id INTEGER PRIMARY KEY,
+    database_id INTEGER NOT NULL,
+    name TEXT NOT NULL,
+    duration_ns INTEGER NOT NULL,
+    is_default INTEGER NOT NULL
+  ) STRICT;
+  CREATE TABLE measurement(
+    id INTEGER PRIMARY KEY,
+    policy_id INTEGER NOT NULL,
+    name TEXT NOT NULL,
+    next_series INTEGER NOT NULL
+  ) STRICT;
+  CREATE TABLE field(
+    measurement_id INTEGER NOT NULL,
+    place INTEGER NOT NULL,
+    name TEXT NOT NULL,
+    type TEXT NOT NULL CHECK(type IN ('float', 'integer', 'string', 'boolean')),
+    PRIMARY KEY(measurement_id, place)
+  ) STRICT, WITHOUT ROWID;
+  CREATE TABLE series(
+    measurement_id INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    key TEXT NOT NULL,
+    PRIMARY KEY(measurement_id, id)
+  ) STRICT, WITHOUT ROWID;
+  CREATE TABLE chunk_file(
+    id INTEGER PRIMARY KEY,
+    policy_id INTEGER NOT NULL,
+    generation INTEGER NOT NULL
+  ) STRICT;
+  CREATE TABLE deletion(
+    id INTEGER PRIMARY KEY,
+    measurement_id INTEGER NOT NULL,
+    series TEXT NOT NULL,
+    from_ns INTEGER NOT NULL,
+    to_ns INTEGER NOT NULL,
+    generation INTEGER NOT NULL
+  ) STRICT;
+  CREATE TABLE fence(scope TEXT PRIMARY KEY, token INTEGER NOT NULL) STRICT, WITHOUT ROWID;
+  CREATE TABLE state(name TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
+  ${ROLLUP_TABLE}
+`;
+/** Form 1 had no rollups; a file is changed to the present form with its first change. */
+const FORM = 2;
+/** Where SQLite's file header holds the form. */
+const USER_VERSION_OFFSET = 60;
+/** How often the catalogue was changed, in `state`. */
+const VERSION = 'version';
+
+/** Every way in which the file changes. */
+const CHANGES = {
+  addDatabase: 'INSERT OR REPLACE INTO database VALUES (?, ?)',
+  dropDatabase: 'DELETE FROM database WHERE id = ?',
+  putPolicy: 'INSERT OR REPLACE INTO policy VALUES (?, ?, ?, ?, ?)',
+  dropPolicy: 'DELETE FROM policy WHERE id = ?',
+  putMeasurement: 'INSERT OR REPLACE INTO measurement VALUES (?, ?, ?, ?)',
+  dropMeasurement: 'DELETE FROM measurement WHERE id = ?',
+  addField: 'INSERT OR REPLACE INTO field VALUES (?, ?, ?, ?)',
+  dropFields: 'DELETE FROM field WHERE measurement_id = ?',
+  addSeries: 'INSERT OR REPLACE INTO series VALUES (?, ?, ?)',
+  dropSeries: 'DELETE FROM series WHERE measurement_id = ? AND id = ?',
+  dropAllSeries: 'DELETE FROM series WHERE measurement_id = ?',
+  addFile: 'INSERT OR REPLACE INTO chunk_file VALUES (?, ?, ?)',
+  dropFile: 'DELETE FROM chunk_file WHERE id = ?',
+  addDeletion: 'INSERT OR REPLACE INTO deletion VALUES (?, ?, ?, ?, ?, ?)',
+  dropDeletion: 'DELETE FROM deletion WHERE id = ?',
+  putFence: 'INSERT OR REPLACE INTO fence VALUES (?, ?)',
+  putRollup: 'INSERT OR REPLACE INTO rollup VALUES (?, ?, ?)',
+  dropRollup: 'DELETE FROM rollup WHERE measurement_id = ?',
+  putState: 'INSERT OR REPLACE INTO state VALUES (?, ?)',
+} as const;
+
+export type CatalogueChange = readonly [keyof typeof CHANGES, ...SQLInputValue[]];
+
+export interface StoredCatalogue {
+  databases: { id: number; name: string }[];
+  policies: { id: number; databaseId: number; name: string; durationNs: string; isDefault: number }[];
+  measurements: { id: number; policyId: number; name: string; nextSeries: number }[];
+  fields: { measurementId: number; name: string; type: FieldType }[];
+  series: { measurementId: number; id: number; key: string }[];
+  files: { id: number; policyId: number; generation: number }[];
+  deletions: { id: number; measurementId: number; series: string; fromNs: string; toNs: string; generation: number }[];
+  fences: { scope: string; token: number }[];
+  /** Spans as JSON. */
+  rollups: { measurementId: number; verified: string; pending: string }[];
+  state: { name: string; value: number }[];
+}
+
+const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
+  databases: 'SELECT id, name FROM database ORDER BY id',
+  policies: `SELECT id, database_id databaseId, name, CAST(duration_ns AS TEXT) durationNs, is_default isDefault
+    FROM policy ORDER BY id`,
+  measurements: 'SELECT id, policy_id policyId, name, next_series nextSeries FROM measurement ORDER BY id',
+  fields: 'SELECT measurement_id measurementId, name, type FROM field ORDER BY measurement_id, place',
+  series: 'SELECT measurement_id measurementId, id, key FROM series ORDER BY measurement_id, id',
+  files: 'SELECT id, policy_id policyId, generation FROM chunk_file ORDER BY generation',
+  deletions: `SELECT id, measurement_id measurementId, series, CAST(from_ns AS TEXT) fromNs, CAST(to_ns AS TEXT) toNs,
+    generation FROM deletion ORDER BY id`,
+  fences: 'SELECT scope, token FROM fence',
+  rollups: 'SELECT measurement_id measurementId, verified, pending FROM rollup',
+  state: 'SELECT name, value FROM state',
+};
+
+/** SQLite's `user_version` is 0 until the schema exists. */
+function unknownForm(form: number): string | undefined {
+  return form > FORM ? unknownVersion(form, [1, FORM]) : undefined;
+}
+
+/** Checks the file and its copy without SQLite, which may write as it opens one. Rejects with FORMAT_UNSUPPORTED. */
+export async function checkCatalogueFormat(path: string): Promise<void> {
+  const check = (bytes: Buffer | undefined): string | undefined =>
+    bytes?.toString('latin1', 0, 15) === 'SQLite format 3'
+      ? unknownForm(bytes.readInt32BE(USER_VERSION_OFFSET))
+      : undefined;
+  await checkFileFormat(path, check);
+  const unknown = check(readCopy(path)?.bytes);
+  if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
+}
+
+/** Opens the file, which it makes if need be. Throws FORMAT_UNSUPPORTED on one of a later form. */
+function open(path: string): DatabaseSync {
+  const db = new DatabaseSync(path);
+  try {
+    db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2048');
+    const form = formOf(db);
+    const unknown = unknownForm(form);
+    if (unknown !== undefined) throw unsupportedFormat(path, unknown);
+    if (form === 0) db.exec(`BEGIN; ${SCHEMA} PRAGMA user_version = ${FORM}; COMMIT`);
+    return db;
+  } catch (error) {
+    db.close();
+    throw error;
+  }
+}
+
+function formOf(db: DatabaseSync): number {
+  return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version;
+}
+
+/** Whether neither the file nor its copy is there; to be asked before it is read, which makes a new one. */
+export function isCatalogueLost(path: string): boolean {
+  const isMade = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
+  return !isMade && readCopy(path) === undefined;
+}
+
+/** What the file holds; `isRestored` when it was damaged and came back from its copy. Throws DISK_FAILED without one. */
+export function readCatalogue(path: string): StoredCatalogue & { isRestored: boolean } {
+  const copy = readCopy(path);
+  const first = copy === undefined || isAsCopied(path, copy) ? undefined : tryRead(path);
+  // A crash between a change and its copy leaves the file newer; one of the same version must have the same bytes.
+  const isNewer = first !== undefined && copy !== undefined && versionOf(first) > copy.version;
+  if (isNewer) {
+    renewCopy(path, versionOf(first));
+    return { ...first, isRestored: false };
+  }
+  const isDamaged = copy !== undefined && !isAsCopied(path, copy);
+  if (isDamaged) restoreCopy(path, copy);
+  return { ...read(path), isRestored: isDamaged };
+}
+
+function isAsCopied(path: string, copy: CatalogueCopy): boolean {
+  try {
+    return !existsSync(`${path}-wal`) && crc32(readFileSync(path)) === copy.crc;
+  } catch {
+    return false;
+  }
+}
+
+function versionOf({ state }: StoredCatalogue): number {
+  return state.find(({ name }) => name === VERSION)?.value ?? 0;
+}
+
+/** Undefined when SQLite finds fault with the file. */
+function tryRead(path: string): StoredCatalogue | undefined {
+  try {
+    return read(path);
+  } catch (error) {
+    if (error instanceof LatticeError) throw error;
+    return undefined;
+  }
+}
+
+function read(path: string): StoredCatalogue {
+  const db = open(path);
+  try {
+    const [found] = db.prepare('PRAGMA quick_check(1)').all() as { quick_check: string }[];
+    if (found?.quick_check !== 'ok') throw new Error(found?.quick_check);
+    const isOld = formOf(db) < FORM;
+    const tables = Object.entries(SELECTS).map(([name, sql]) => [
+      name,
+      isOld && name === 'rollups' ? [] : db.prepare(sql).all(),
+    ]);
+    return Object.fromEntries(tables) as StoredCatalogue;
+  } finally {
+    db.close();
+  }
+}
+
+/** Makes the changes in one transaction, which is on disk when this returns, and mostly so is the copy. What it throws has changed nothing. */
+export function changeCatalogue(path: string, changes: readonly CatalogueChange[]): void {
+  if (changes.length === 0) return;
+  const db = open(path);
+  let version: number;
+  try {
+    const statements = new Map<string, ReturnType<DatabaseSync['prepare']>>();
+    db.exec('BEGIN IMMEDIATE');
+    if (formOf(db) < FORM) db.exec(`${ROLLUP_TABLE} PRAGMA user_version = ${FORM}`);
+    version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
+    for (const [name, ...values] of [...changes, ['putState', VERSION, version] as const]) {
+      const statement = getOrCreate(statements, name, () => db.prepare(CHANGES[name]));
+      statement.run(...values);
+    }
+    db.exec('COMMIT');
+  } finally {
+    // Closing rolls back what was not committed, and moves the rest from SQLite's log into the file.
+    db.close();
+  }
+  renewCopy(path, version);
+}

@@ -1,0 +1,325 @@
+import { existsSync, statSync } from 'node:fs';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { SegmentedLog } from '../../core/wal/index.ts';
+import { compareBytes } from '../line-protocol/index.ts';
+import { dropExpiredSeries } from './expired-series.ts';
+import type { ExpiryClock } from './expiry-clock.ts';
+import type { IngestResult } from './ingest/index.ts';
+import { type Change, encodeChange, encodeWrite } from './journal/index.ts';
+import type { Keeper } from './keeper.ts';
+import type { StoreState } from './state.ts';
+import type {
+  Database,
+  Engine,
+  EngineStats,
+  PolicyChange,
+  Series,
+  Upkeep,
+  WriteOutcome,
+  WriteRequest,
+} from './types.ts';
+import type { JobResult } from './upkeep/index.ts';
+import { databaseView, type ViewContext } from './views.ts';
+
+export interface EngineParts {
+  state: StoreState;
+  log: SegmentedLog;
+  keeper: Keeper;
+  clock: Clock;
+  expiry: ExpiryClock;
+  catalogueFile: string;
+  /** Bodies that may wait to be durable. */
+  writeQueueBytesMax: number;
+}
+
+/**
+ * Columns in memory, a log, and packed chunks on disk.
+ *
+ * A request is carried out in memory, appended to the log as it came, and answered when the log is synced; requests that
+ * come together share the sync. Full columns are packed into chunk files in another thread, and the log is trimmed. After a
+ * crash the files and the rest of the log lead to the same store.
+ */
+export class ColumnarEngine implements Engine {
+  readonly #state: StoreState;
+  readonly #log: SegmentedLog;
+  readonly #keeper: Keeper;
+  readonly #clock: Clock;
+  readonly #expiry: ExpiryClock;
+  readonly #catalogueFile: string;
+  readonly #queueBytesMax: number;
+  readonly #view: ViewContext;
+  #queueBytes = 0;
+  #closing: Promise<void> | undefined;
+  #pointsWritten = 0;
+  #pointsDropped = 0;
+  #pointsQuarantined = 0;
+  #fenced = 0;
+
+  /** Use openEngine. */
+  constructor({ state, log, keeper, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
+    this.#state = state;
+    this.#log = log;
+    this.#keeper = keeper;
+    this.#clock = clock;
+    this.#expiry = expiry;
+    this.#catalogueFile = catalogueFile;
+    this.#queueBytesMax = writeQueueBytesMax;
+    this.#view = { points: state.points, nowNs: () => expiry.nowNs() };
+  }
+
+  databases(): Database[] {
+    return [...this.#state.catalogue.databases.values()]
+      .map((record) => databaseView(record, this.#view))
+      .sort((a, b) => compareBytes(a.name, b.name));
+  }
+
+  database(name: string): Database | undefined {
+    const record = this.#state.catalogue.databases.get(name);
+    return record === undefined ? undefined : databaseView(record, this.#view);
+  }
+
+  async createDatabase(name: string): Promise<void> {
+    if (!this.#state.catalogue.databases.has(name)) await this.#change({ type: 'createDatabase', name });
+  }
+
+  async dropDatabase(name: string): Promise<void> {
+    if (!this.#state.catalogue.databases.has(name)) return;
+    await this.#change({ type: 'dropDatabase', name });
+    await this.#keeper.sweep();
+  }
+
+  createPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
+    return this.#putPolicy('createPolicy', database, name, change);
+  }
+
+  alterPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
+    return this.#putPolicy('alterPolicy', database, name, change);
+  }
+
+  async dropPolicy(database: string, name: string): Promise<void> {
+    this.#assertPolicy(database, name);
+    await this.#change({ type: 'dropPolicy', database, name });
+    await this.#keeper.sweep();
+  }
+
+  async dropMeasurement(database: string, name: string): Promise<void> {
+    this.#assertDatabase(database);
+    await this.#change({ type: 'dropMeasurement', database, name });
+  }
+
+  async dropSeries(database: string, measurement: string, series: readonly Pick<Series, 'key'>[]): Promise<void> {
+    this.#assertDatabase(database);
+    await this.#change({ type: 'dropSeries', database, measurement, keys: series.map(({ key }) => key) });
+  }
+
+  async deleteRange(
+    database: string,
+    measurement: string,
+    series: readonly Pick<Series, 'key'>[],
+    fromNs: bigint,
+    toNs: bigint,
+  ): Promise<void> {
+    this.#assertDatabase(database);
+    if (series.length === 0 || fromNs > toNs) return;
+    const range = { fromNs: String(fromNs), toNs: String(toNs) };
+    const keys = series.map(({ key }) => key);
+    await this.#change({ type: 'deleteRange', database, measurement, keys, ...range });
+  }
+
+  async write(request: WriteRequest): Promise<WriteOutcome> {
+    this.#assertOpen();
+    const bytes = request.body.byteLength;
+    if (this.#queueBytes > 0 && this.#queueBytes + bytes > this.#queueBytesMax) {
+      throw new LatticeError('STORE_BUSY', `${this.#queueBytes} bytes wait to be stored.`);
+    }
+    this.#queueBytes += bytes;
+    try {
+      // Lines without a stamp have the same one, whatever turn they come in.
+      const nowMs = this.#clock.wallMs();
+      let { body } = request;
+      let outcome: WriteOutcome | undefined;
+      for (;;) {
+        // Whoever waited beside this one may have filled it again.
+        while (this.#keeper.isFull) await this.#keeper.room();
+        this.#assertOpen();
+        const turn = await this.#commit({ ...request, body }, nowMs);
+        outcome = outcome === undefined ? turn.outcome : joined(outcome, turn.outcome);
+        body = body.subarray(turn.taken);
+        if (body.byteLength === 0 || outcome.fencedBy !== undefined) return outcome;
+        // Lines of which nothing is stored do not wait for the disk.
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    } finally {
+      this.#queueBytes -= bytes;
+    }
+  }
+
+  async expire(): Promise<number> {
+    // First what makes room on the disk, which the log needs too.
+    const points = await this.#keeper.sweep();
+    await dropExpiredSeries(this.#state, {
+      nowNs: () => this.#expiry.nowNs(),
+      isClosed: () => this.#closing !== undefined,
+      change: (change) => this.#change(change),
+    });
+    return points;
+  }
+
+  async compact(): Promise<Upkeep> {
+    await this.#keeper.compact();
+    const { files, fileBytes, damagedChunks } = this.#state.points;
+    return {
+      files: files.length,
+      chunks: files.reduce((sum, { file }) => sum + file.entries.count, 0),
+      damaged: damagedChunks,
+      points: files.reduce((sum, { rows }) => sum + rows, 0),
+      bytes: fileBytes,
+    };
+  }
+
+  async check(): Promise<Upkeep> {
+    return summaryOf(await this.#keeper.check());
+  }
+
+  async backup(directory: string): Promise<Upkeep> {
+    if (existsSync(directory)) throw new LatticeError('CONFIG_INVALID', `${directory} is there already.`);
+    return summaryOf(await this.#keeper.backup(directory));
+  }
+
+  stats(): EngineStats {
+    const { catalogue, points } = this.#state;
+    const policies = [...catalogue.databases.values()].flatMap(({ policies }) => [...policies.values()]);
+    return {
+      databases: catalogue.databases.size,
+      measurements: policies.reduce((sum, policy) => sum + policy.measurements.size, 0),
+      series: catalogue.seriesCount,
+      pointsWritten: this.#pointsWritten,
+      pointsDropped: this.#pointsDropped,
+      pointsQuarantined: this.#pointsQuarantined,
+      commits: this.#log.counters.groups,
+      fenced: this.#fenced,
+      bytes: points.fileBytes + this.#log.bytes + sizeOf(this.#catalogueFile),
+      chunkBytes: points.fileBytes,
+      headBytes: points.memoryBytes,
+      cacheBytes: points.cache.bytes,
+      damaged: points.damagedChunks + this.#log.gaps.length,
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    await this.#keeper.close();
+    await this.#log.close();
+    for (const { file } of this.#state.points.files) file.close();
+  }
+
+  async #commit(request: WriteRequest, nowMs: number): Promise<Pick<IngestResult, 'outcome' | 'taken'>> {
+    const { outcome, refused, quarantined, taken } = this.#state.write(request, nowMs, this.#expiry.nowNs());
+    this.#pointsWritten += outcome.stored;
+    this.#pointsDropped += outcome.dropped + outcome.malformed.length;
+    this.#pointsQuarantined += quarantined;
+    try {
+      if (outcome.fencedBy !== undefined) this.#fenced++;
+      else if (outcome.stored > 0 || request.fence !== undefined) {
+        await this.#append(encodeWrite(request, without(request.body.subarray(0, taken), refused), nowMs));
+      }
+    } finally {
+      // Also when the log is full: this is what makes room in it.
+      this.#keeper.look();
+    }
+    return { outcome, taken };
+  }
+
+  async #change(change: Change): Promise<void> {
+    this.#assertOpen();
+    const nowMs = this.#clock.wallMs();
+    this.#state.change(change);
+    try {
+      await this.#append(encodeChange(change, nowMs));
+    } catch {
+      // It is so by now, and what is written from here on builds on it: what the log has not, the files must have.
+      await this.#keeper.seal();
+    }
+    this.#keeper.look();
+  }
+
+  /** To be called in the turn in which the state was changed, so that the log has the same order. */
+  async #append(record: Uint8Array): Promise<void> {
+    const batch = this.#state.points.active;
+    const append = this.#log.append(record);
+    batch.appends.add(append);
+    try {
+      batch.nextPosition = Math.max(batch.nextPosition, (await append) + 1);
+    } finally {
+      batch.appends.delete(append);
+    }
+  }
+
+  async #putPolicy(
+    type: 'createPolicy' | 'alterPolicy',
+    database: string,
+    name: string,
+    { durationNs, isDefault }: PolicyChange,
+  ): Promise<void> {
+    if (type === 'alterPolicy') this.#assertPolicy(database, name);
+    else this.#assertDatabase(database);
+    await this.#change({
+      type,
+      database,
+      name,
+      ...(durationNs === undefined ? {} : { durationNs: String(durationNs) }),
+      ...(isDefault === undefined ? {} : { isDefault }),
+    });
+  }
+
+  #assertDatabase(name: string): void {
+    if (this.#state.catalogue.databases.has(name)) return;
+    throw new LatticeError('STORE_NOT_FOUND', `database not found: ${name}`);
+  }
+
+  #assertPolicy(database: string, name: string): void {
+    this.#assertDatabase(database);
+    if (this.#state.catalogue.databases.get(database)?.policies.has(name)) return;
+    throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${name}`);
+  }
+
+  #assertOpen(): void {
+    if (this.#closing !== undefined) throw new LatticeError('LOG_CLOSED', 'The store is closed.');
+  }
+}
+
+function sizeOf(file: string): number {
+  return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+}
+
+/** What became of a body that was taken in turns; the first turn with bad lines tells of them. */
+function joined(before: WriteOutcome, next: WriteOutcome): WriteOutcome {
+  return {
+    ...next,
+    stored: before.stored + next.stored,
+    malformed: before.malformed.length > 0 ? before.malformed : next.malformed,
+    dropped: before.dropped + next.dropped,
+    ...(before.dropReason === undefined ? {} : { dropReason: before.dropReason }),
+  };
+}
+
+/** The body in parts, without what stands between the pairs of offsets. */
+function without(body: Uint8Array, ranges: readonly number[]): Uint8Array[] {
+  const parts: Uint8Array[] = [];
+  let start = 0;
+  for (let at = 0; at < ranges.length; at += 2) {
+    parts.push(body.subarray(start, ranges[at]));
+    start = ranges[at + 1] as number;
+  }
+  parts.push(body.subarray(start));
+  return parts;
+}
+
+function summaryOf({ files, chunks, damaged, bytes }: JobResult): Upkeep {
+  return { files: files.length, chunks, damaged, points: files.reduce((sum, { rows }) => sum + rows, 0), bytes };
+}

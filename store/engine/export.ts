@@ -1,0 +1,62 @@
+import { escapeName, quoteString } from '../../core/store-client/index.ts';
+import type { Database, Field, FieldValue, RetentionPolicy } from './types.ts';
+
+const PAGE_ROWS = 4_096;
+const NS_PER_HOUR = 3_600_000_000_000n;
+
+/**
+ * Everything in a database as text that `influx -import` and `lattice store import` read: how to make database and policies,
+ * then the points as line protocol. https://docs.influxdata.com/influxdb/v1/tools/influx-cli/use-influx-cli/#import-data
+ */
+export async function* exportDatabase(database: Database): AsyncGenerator<string> {
+  const name = quoted(database.name);
+  yield `# DDL\nCREATE DATABASE ${name}\n`;
+  for (const policy of database.policies) {
+    const duration = policy.durationNs === 0n ? 'INF' : `${policy.durationNs / NS_PER_HOUR || 1n}h`;
+    yield `CREATE RETENTION POLICY ${quoted(policy.name)} ON ${name} DURATION ${duration} REPLICATION 1${
+      policy.isDefault ? ' DEFAULT' : ''
+    }\n`;
+  }
+  yield `# DML\n# CONTEXT-DATABASE: ${database.name}\n`;
+  for (const policy of database.policies) {
+    yield `# CONTEXT-RETENTION-POLICY: ${policy.name}\n`;
+    yield* exportPolicy(policy);
+  }
+}
+
+/** A piece is the lines of one page, so that others get their turn between two. */
+async function* exportPolicy(policy: RetentionPolicy): AsyncGenerator<string> {
+  for (const measurement of policy.measurements()) {
+    const fields = [...measurement.fields.values()];
+    const names = fields.map((field) => escapeName(field.name));
+    for (const series of measurement.series()) {
+      let fromNs = -(2n ** 63n);
+      for (;;) {
+        const range = { fromNs, toNs: 2n ** 63n - 1n, descending: false, rowsMax: PAGE_ROWS };
+        await measurement.fetch?.([series], fields, range);
+        const rows = measurement.page(series, fields, range);
+        const last = rows.at(-1);
+        if (last === undefined) break;
+        yield rows
+          .map(([time, ...values]) => {
+            const sets = values.flatMap((value, at) =>
+              value === null ? [] : `${names[at]}=${valueText(value, fields[at] as Field)}`,
+            );
+            return `${series.key} ${sets.join(',')} ${time}\n`;
+          })
+          .join('');
+        fromNs = last[0] + 1n;
+      }
+      measurement.release?.(series);
+    }
+  }
+}
+
+function valueText(value: FieldValue, { type }: Field): string {
+  if (type === 'string') return quoteString(String(value));
+  return type === 'integer' ? `${value}i` : String(value);
+}
+
+function quoted(name: string): string {
+  return `"${name.replace(/["\\]/g, '\\$&')}"`;
+}

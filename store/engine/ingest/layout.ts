@@ -1,0 +1,23 @@
+import { escapeName } from '../../../core/store-client/index.ts';
+import type { ParsedLine } from '../../line-protocol/index.ts';
+import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
+
+/** Sets of fields that are remembered; a measurement with more has no habits. */
+const LAYOUTS_MAX = 256;
+
+/** The layout of a line whose fields are all known; lines of the same fields in the same order share one. */
+export function layoutOf(measurement: MeasurementRecord, line: ParsedLine): Layout {
+  const { layouts, fields } = measurement;
+  const signature = JSON.stringify(line.names);
+  let layout = layouts.get(signature);
+  if (layout === undefined) {
+    if (layouts.size >= LAYOUTS_MAX) layouts.clear();
+    layout = {
+      names: line.names.map((name) => Buffer.from(`${escapeName(name)}=`)),
+      types: [...line.types],
+      places: line.names.map((name) => fields.get(name)?.id as number),
+    };
+    layouts.set(signature, layout);
+  }
+  return layout;
+}

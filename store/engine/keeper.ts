@@ -1,0 +1,313 @@
+import { rmSync } from 'node:fs';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
+import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
+import type { ExpiryClock } from './expiry-clock.ts';
+import { filesOf, mergeOf } from './plan-jobs.ts';
+import { type Batch, openFile, type StoredFile } from './points.ts';
+import type { StoreState } from './state.ts';
+import { chunkPath, type Helper, type JobResult, type Places } from './upkeep/index.ts';
+
+export interface KeeperOptions {
+  places: Places;
+  clock: Clock;
+  expiry: ExpiryClock;
+  /** Memory that points may take before they are sealed; the double of it is the bound. */
+  headBytesMax: number;
+  /** A text that comes again takes eight bytes of memory, and all of its own in the log, which has a bound too. */
+  isLogLong(): boolean;
+  /** One seals and the other compacts, so that a long compaction never holds up writes. */
+  sealer: Helper;
+  compactor: Helper;
+  /** Told when the points below a position of the log are in chunk files. */
+  onSealed(position: number): Promise<void>;
+}
+
+const RETRY_MS = 5_000;
+
+/** Moves points from memory to chunk files, merges files, and removes what nobody needs any more; all beside the requests. */
+export class Keeper {
+  readonly #state: StoreState;
+  readonly #options: KeeperOptions;
+  readonly #closing = new AbortController();
+  #sealing: Promise<void> | undefined;
+  /** Points below it are in chunk files. */
+  #position = 0;
+  /** The batch that is being sealed. */
+  #turn: Promise<void> = Promise.resolve();
+  #compacting: Promise<void> = Promise.resolve();
+  /** Why the last sealing failed, until one succeeds. */
+  #failure: LatticeError | undefined;
+  seals = 0;
+  compactions = 0;
+
+  constructor(state: StoreState, options: KeeperOptions) {
+    this.#state = state;
+    this.#options = options;
+  }
+
+  /** To be called after each change of the state: seals when the head is full, or the log is long. */
+  look(): void {
+    const { points } = this.#state;
+    const { headBytesMax, isLogLong } = this.#options;
+    const isDue = points.active.memory.bytes >= headBytesMax || isLogLong();
+    if (isDue && this.#sealing === undefined) this.#state.freeze();
+    if (points.frozen.length > 0) this.#start();
+  }
+
+  /** Whether writes have to wait for memory. */
+  get isFull(): boolean {
+    return this.#state.points.memoryBytes >= 2 * this.#options.headBytesMax;
+  }
+
+  /** Resolves when there is room again. Rejects with what keeps points from being sealed, DISK_FULL for example. */
+  async room(): Promise<void> {
+    while (this.isFull) {
+      this.#assertWorking();
+      this.look();
+      await this.#turn;
+    }
+  }
+
+  /** Seals everything that is there now. Rejects with DISK_FULL, DISK_FAILED. */
+  async seal(): Promise<void> {
+    this.#state.freeze();
+    const last = this.#state.points.frozen.at(-1) as Batch;
+    while (this.#state.points.frozen.includes(last)) {
+      this.#start();
+      await this.#turn;
+      this.#assertWorking();
+    }
+  }
+
+  /** Merges the files of each policy into as few as may be. */
+  async compact(): Promise<void> {
+    await this.seal();
+    await this.#queue(async () => {
+      for (const policy of this.#policies()) {
+        for (;;) {
+          const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'all');
+          if (files.length === 0) break;
+          await this.#merge(policy, files);
+        }
+      }
+    });
+  }
+
+  /**
+   * Removes files of which nothing is within retention, or whose policy is gone, and shrinks those of which little is left; says how many points went.
+   */
+  async sweep(): Promise<number> {
+    const { points } = this.#state;
+    const isGone = (file: StoredFile): boolean => {
+      const policy = this.#policyOf(file);
+      return policy === undefined || isExpired(file, this.#retentionOf(policy));
+    };
+    if (!points.files.some(isGone) && this.#filesToShrink().length === 0) return 0;
+    // Behind what compacts, which may be reading them.
+    return this.#queue(async () => {
+      const before = points.fileRows;
+      const gone = new Set(points.files.filter(isGone));
+      if (gone.size > 0) {
+        await this.#note([...gone].map(({ file }) => ['dropFile', file.id] as const));
+        points.removeFiles(gone);
+      }
+      let went = before - points.fileRows;
+      for (const file of this.#filesToShrink()) {
+        const policy = this.#policyOf(file);
+        if (policy !== undefined && !this.#closing.signal.aborted)
+          went += file.rows - (await this.#merge(policy, [file]));
+      }
+      return went;
+    });
+  }
+
+  async check(): Promise<JobResult> {
+    await this.seal();
+    return this.#queue(() => {
+      const files = this.#state.points.files.map(({ file }) => file.id);
+      return this.#options.compactor.run({ type: 'check', places: this.#options.places, files });
+    });
+  }
+
+  async backup(directory: string): Promise<JobResult> {
+    await this.seal();
+    return this.#queue(() => this.#options.compactor.run({ type: 'backup', places: this.#options.places, directory }));
+  }
+
+  /** What is not sealed is in the log, and files that were being merged stay as they are. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#options.compactor.abandon();
+    await this.#sealing;
+    await this.#compacting;
+    await this.#options.sealer.close();
+  }
+
+  #start(): void {
+    if (!this.#closing.signal.aborted) this.#sealing ??= this.#sealAll();
+  }
+
+  #assertWorking(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing.signal.aborted) throw new LatticeError('LOG_CLOSED', 'The store is closed.');
+  }
+
+  async #sealAll(): Promise<void> {
+    const { points } = this.#state;
+    while (points.frozen.length > 0 && !this.#closing.signal.aborted) {
+      const turn = this.#sealOne(points.frozen[0] as Batch);
+      this.#turn = turn;
+      await turn;
+      if (this.#failure !== undefined) await delay(this.#options.clock, RETRY_MS, this.#closing.signal);
+    }
+    // At once and not when the promise is settled: a batch that is frozen in between needs a new start.
+    this.#sealing = undefined;
+    this.#queue(() => this.#mergeSome()).catch(() => {});
+  }
+
+  async #sealOne(batch: Batch): Promise<void> {
+    const { points, catalogue } = this.#state;
+    const { places, sealer, onSealed } = this.#options;
+    // Positions of records that fail are given again, so it is only known then which ones the batch has.
+    await Promise.allSettled([...batch.appends]);
+    const files = filesOf(batch, { newId: () => catalogue.newId(), nowNs: this.#options.expiry.nowNs() });
+    // An empty batch may have been begun before the records of the one before it were durable.
+    this.#position = Math.max(this.#position, batch.nextPosition);
+    const position = ['putState', 'log_position', this.#position] as const;
+    const nextId = ['putState', 'next_id', catalogue.newId()] as const;
+    try {
+      const result = await sealer.run({
+        type: 'seal',
+        places,
+        files,
+        changes: [...batch.changes, position, nextId, this.#seen()],
+      });
+      const written = files.filter(({ id }) => result.files.some((file) => file.id === id));
+      points.sealed(
+        batch,
+        written.map(({ id, policy, generation }) => openFile(chunkPath(places, id), id, policy, generation)),
+      );
+      this.#failure = undefined;
+      this.seals++;
+    } catch (error) {
+      this.#failure =
+        codeOf(error) === undefined ? new LatticeError('DISK_FAILED', messageOf(error)) : (error as LatticeError);
+      // A thread that died may have noted these files before, and the next try writes others.
+      if (!(error instanceof LatticeError)) batch.changes.push(...files.map(({ id }) => ['dropFile', id] as const));
+      return;
+    }
+    await onSealed(this.#position);
+  }
+
+  /** Changes the catalogue's file. Only the sealer ever does, one change after the other. */
+  async #note(changes: CatalogueChange[]): Promise<void> {
+    const { places, sealer, clock } = this.#options;
+    const { signal } = this.#closing;
+    for (let isUnsure = false; ; ) {
+      // A merge has given ids out: after a restart none of them may be given to another file.
+      const nextId = ['putState', 'next_id', this.#state.catalogue.newId()] as const;
+      try {
+        await sealer.run({ type: 'seal', places, files: [], changes: [...changes, nextId, this.#seen()] });
+        return;
+      } catch (error) {
+        // A thread that died may have made the change before. To make it again does no harm, and tells that it is made.
+        isUnsure ||= !(error instanceof LatticeError);
+        if (!isUnsure || signal.aborted) throw error;
+        await delay(clock, RETRY_MS, signal);
+      }
+    }
+  }
+
+  #seen(): CatalogueChange {
+    return ['putState', 'seen_ms', Math.round(this.#options.expiry.nowMs())];
+  }
+
+  /** One thing at a time that reads or removes chunk files. */
+  #queue<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#compacting.then(work);
+    this.#compacting = done.then(
+      () => {},
+      () => {},
+    );
+    return done;
+  }
+
+  async #mergeSome(): Promise<void> {
+    for (const policy of this.#policies()) {
+      for (;;) {
+        if (this.#closing.signal.aborted) return;
+        const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'similar');
+        if (files.length === 0) break;
+        await this.#merge(policy, files);
+      }
+    }
+  }
+
+  /** Resolves with the number of points that are left. */
+  async #merge(policy: PolicyRecord, inputs: readonly StoredFile[]): Promise<number> {
+    const { places, compactor } = this.#options;
+    const { points, catalogue } = this.#state;
+    const id = catalogue.newId();
+    const result = await compactor.run({
+      type: 'compact',
+      places,
+      ...mergeOf(policy, inputs, { id, nowNs: this.#options.expiry.nowNs() }),
+    });
+    const { generation } = inputs.at(-1) as StoredFile;
+    try {
+      await this.#note([
+        ...inputs.map(({ file }) => ['dropFile', file.id] as const),
+        ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
+      ]);
+    } catch (error) {
+      // A store that closes may not know whether the catalogue names the file; the next start does.
+      if (!this.#closing.signal.aborted) rmSync(chunkPath(places, id), { force: true });
+      throw error;
+    }
+    points.addFiles(result.files.map((file) => openFile(chunkPath(places, file.id), file.id, policy.id, generation)));
+    points.removeFiles(new Set(inputs));
+    this.compactions++;
+    this.#forgetDeletions(policy);
+    return result.files.reduce((sum, { rows }) => sum + rows, 0);
+  }
+
+  /** A deletion has done its work when every file that it concerns was begun after it, and so without what it deletes. */
+  #forgetDeletions(policy: PolicyRecord): void {
+    const { points, catalogue } = this.#state;
+    for (const measurement of policy.measurements.values()) {
+      const isNeeded = ({ id, generation }: { id: number; generation: number }): boolean =>
+        points.frozen.some((batch) => batch.generation <= generation) ||
+        this.#filesOf(policy).some((stored) => stored.generation <= generation && stored.file.id < id);
+      for (const deletion of measurement.deletions) {
+        if (!isNeeded(deletion)) catalogue.note(['dropDeletion', deletion.id]);
+      }
+      measurement.deletions = measurement.deletions.filter(isNeeded);
+    }
+  }
+
+  #policies(): PolicyRecord[] {
+    return [...this.#state.catalogue.databases.values()].flatMap((database) => [...database.policies.values()]);
+  }
+
+  #policyOf({ policy }: StoredFile): PolicyRecord | undefined {
+    return this.#policies().find(({ id }) => id === policy);
+  }
+
+  #retentionOf({ durationNs }: PolicyRecord): Retention {
+    return { durationNs, nowNs: this.#options.expiry.nowNs() };
+  }
+
+  #filesOf(policy: PolicyRecord): StoredFile[] {
+    return this.#state.points.files.filter((file) => file.policy === policy.id);
+  }
+
+  #filesToShrink(): StoredFile[] {
+    const contents = new Map(this.#policies().map((policy) => [policy.id, contentsOf(policy)]));
+    return this.#state.points.files.filter((file) => {
+      const policy = this.#policyOf(file);
+      return policy && isMostlyGone(file, this.#retentionOf(policy), contents.get(policy.id) as Contents);
+    });
+  }
+}

@@ -1,0 +1,151 @@
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
+import { changeCatalogue, checkCatalogueFormat, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
+import { checkChunkFormat } from './chunks/index.ts';
+import { ColumnarEngine } from './engine.ts';
+import { ExpiryClock } from './expiry-clock.ts';
+import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
+import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
+import { Keeper } from './keeper.ts';
+import { openFile } from './points.ts';
+import { StoreState } from './state.ts';
+import { takeOverRows } from './takeover.ts';
+import type { Engine } from './types.ts';
+import { chunkFileId, chunkPath, type Helper, HelperThread, type Places } from './upkeep/index.ts';
+
+export interface EngineLimits extends IngestLimits, SeriesLimits {
+  writeQueueBytesMax: number;
+  /** The largest body. */
+  bodyBytesMax: number;
+  headBytesMax: number;
+  cacheBytesMax: number;
+}
+
+export interface EngineOptions {
+  dataDir: string;
+  clock: Clock;
+  limits: EngineLimits;
+  /** The log's disk; the real one when left out. */
+  fs?: LogFs;
+  /** 2 GiB when left out. */
+  logBytesMax?: number;
+  /** Who packs and merges; threads of their own when left out. */
+  helper?: () => Helper;
+  /** See ExpiryClock. */
+  onClockAhead?: (aheadMs: number) => void;
+}
+
+const MIB = 1024 * 1024;
+/** Of a record of the log beside the body. */
+const RECORD_HEAD_BYTES = 64 * 1024;
+const LOG_BYTES_MAX = 2048 * MIB;
+/** Beyond it points are packed though they take little memory: the rest has to last while that is done. */
+const LOG_PART_PACKED = 1 / 4;
+const REPLAY_BYTES = 4 * MIB;
+
+/** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, and REFUSED_FOR_SAFETY without its catalogue. */
+export async function openEngine(options: EngineOptions): Promise<Engine> {
+  const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new HelperThread(clock) } = options;
+  const places: Places = { catalogue: `${dataDir}/catalogue.db`, chunks: `${dataDir}/chunks` };
+  mkdirSync(places.chunks, { recursive: true, mode: 0o700 });
+  await checkCatalogueFormat(places.catalogue);
+  for (const name of readdirSync(places.chunks)) {
+    if (chunkFileId(name) !== undefined) await checkChunkFormat(`${places.chunks}/${name}`);
+  }
+  await checkLogFormat(`${dataDir}/log`);
+  // Its lock is that of the whole folder.
+  const log = await openLog(
+    {
+      directory: `${dataDir}/log`,
+      bytesMax: logBytesMax,
+      recordBytesMax: limits.bodyBytesMax + RECORD_HEAD_BYTES,
+      pendingBytesMax: 2 * limits.writeQueueBytesMax,
+      awaitsCompany: true,
+      checkRecord: unknownRecordFormat,
+    },
+    { clock, ...(options.fs === undefined ? {} : { fs: options.fs }) },
+  );
+  try {
+    const state = new StoreState(limits);
+    const { position, seenMs } = load(state, places, log);
+    const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });
+    const keeper = new Keeper(state, {
+      ...{ places, clock, expiry },
+      headBytesMax: limits.headBytesMax,
+      isLogLong: () => log.bytes >= logBytesMax * LOG_PART_PACKED,
+      sealer: helper(),
+      compactor: helper(),
+      onSealed: (below) => log.trim(below).catch(() => {}),
+    });
+    await replay(state, keeper, log, position);
+    const { writeQueueBytesMax } = limits;
+    const catalogueFile = places.catalogue;
+    const engine = new ColumnarEngine({ state, log, keeper, clock, expiry, catalogueFile, writeQueueBytesMax });
+    await takeOverRows(dataDir, engine);
+    return engine;
+  } catch (error) {
+    await log.close();
+    throw error;
+  }
+}
+
+interface Loaded {
+  /** From which on the log is needed. */
+  position: number;
+  /** See ExpiryClock. */
+  seenMs: number | undefined;
+}
+
+/** Reads the catalogue and opens its files. */
+function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
+  const found = readdirSync(places.chunks).filter((name) => chunkFileId(name) !== undefined);
+  if (found.length > 0 && isCatalogueLost(places.catalogue)) {
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      `${places.catalogue} and its copy are missing, without which nobody can tell what is in the ${found.length} files of ${places.chunks}. ` +
+        'Bring the whole folder back from a backup; or move those files away, and the store starts without their points.',
+    );
+  }
+  const stored = readCatalogue(places.catalogue);
+  if (stored.isRestored) state.points.noteDamage();
+  state.catalogue.load(stored);
+  for (const { scope, token } of stored.fences) state.fences.set(scope, token);
+  const known = new Set(stored.files.map(({ id }) => id));
+  for (const name of found) {
+    // Left by a crash between writing the file and naming it in the catalogue, or between the reverse.
+    if (!known.has(chunkFileId(name) as number)) rmSync(`${places.chunks}/${name}`);
+  }
+  state.points.addFiles(
+    stored.files.map(({ id, policyId, generation }) => openFile(chunkPath(places, id), id, policyId, generation)),
+  );
+  const noted = (name: string): number | undefined => stored.state.find((one) => one.name === name)?.value;
+  const position = noted('log_position') ?? 0;
+  const seenMs = noted('seen_ms');
+  if (position <= log.nextPosition) return { position, seenMs };
+  // The log is another one, as in a folder that was restored from a backup: all of it is new. Or it has lost its end: then the files have
+  // what is left, and a deletion in there would reach what was written after it.
+  const from = log.isTailCut ? log.nextPosition : log.firstPosition;
+  changeCatalogue(places.catalogue, [['putState', 'log_position', from]]);
+  return { position: from, seenMs };
+}
+
+async function replay(state: StoreState, keeper: Keeper, log: SegmentedLog, from: number): Promise<void> {
+  state.points.active.nextPosition = from;
+  let position = from;
+  while (position < log.durablePosition) {
+    const records = await log.read(position, REPLAY_BYTES);
+    if (records.length === 0) break;
+    for (const record of records) {
+      const { nowMs, ...entry } = decodeRecord(record.payload);
+      if (entry.type === 'write') state.replay(entry.request, nowMs);
+      else state.change(entry.change);
+      position = record.position + 1;
+      state.points.active.nextPosition = position;
+    }
+    keeper.look();
+    // With a full disk there is none, and queries are to be answered all the same: memory held as much before.
+    if (keeper.isFull) await keeper.room().catch(() => {});
+  }
+}

@@ -1,0 +1,245 @@
+import type { FencingToken } from '../../core/protocol/index.ts';
+import type { Span } from '../../core/time/index.ts';
+import {
+  Catalogue,
+  type DatabaseRecord,
+  type MeasurementRecord,
+  type PolicyRecord,
+  type SeriesRecord,
+} from './catalogue/index.ts';
+import { toEraTime } from './era.ts';
+import {
+  type IngestContext,
+  type IngestLimits,
+  type IngestResult,
+  ingest,
+  SeriesAdmission,
+  type SeriesLimits,
+} from './ingest/index.ts';
+import type { Change } from './journal/index.ts';
+import { Points } from './points.ts';
+import type { WriteRequest } from './types.ts';
+
+export const DEFAULT_POLICY = 'autogen';
+
+const NS_PER_MS = 1_000_000n;
+
+/**
+ * The store as a fold of its requests: the same ones in the same order lead to the same catalogue and points, whether they
+ * come from a client or, after a crash, from the log.
+ */
+export class StoreState {
+  readonly catalogue = new Catalogue();
+  readonly points: Points;
+  readonly fences = new Map<string, number>();
+  readonly #admission: SeriesAdmission;
+  readonly #limits: IngestLimits;
+  /** For what the store has had before. */
+  readonly #unbounded: Pick<IngestContext, 'limits' | 'admission'>;
+
+  constructor(limits: IngestLimits & SeriesLimits & { cacheBytesMax: number }) {
+    this.points = new Points(limits.cacheBytesMax);
+    this.#admission = new SeriesAdmission(limits);
+    this.#limits = limits;
+    this.#unbounded = {
+      limits: { ...limits, fieldsPerMeasurementMax: Number.POSITIVE_INFINITY },
+      admission: { refuse: () => undefined },
+    };
+  }
+
+  /** Takes as much of a long body as can be done at once: see `taken`. */
+  write(request: WriteRequest, nowMs: number, expiryNs: bigint): IngestResult {
+    const fencedBy = request.fence && this.#admit(request.fence);
+    if (fencedBy !== undefined) return nothingOf(request, fencedBy);
+    this.#admission.at(nowMs);
+    const bounds = request.isOld ? this.#unbounded : { limits: this.#limits, admission: this.#admission };
+    return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true });
+  }
+
+  /** Takes a request from the log: what stands there was acknowledged, whatever the limits are by now. */
+  replay(request: WriteRequest, nowMs: number): void {
+    if (request.fence !== undefined) this.#admit(request.fence);
+    if (request.body.byteLength > 0) this.#makeHome(request);
+    this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false });
+  }
+
+  /** Points are in the log only when there was a place for them; the record that made it may be damaged. */
+  #makeHome({ database, policy }: WriteRequest): void {
+    this.change({ type: 'createDatabase', name: database });
+    if (policy !== undefined) this.change({ type: 'createPolicy', database, name: policy });
+  }
+
+  #ingest(
+    request: WriteRequest,
+    nowMs: number,
+    how: Pick<IngestContext, 'limits' | 'admission' | 'expiryNs' | 'isInTurns'>,
+  ): IngestResult {
+    const database = this.catalogue.databases.get(request.database);
+    const policy = database === undefined ? undefined : findPolicy(database, request.policy);
+    // Both were there when the request came in; dropped in between, they take the points with them.
+    if (policy === undefined) return nothingOf(request);
+    return ingest(request.body, {
+      catalogue: this.catalogue,
+      policy,
+      ...how,
+      nowNs: BigInt(Math.round(nowMs)) * NS_PER_MS,
+      stampUnitNs: request.stampUnitNs,
+      tableOf: (measurement, era) => this.points.tableOf(measurement, era),
+    });
+  }
+
+  /** Makes a change; one that was made before, or whose object is gone, changes nothing. */
+  change(change: Change): void {
+    const { catalogue } = this;
+    if (change.type === 'createDatabase') {
+      if (catalogue.databases.has(change.name)) return;
+      catalogue.addPolicy(catalogue.addDatabase(change.name), DEFAULT_POLICY, 0n, true);
+      return;
+    }
+    const database = catalogue.databases.get(change.type === 'dropDatabase' ? change.name : change.database);
+    if (database === undefined) return;
+    this.#doubtRollups(database, change);
+    switch (change.type) {
+      case 'dropDatabase':
+        for (const policy of database.policies.values()) this.#dropHead(policy);
+        catalogue.removeDatabase(database);
+        break;
+      case 'createPolicy':
+      case 'alterPolicy':
+        this.#putPolicy(database, change);
+        break;
+      case 'dropPolicy': {
+        const policy = database.policies.get(change.name);
+        if (policy === undefined) break;
+        this.#dropHead(policy);
+        catalogue.removePolicy(policy);
+        break;
+      }
+      case 'dropMeasurement':
+        for (const measurement of measurementsOf(database, change.name)) this.#dropMeasurement(measurement);
+        break;
+      case 'dropSeries':
+        for (const measurement of measurementsOf(database, change.measurement)) {
+          this.#dropSeries(measurement, change.keys);
+        }
+        break;
+      case 'dropExpired': {
+        const measurement = database.policies.get(change.policy)?.measurements.get(change.measurement);
+        if (measurement !== undefined) this.#dropSeries(measurement, change.keys);
+        break;
+      }
+      case 'deleteRange':
+        for (const measurement of measurementsOf(database, change.measurement)) this.#deleteRange(measurement, change);
+        break;
+    }
+  }
+
+  /** What is deleted, kept for another time, or written to another policy from now on may leave rollups and readings that do not fit any more. */
+  #doubtRollups(database: DatabaseRecord, change: Change): void {
+    if (change.type === 'createDatabase' || change.type === 'dropExpired') return;
+    if (change.type === 'createPolicy' && change.isDefault !== true) return;
+    const name = 'measurement' in change ? change.measurement : undefined;
+    const span: Span =
+      change.type === 'deleteRange'
+        ? [Number(BigInt(change.fromNs) / NS_PER_MS) - 1, Number(BigInt(change.toNs) / NS_PER_MS) + 1]
+        : [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    for (const { measurements } of database.policies.values()) {
+      for (const measurement of measurements.values()) {
+        if (name === undefined || name === measurement.name) measurement.rollup?.doubt(span);
+      }
+    }
+  }
+
+  /** Closes the present batch, so that it can be sealed. */
+  freeze(): void {
+    const generation = this.catalogue.newId();
+    this.points.freeze(generation, this.catalogue.takeChanges());
+  }
+
+  /** Keeps the token; gives the greater one when that was seen before. */
+  #admit({ scope, token }: FencingToken): number | undefined {
+    const highest = this.fences.get(scope) ?? -1;
+    if (token < highest) return highest;
+    if (token > highest) {
+      this.fences.set(scope, token);
+      this.catalogue.note(['putFence', scope, token]);
+    }
+    return undefined;
+  }
+
+  #putPolicy(database: DatabaseRecord, change: Extract<Change, { type: 'createPolicy' | 'alterPolicy' }>): void {
+    const known = database.policies.get(change.name);
+    const durationNs = change.durationNs === undefined ? undefined : BigInt(change.durationNs);
+    if (known === undefined) {
+      if (change.type === 'createPolicy') {
+        this.catalogue.addPolicy(database, change.name, durationNs ?? 0n, change.isDefault ?? false);
+      }
+      return;
+    }
+    if (durationNs !== undefined) this.catalogue.setPolicyDuration(known, durationNs);
+    if (change.isDefault === true) this.catalogue.setDefaultPolicy(known);
+  }
+
+  #dropHead(policy: PolicyRecord): void {
+    for (const measurement of policy.measurements.values()) this.points.dropHead(measurement);
+  }
+
+  #dropMeasurement(measurement: MeasurementRecord): void {
+    this.points.dropHead(measurement);
+    this.catalogue.removeMeasurement(measurement);
+  }
+
+  /** Marks what is there now as deleted; what is written from here on has a later generation. */
+  #deleteRange(measurement: MeasurementRecord, change: Extract<Change, { type: 'deleteRange' }>): void {
+    const found = change.keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
+    if (found.length === 0) return;
+    for (const one of found) one.version++;
+    const series = found.map(({ id }) => id);
+    if (this.points.active.tables.has(measurement)) this.freeze();
+    const { fromNs, toNs } = change;
+    const id = this.catalogue.newId();
+    measurement.deletions = [
+      ...measurement.deletions,
+      {
+        id,
+        measurement: measurement.id,
+        series: new Set(series),
+        from: toEraTime(BigInt(fromNs)),
+        to: toEraTime(BigInt(toNs)),
+        generation: id,
+      },
+    ];
+    this.catalogue.note(['addDeletion', id, measurement.id, JSON.stringify(series), BigInt(fromNs), BigInt(toNs), id]);
+    this.#dropSeries(measurement, change.keys, (known) => this.points.isEmpty(measurement, known.id));
+  }
+
+  #dropSeries(
+    measurement: MeasurementRecord,
+    keys: readonly string[],
+    isGone: (series: SeriesRecord) => boolean = () => true,
+  ): void {
+    for (const key of keys) {
+      const series = measurement.seriesByKey.get(key);
+      if (series !== undefined && isGone(series)) this.catalogue.removeSeries(series);
+    }
+    if (measurement.seriesByKey.size === 0) this.#dropMeasurement(measurement);
+  }
+}
+
+export function findPolicy(database: DatabaseRecord, name: string | undefined): PolicyRecord | undefined {
+  if (name !== undefined) return database.policies.get(name);
+  for (const policy of database.policies.values()) if (policy.isDefault) return policy;
+  return undefined;
+}
+
+function measurementsOf(database: DatabaseRecord, name: string): MeasurementRecord[] {
+  return [...database.policies.values()].flatMap((policy) => policy.measurements.get(name) ?? []);
+}
+
+function nothingOf({ body }: WriteRequest, fencedBy?: number): IngestResult {
+  const outcome = { stored: 0, malformed: [], dropped: 0 };
+  return {
+    outcome: fencedBy === undefined ? outcome : { ...outcome, fencedBy },
+    ...{ refused: [0, body.byteLength], quarantined: 0, taken: body.byteLength },
+  };
+}

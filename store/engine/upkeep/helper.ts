@@ -1,0 +1,87 @@
+import { Worker } from 'node:worker_threads';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Job, JobResult } from './jobs.ts';
+import type { Answer } from './thread.ts';
+
+/** Who does the work beside the requests. */
+export interface Helper {
+  /** Does one job at a time, in order. Rejects with what the job threw; then nothing of it counts. */
+  run(job: Job): Promise<JobResult>;
+  /** Resolves when what was asked for is done. */
+  close(): Promise<void>;
+  /** Ends at once; what is under way rejects. A job may be broken off anywhere: what it has written counts only at its end. */
+  abandon(): Promise<void>;
+}
+
+const THREAD = new URL('thread.ts', import.meta.url);
+/** A thread takes some 10 MB, which a small machine needs for other things while nothing is to be done. */
+const IDLE_MS = 10_000;
+
+/** A thread that is there while there is something to do. */
+export class HelperThread implements Helper {
+  readonly #clock: Clock;
+  #last: Promise<unknown> = Promise.resolve();
+  #worker: Worker | undefined;
+  #idle: Timer | undefined;
+  #isClosed = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  run(job: Job): Promise<JobResult> {
+    const done = this.#last.then(() => this.#do(job));
+    this.#last = done.catch(() => {});
+    return done;
+  }
+
+  async close(): Promise<void> {
+    await this.#last;
+    await this.abandon();
+  }
+
+  async abandon(): Promise<void> {
+    this.#isClosed = true;
+    this.#idle?.cancel();
+    await this.#worker?.terminate();
+    this.#worker = undefined;
+  }
+
+  #do(job: Job): Promise<JobResult> {
+    if (this.#isClosed) return Promise.reject(new LatticeError('LOG_CLOSED', 'The store is closed.'));
+    this.#idle?.cancel();
+    this.#worker ??= new Worker(THREAD);
+    const worker = this.#worker;
+    return new Promise<JobResult>((resolve, reject) => {
+      const answered = (answer: Answer): void => {
+        worker.off('error', failed).off('exit', ended);
+        this.#rest(worker);
+        if ('result' in answer) resolve(answer.result);
+        else reject(failureOf(answer.failure));
+      };
+      // A thread that ran out of memory, say, is replaced with the next job.
+      const failed = (error: Error): void => {
+        worker.off('message', answered).off('exit', ended);
+        this.#worker = undefined;
+        reject(error);
+      };
+      const ended = (code: number): void => failed(new Error(`the thread ended with code ${code}`));
+      worker.once('message', answered).once('error', failed).once('exit', ended);
+      worker.postMessage(job);
+    });
+  }
+
+  #rest(worker: Worker): void {
+    this.#idle = this.#clock.setTimer(IDLE_MS, () => {
+      if (this.#worker === worker) this.#worker = undefined;
+      // Nothing runs in it, so there is nothing to wait for.
+      worker.terminate().catch(() => {});
+    });
+  }
+}
+
+function failureOf({ errno, message }: { errno: string | undefined; message: string }): LatticeError {
+  const isFull = errno === 'ENOSPC' || errno === 'EDQUOT' || /database or disk is full/.test(message);
+  return new LatticeError(isFull ? 'DISK_FULL' : 'DISK_FAILED', `The store could not write: ${message}.`);
+}

@@ -1,0 +1,139 @@
+import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
+import { bucketStart, type Span } from '../../core/time/index.ts';
+import { compareBytes } from '../line-protocol/index.ts';
+import {
+  type DatabaseRecord,
+  type MeasurementRecord,
+  type PolicyRecord,
+  type SeriesRecord,
+  sortedSeries,
+} from './catalogue/index.ts';
+import { type Column, type Run, valueAt } from './columns.ts';
+import { eraStartNs } from './era.ts';
+import { newestValue } from './newest.ts';
+import type { Points } from './points.ts';
+import { watch } from './rollup-watch.ts';
+import { findPolicy } from './state.ts';
+import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, ScanRow, Series } from './types.ts';
+
+/** What readers see of the store at a time. */
+export interface ViewContext {
+  points: Points;
+  nowNs(): bigint;
+}
+
+export function databaseView(record: DatabaseRecord, context: ViewContext): Database {
+  return {
+    name: record.name,
+    get policies() {
+      return [...record.policies.values()].map((policy) => policyView(policy, context));
+    },
+    policy(name) {
+      const policy = record.policies.get(name);
+      return policy === undefined ? undefined : policyView(policy, context);
+    },
+    get defaultPolicy() {
+      const policy = findPolicy(record, undefined);
+      return policy === undefined ? undefined : policyView(policy, context);
+    },
+  };
+}
+
+function policyView(record: PolicyRecord, context: ViewContext): RetentionPolicy {
+  return {
+    name: record.name,
+    durationNs: record.durationNs,
+    isDefault: record.isDefault,
+    measurement(name) {
+      const measurement = record.measurements.get(name);
+      return measurement === undefined ? undefined : measurementView(measurement, context);
+    },
+    measurements: () =>
+      [...record.measurements.values()]
+        .map((measurement) => measurementView(measurement, context))
+        .sort((a, b) => compareBytes(a.name, b.name)),
+  };
+}
+
+const LONGEST_FIRST = ROLLUP_LEVELS.toSorted((a, b) => ROLLUP_BUCKET_MS[b] - ROLLUP_BUCKET_MS[a]);
+const NS_PER_MS = 1_000_000n;
+const LATEST_NS = 2n ** 63n - 1n;
+
+function measurementView(record: MeasurementRecord, context: ViewContext): Measurement {
+  const { points, nowNs } = context;
+  const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>): Generator<Run> => {
+    const { durationNs } = record.policy;
+    const oldest = durationNs === 0n ? undefined : nowNs() - durationNs;
+    return points.runs(record, series.id, { ...range, isDescending: range.descending, oldest });
+  };
+  return {
+    name: record.name,
+    fields: record.fields,
+    series: () => sortedSeries(record),
+    find: (key) => record.seriesByKey.get(key),
+    newest(series, field, fromNs) {
+      const range = { fromNs, toNs: LATEST_NS, descending: true };
+      const found = newestValue(series as SeriesRecord, field, () => runs(series, range));
+      const { durationNs } = record.policy;
+      return found !== undefined && durationNs !== 0n && found.timeNs < nowNs() - durationNs ? undefined : found;
+    },
+    rollups: () => LONGEST_FIRST.flatMap((level) => rollupView(record, level, context) ?? []),
+    runs,
+    page: (series, fields, range) => pageOf(runs(series, range), fields, range),
+  };
+}
+
+/** Only the readings of the default policy are rolled up. */
+function rollupView(source: MeasurementRecord, level: RollupLevel, context: ViewContext): Rollup | undefined {
+  const home = source.policy.database.policies.get(level)?.measurements.get(source.name);
+  if (home?.rollup === undefined || !source.policy.isDefault) return undefined;
+  const { rollup: state, policy } = home;
+  const { bucketMs } = state;
+  return {
+    level,
+    bucketMs,
+    measurement: measurementView(home, context),
+    verified() {
+      const durations = [source.policy.durationNs, policy.durationNs].filter((durationNs) => durationNs > 0n);
+      const keptMs = Math.min(...durations.map((durationNs) => Number(durationNs / NS_PER_MS)));
+      const oldestMs = bucketStart(Number(context.nowNs() / NS_PER_MS) - keptMs, bucketMs) + 2 * bucketMs;
+      return state.verified.flatMap(([from, to]): Span[] => (to > oldestMs ? [[Math.max(from, oldestMs), to]] : []));
+    },
+    pending: () => state.pending,
+    beginCheck(span) {
+      state.beginCheck(span);
+      for (const table of source.tables.values()) watch(table, source);
+    },
+    endCheck: (right) => state.endCheck(right),
+    abandonCheck: () => state.abandonCheck(),
+  };
+}
+
+/** Points as rows, out of runs in the order that is asked for. */
+export function pageOf(runs: Iterable<Run>, fields: readonly Field[], { rowsMax, descending }: ScanRange): ScanRow[] {
+  const rows: ScanRow[] = [];
+  for (const run of runs) {
+    const columns = fields.map((field) => run.column(field.id));
+    const startNs = eraStartNs(run.era);
+    const step = descending ? -1 : 1;
+    const end = descending ? run.from - 1 : run.to;
+    for (let at = descending ? run.to - 1 : run.from; at !== end; at += step) {
+      if (fields.length > 0 && !hasAny(columns, at)) continue;
+      const row: ScanRow = [startNs + BigInt(run.timesNs[at] as number)];
+      for (let index = 0; index < fields.length; index++) {
+        row.push(valueAt(columns[index], at, (fields[index] as Field).type));
+      }
+      rows.push(row);
+      if (rows.length === rowsMax) return rows;
+    }
+  }
+  return rows;
+}
+
+function hasAny(columns: readonly (Column | undefined)[], row: number): boolean {
+  for (const column of columns) {
+    const value = column?.values[row];
+    if (value !== undefined && !Number.isNaN(value)) return true;
+  }
+  return false;
+}

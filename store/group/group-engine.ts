@@ -1,0 +1,187 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  type Database,
+  DEFAULT_POLICY,
+  type Engine,
+  type EngineStats,
+  type Field,
+  type FieldType,
+  type PolicyChange,
+  type RetentionPolicy,
+  type Series,
+  type Upkeep,
+  type WriteOutcome,
+  type WriteRequest,
+} from '../engine/index.ts';
+import { compareBytes } from '../line-protocol/index.ts';
+import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from './member.ts';
+import { type Reading, SharedMeasurement } from './shared-measurement.ts';
+
+/** What several stores are asked to do. */
+export interface Spreading {
+  change(change: GroupChange): Promise<void>;
+  write(request: WriteRequest): Promise<WriteOutcome>;
+}
+
+/** Where members disagree about a field, the wider type counts. */
+const WIDTH: Record<FieldType, number> = { float: 0, integer: 1, string: 2, boolean: 3 };
+
+/**
+ * The data of a group as one store, for one statement: what the members have, united. What belongs to the process that was asked (its
+ * files, its counters) is that store's own.
+ */
+export class GroupEngine implements Engine {
+  readonly #own: Engine;
+  readonly #spreading: Spreading;
+  readonly #databases: ReadonlyMap<string, Database>;
+  /** Every measurement, with the version that each member's series have. */
+  readonly measurements: { place: Place; shared: SharedMeasurement; versions: ReadonlyMap<number, string> }[] = [];
+
+  /** `schemas`: by the member's place in the group. */
+  constructor(own: Engine, schemas: ReadonlyMap<number, Schema>, reading: Reading, spreading: Spreading) {
+    this.#own = own;
+    this.#spreading = spreading;
+    const databases = grouped(schemas, ({ databases }) => databases);
+    this.#databases = new Map(
+      [...databases].map(([name, members]) => {
+        const policies = [...grouped(members, (database) => database.policies)].map(([policy, found]) => {
+          return this.#policy({ database: name, policy }, found, reading);
+        });
+        return [name, databaseOf(name, policies)];
+      }),
+    );
+  }
+
+  databases(): Database[] {
+    return [...this.#databases.values()].sort((a, b) => compareBytes(a.name, b.name));
+  }
+
+  database(name: string): Database | undefined {
+    return this.#databases.get(name);
+  }
+
+  createDatabase(name: string): Promise<void> {
+    return this.#spreading.change({ type: 'createDatabase', name });
+  }
+
+  dropDatabase(name: string): Promise<void> {
+    return this.#spreading.change({ type: 'dropDatabase', name });
+  }
+
+  createPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
+    return this.#spreading.change({ type: 'createPolicy', database, name, ...change });
+  }
+
+  alterPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
+    return this.#spreading.change({ type: 'alterPolicy', database, name, ...change });
+  }
+
+  dropPolicy(database: string, name: string): Promise<void> {
+    return this.#spreading.change({ type: 'dropPolicy', database, name });
+  }
+
+  dropMeasurement(database: string, name: string): Promise<void> {
+    return this.#spreading.change({ type: 'dropMeasurement', database, name });
+  }
+
+  dropSeries(database: string, measurement: string, series: readonly Pick<Series, 'key'>[]): Promise<void> {
+    return this.#spreading.change({ type: 'dropSeries', database, measurement, keys: series.map(({ key }) => key) });
+  }
+
+  deleteRange(
+    database: string,
+    measurement: string,
+    series: readonly Pick<Series, 'key'>[],
+    fromNs: bigint,
+    toNs: bigint,
+  ): Promise<void> {
+    const keys = series.map(({ key }) => key);
+    return this.#spreading.change({ type: 'deleteRange', database, measurement, keys, fromNs, toNs });
+  }
+
+  write(request: WriteRequest): Promise<WriteOutcome> {
+    return this.#spreading.write(request);
+  }
+
+  expire(): Promise<number> {
+    return this.#own.expire();
+  }
+
+  compact(): Promise<Upkeep> {
+    return this.#own.compact();
+  }
+
+  check(): Promise<Upkeep> {
+    return this.#own.check();
+  }
+
+  backup(directory: string): Promise<Upkeep> {
+    return this.#own.backup(directory);
+  }
+
+  stats(): EngineStats {
+    return this.#own.stats();
+  }
+
+  close(): Promise<void> {
+    return Promise.reject(new LatticeError('INTERNAL', 'A view of a group has nothing to close.'));
+  }
+
+  #policy(
+    place: Omit<Place, 'measurement'>,
+    members: ReadonlyMap<number, PolicySchema>,
+    reading: Reading,
+  ): RetentionPolicy {
+    const [first] = members.values() as Iterable<PolicySchema> as [PolicySchema];
+    const found = [...grouped(members, ({ measurements }) => measurements)].map(([measurement, schemas]) => {
+      const whole = { ...place, measurement };
+      const shared = new SharedMeasurement(whole, fieldsOf([...schemas.values()]), reading);
+      const versions = new Map([...schemas].map(([member, { version }]) => [member, version]));
+      this.measurements.push({ place: whole, shared, versions });
+      return shared;
+    });
+    const byName = new Map(found.map((one) => [one.name, one]));
+    return {
+      ...{ name: place.policy, durationNs: first.durationNs, isDefault: first.isDefault },
+      measurement: (name) => byName.get(name),
+      measurements: () => found.toSorted((a, b) => compareBytes(a.name, b.name)),
+    };
+  }
+}
+
+function databaseOf(name: string, policies: readonly RetentionPolicy[]): Database {
+  return {
+    name,
+    policies,
+    policy: (wanted) => policies.find((policy) => policy.name === wanted),
+    get defaultPolicy() {
+      const defaults = policies.filter(({ isDefault }) => isDefault);
+      // A store that is new may still have the one that it began with.
+      return defaults.find((policy) => policy.name !== DEFAULT_POLICY) ?? defaults[0];
+    },
+  };
+}
+
+/** What members have under each name, by the member. */
+function grouped<T, C extends { name: string }>(
+  members: ReadonlyMap<number, T>,
+  childrenOf: (one: T) => readonly C[],
+): Map<string, Map<number, C>> {
+  const found = new Map<string, Map<number, C>>();
+  for (const [member, one] of members) {
+    for (const child of childrenOf(one)) {
+      const known = found.get(child.name) ?? new Map<number, C>();
+      found.set(child.name, known.set(member, child));
+    }
+  }
+  return found;
+}
+
+function fieldsOf(schemas: readonly MeasurementSchema[]): Map<string, Field> {
+  const types = new Map<string, FieldType>();
+  for (const [name, type] of schemas.flatMap(({ fields }) => fields)) {
+    const known = types.get(name);
+    if (known === undefined || WIDTH[type] < WIDTH[known]) types.set(name, type);
+  }
+  return new Map([...types].map(([name, type], id) => [name, { id, name, type }]));
+}

@@ -1,0 +1,46 @@
+import type { Logger } from 'pino';
+import { derivedPassword } from '../../core/auth/index.ts';
+import { Placement, storeTargetSchema } from '../../core/store-client/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { StoreProcessConfig } from '../config.ts';
+import type { Engine } from '../engine/index.ts';
+import { COMPLETENESS, Completeness } from './completeness.ts';
+import type { Member } from './member.ts';
+import { OwnMember } from './own-member.ts';
+import { RemoteMember } from './remote-member.ts';
+import { StoreGroup } from './store-group.ts';
+
+/** What a store is to its group, and the group to it. */
+export interface SharedStore {
+  group: StoreGroup;
+  own: Member;
+  completeness: Completeness;
+}
+
+/**
+ * The group that a store's configuration names, and this store's part in it; undefined for a store that is alone. That one has everything, and notes
+ * so for the day when it gets company.
+ */
+export async function openGroup(
+  { group, siteKey, limits, dataDir }: Pick<StoreProcessConfig, 'group' | 'siteKey' | 'limits' | 'dataDir'>,
+  { engine, clock, log }: { engine: Engine; clock: Clock; log: Pick<Logger, 'info' | 'warn'> },
+): Promise<SharedStore | undefined> {
+  const completeness = new Completeness(dataDir, clock);
+  if (group === undefined) {
+    // Without the note, company costs a longer search for what it has; a full disk must not keep it from its start.
+    if (completeness.rank === COMPLETENESS.new) await completeness.note().catch(() => {});
+    return undefined;
+  }
+  const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  const own = new OwnMember(group.name, engine, pause, completeness);
+  const account = { username: group.name, password: derivedPassword(siteKey, 'gateway', group.name) };
+  const members = group.members.map(({ name, url }) => {
+    if (name === group.name) return own;
+    return new RemoteMember(name, storeTargetSchema.parse({ url, ...account, timeoutMs: limits.queryMsMax }), {
+      clock,
+    });
+  });
+  const { gatherBytesMax } = limits;
+  const options = { members, placement: new Placement(group), placedBy: group.placedBy, gatherBytesMax };
+  return { own, completeness, group: new StoreGroup({ ...options, engine, clock, log }) };
+}

@@ -1,0 +1,255 @@
+import { randomUUID } from 'node:crypto';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  type Column,
+  ColumnBuilder,
+  type Engine,
+  type Field,
+  type Measurement,
+  type Run,
+  type Series,
+  type WriteOutcome,
+  type WriteRequest,
+} from '../engine/index.ts';
+import { type EndPoint, endOf, foldSeries, partsOf } from '../influxql/index.ts';
+import type { Completeness } from './completeness.ts';
+import type {
+  ColumnsRequest,
+  EndsRequest,
+  FoldsAnswer,
+  FoldsRequest,
+  GroupChange,
+  Member,
+  Piece,
+  Place,
+  Schema,
+  SeriesList,
+  SeriesPoints,
+} from './member.ts';
+import { MemberAway } from './remote-member.ts';
+
+/** Rows that are copied before other requests get their turn. */
+const TURN_ROWS = 65_536;
+const ROW_BYTES = 8;
+
+/** The store that was asked, or whose points another store asks for. */
+export class OwnMember implements Member {
+  readonly name: string;
+  readonly #engine: Engine;
+  readonly #pause: () => Promise<void>;
+  readonly #completeness: Pick<Completeness, 'rank' | 'uptimeMs' | 'behind'>;
+  readonly #start = randomUUID();
+  readonly #versions = new WeakMap<readonly Series[], string>();
+  readonly #byId = new WeakMap<readonly Series[], ReadonlyMap<number, Series>>();
+  #lists = 0;
+
+  /** `pause` lets other work of the process go first. */
+  constructor(
+    name: string,
+    engine: Engine,
+    pause: () => Promise<void>,
+    completeness: Pick<Completeness, 'rank' | 'uptimeMs' | 'behind'>,
+  ) {
+    this.name = name;
+    this.#completeness = completeness;
+    this.#engine = engine;
+    this.#pause = pause;
+  }
+
+  async schema(): Promise<Schema> {
+    const databases = this.#engine.databases().map(({ name, policies }) => ({
+      name,
+      policies: policies.map((policy) => ({
+        ...{ name: policy.name, durationNs: policy.durationNs, isDefault: policy.isDefault },
+        measurements: policy.measurements().map((measurement) => ({
+          name: measurement.name,
+          fields: [...measurement.fields.values()].map(({ name, type }): [string, Field['type']] => [name, type]),
+          version: this.#versionOf(measurement.series()),
+        })),
+      })),
+    }));
+    const { rank: completeness, uptimeMs, behind } = this.#completeness;
+    return { databases, completeness, uptimeMs, behind };
+  }
+
+  async series(place: Place): Promise<SeriesList> {
+    const series = this.#measurement(place)?.series() ?? [];
+    return { ids: series.map(({ id }) => id), keys: series.map(({ key }) => key) };
+  }
+
+  async columns(request: ColumnsRequest): Promise<SeriesPoints[]> {
+    const { fromNs, toNs, isDescending, rowsMax, bytesMax } = request;
+    const measurement = this.#measurement(request);
+    const fields = request.fields.map((name) => measurement?.fields.get(name));
+    const answer: SeriesPoints[] = [];
+    const rowBytes = (1 + fields.length) * ROW_BYTES;
+    let rows = 0;
+    let turnEnd = TURN_ROWS;
+    for (const series of this.#seriesOf(measurement, request.series)) {
+      const points: SeriesPoints = { pieces: [], isCut: false };
+      answer.push(points);
+      if (measurement === undefined || series === undefined) continue;
+      let left = rowsMax ?? Number.POSITIVE_INFINITY;
+      for (const run of measurement.runs(series, { fromNs, toNs, descending: isDescending })) {
+        const columns = fields.map((field) => (field === undefined ? undefined : run.column(field.id)));
+        const part = rowsMax === undefined ? all(run) : firstRows(run, columns, left, isDescending);
+        left -= part.taken;
+        rows += part.to - part.from;
+        if (rows * rowBytes > bytesMax) throw tooMuch(bytesMax);
+        if (part.to > part.from) points.pieces.push(copyOf(run, columns, part.from, part.to));
+        if (left > 0) continue;
+        points.isCut = true;
+        break;
+      }
+      if (isDescending) points.pieces.reverse();
+      if (rows < turnEnd) continue;
+      turnEnd = rows + TURN_ROWS;
+      await this.#pause();
+    }
+    return answer;
+  }
+
+  async folds({ calls, grid, lists, ...selection }: FoldsRequest): Promise<FoldsAnswer> {
+    const measurement = this.#measurement(selection);
+    if (measurement === undefined) return { rows: 0, windows: lists.map(() => calls.map(() => [])) };
+    // A field that no series of this store has, and one of another type than elsewhere.
+    const known = calls.map((call) => ({ call, field: measurement.fields.get(call.field) }));
+    if (known.some(({ call, field }) => field !== undefined && field.type !== call.type)) {
+      return { rows: 0, windows: undefined };
+    }
+    const here = known.flatMap(({ call, field }) =>
+      field === undefined ? [] : [{ name: call.name, field, size: call.size }],
+    );
+    let rows = 0;
+    const passed = async (some: number): Promise<void> => {
+      if (Math.floor(rows / TURN_ROWS) !== Math.floor((rows + some) / TURN_ROWS)) await this.#pause();
+      rows += some;
+    };
+    // Who joins the last points of several stores goes by their stamps, and rollups have none.
+    const isJoinedByStamp = here.some(({ name }) => name === 'last');
+    const parts = isJoinedByStamp ? [selection] : partsOf(measurement, here, selection, grid);
+    const windows: FoldsAnswer['windows'] = [];
+    for (const list of lists) {
+      const series = this.#seriesOf(measurement, list).filter((one) => one !== undefined);
+      const found = await foldSeries(measurement, series, { calls: here, grid, parts }, passed);
+      if (found === undefined) return { rows, windows: undefined };
+      let at = 0;
+      windows.push(known.map(({ field }) => (field === undefined ? [] : (found[at++] ?? []))));
+    }
+    return { rows, windows };
+  }
+
+  async ends({ field: name, isLast, series, ...selection }: EndsRequest): Promise<(EndPoint | undefined)[]> {
+    const measurement = this.#measurement(selection);
+    const field = measurement?.fields.get(name);
+    return this.#seriesOf(measurement, series).map((one) => {
+      if (measurement === undefined || field === undefined || one === undefined) return undefined;
+      return endOf(measurement, one, field, selection, isLast);
+    });
+  }
+
+  async change(change: GroupChange): Promise<void> {
+    const engine = this.#engine;
+    switch (change.type) {
+      case 'createDatabase':
+        return engine.createDatabase(change.name);
+      case 'dropDatabase':
+        return engine.dropDatabase(change.name);
+      case 'createPolicy':
+      case 'alterPolicy':
+        // A store that was away may lack what the others have.
+        await engine.createDatabase(change.database);
+        return engine.createPolicy(change.database, change.name, change);
+      case 'dropPolicy':
+        return this.#has(change.database, change.name) ? engine.dropPolicy(change.database, change.name) : undefined;
+      case 'dropMeasurement':
+        return this.#has(change.database) ? engine.dropMeasurement(change.database, change.name) : undefined;
+      case 'dropSeries': {
+        const { database, measurement, keys } = change;
+        if (this.#has(database)) await engine.dropSeries(database, measurement, keys.map(keyed));
+        return undefined;
+      }
+      case 'deleteRange': {
+        const { database, measurement, keys, fromNs, toNs } = change;
+        if (this.#has(database)) await engine.deleteRange(database, measurement, keys.map(keyed), fromNs, toNs);
+        return undefined;
+      }
+    }
+  }
+
+  async write(request: WriteRequest): Promise<WriteOutcome> {
+    const { database, policy } = request;
+    try {
+      // It may have lost its disk, and what the others have is on its way.
+      if (!this.#has(database)) await this.#engine.createDatabase(database);
+      if (policy === undefined || this.#has(database, policy)) return await this.#engine.write(request);
+    } catch (error) {
+      // With a full disk, say: another owner may take it, and this one has missed it then as one that is far would.
+      throw new MemberAway(this.name, error);
+    }
+    throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${policy}`);
+  }
+
+  close(): void {}
+
+  #has(database: string, policy?: string): boolean {
+    const found = this.#engine.database(database);
+    return found !== undefined && (policy === undefined || found.policy(policy) !== undefined);
+  }
+
+  #measurement({ database, policy, measurement }: Place): Measurement | undefined {
+    return this.#engine.database(database)?.policy(policy)?.measurement(measurement);
+  }
+
+  #versionOf(series: readonly Series[]): string {
+    return getOrCreate(this.#versions, series, () => `${this.#start}/${this.#lists++}`);
+  }
+
+  /** Undefined for those that were dropped since. */
+  #seriesOf(measurement: Measurement | undefined, ids: readonly number[]): (Series | undefined)[] {
+    const all = measurement?.series() ?? [];
+    const byId = getOrCreate(this.#byId, all, () => new Map(all.map((series) => [series.id, series])));
+    return ids.map((id) => byId.get(id));
+  }
+}
+
+/** `taken`: how many of them count. */
+interface Rows {
+  from: number;
+  to: number;
+  taken: number;
+}
+
+const keyed = (key: string): { key: string } => ({ key });
+
+function tooMuch(bytesMax: number): LatticeError {
+  return new LatticeError('QUERY_LIMIT', `the query gathers more than limits.gatherBytesMax = ${bytesMax} bytes`);
+}
+
+const all = ({ from, to }: Run): Rows => ({ from, to, taken: 0 });
+
+/** The rows of a run up to the last one that is wanted, counted from where the query begins. */
+function firstRows(run: Run, columns: readonly (Column | undefined)[], wanted: number, isDescending: boolean): Rows {
+  let taken = 0;
+  const step = isDescending ? -1 : 1;
+  let at = isDescending ? run.to - 1 : run.from;
+  for (; taken < wanted && at >= run.from && at < run.to; at += step) {
+    if (columns.length === 0 || columns.some((column) => !Number.isNaN(column?.values[at] ?? Number.NaN))) taken++;
+  }
+  return isDescending ? { from: at + 1, to: run.to, taken } : { from: run.from, to: at, taken };
+}
+
+/** A copy, since the columns of the newest points are written on. */
+function copyOf(run: Run, columns: readonly (Column | undefined)[], from: number, to: number): Piece {
+  return {
+    era: run.era,
+    timesNs: run.timesNs.slice(from, to),
+    columns: columns.map((column) => {
+      if (column === undefined) return undefined;
+      const copy = new ColumnBuilder(to - from);
+      copy.copy(0, column, from, to);
+      return copy;
+    }),
+  };
+}

@@ -1,0 +1,161 @@
+import { decodeJson } from '../../core/bytes/index.ts';
+import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { FENCE_HEADER, formatFence } from '../../core/protocol/index.ts';
+import {
+  HttpClient,
+  type HttpRequest,
+  type RawAnswer,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../core/store-client/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
+import type { EndPoint } from '../influxql/index.ts';
+import { decodeEnds, decodeFolds, decodePoints } from './answers.ts';
+import type {
+  ColumnsRequest,
+  EndsRequest,
+  FoldsAnswer,
+  FoldsRequest,
+  GroupChange,
+  Member,
+  Place,
+  Schema,
+  SeriesList,
+  SeriesPoints,
+} from './member.ts';
+import { outcomeSchema, schemaSchema, seriesSchema, toJson } from './requests.ts';
+
+/** A store that answers at all mostly says at once what it has. */
+const QUICK_TIMEOUT_MS = 2_000;
+const PATIENT_TIMEOUT_MS = 10_000;
+/** How often one that takes its time is asked whether it is still there. */
+const LOOK_INTERVAL_MS = 1_000;
+
+/** A member that does not answer; the query is tried again without it. */
+export class MemberAway extends LatticeError {
+  readonly member: string;
+
+  constructor(member: string, cause: unknown) {
+    super('STORE_MEMBER_AWAY', `${member}: ${messageOf(cause)}`, { cause });
+    this.member = member;
+  }
+}
+
+/** Another store of the group, over HTTP. The other end is routes.ts. */
+export class RemoteMember implements Member {
+  readonly name: string;
+  readonly #http: HttpClient;
+  readonly #quick: HttpClient;
+  readonly #patient: HttpClient;
+  readonly #clock: Clock;
+
+  constructor(name: string, config: StoreConfig, deps: StoreDeps) {
+    this.name = name;
+    this.#clock = deps.clock;
+    this.#http = new HttpClient(config, deps);
+    this.#quick = new HttpClient({ ...config, timeoutMs: QUICK_TIMEOUT_MS }, deps);
+    this.#patient = new HttpClient({ ...config, timeoutMs: PATIENT_TIMEOUT_MS }, deps);
+  }
+
+  schema(isPatient = false): Promise<Schema> {
+    const http = isPatient ? this.#patient : this.#quick;
+    return this.#ask('schema', {}, (bytes) => schemaSchema.parse(decodeJson(bytes)), http);
+  }
+
+  series(place: Place): Promise<SeriesList> {
+    return this.#ask('series', place, (bytes) => seriesSchema.parse(decodeJson(bytes)));
+  }
+
+  columns(request: ColumnsRequest): Promise<SeriesPoints[]> {
+    return this.#ask('columns', request, decodePoints);
+  }
+
+  folds(request: FoldsRequest): Promise<FoldsAnswer> {
+    return this.#ask('folds', request, (bytes) => decodeFolds(bytes, request.calls));
+  }
+
+  ends(request: EndsRequest): Promise<(EndPoint | undefined)[]> {
+    return this.#ask('ends', request, (bytes) => decodeEnds(bytes.toString('utf8')));
+  }
+
+  change(change: GroupChange): Promise<void> {
+    return this.#ask('change', change, () => undefined);
+  }
+
+  write({ database, policy, body, stampUnitNs, fence }: WriteRequest): Promise<WriteOutcome> {
+    const request = {
+      ...({ method: 'POST', path: '/store/group/write', contentType: 'text/plain; charset=utf-8', body } as const),
+      parameters: { db: database, unit: String(stampUnitNs), ...(policy === undefined ? {} : { rp: policy }) },
+      headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
+    };
+    return this.#send(this.#http, request, (bytes) => {
+      const { dropReason, fencedBy, ...rest } = outcomeSchema.parse(decodeJson(bytes));
+      return {
+        ...rest,
+        ...(dropReason === undefined ? {} : { dropReason }),
+        ...(fencedBy === undefined ? {} : { fencedBy }),
+      };
+    });
+  }
+
+  close(): void {
+    this.#http.close();
+    this.#quick.close();
+    this.#patient.close();
+  }
+
+  #ask<T>(what: string, question: object, read: (bytes: Buffer) => T, http = this.#http): Promise<T> {
+    const contentType = 'application/json';
+    return this.#send(
+      http,
+      { method: 'POST', path: `/store/group/${what}`, contentType, body: toJson(question) },
+      read,
+    );
+  }
+
+  /** A query may take minutes, so a store that stands still is told by another sign than time. */
+  async #watched(http: HttpClient, request: HttpRequest): Promise<RawAnswer> {
+    if (http !== this.#http) return http.exchange(request);
+    const [answered, lost] = [new AbortController(), new AbortController()];
+    const watch = async (): Promise<void> => {
+      while (!answered.signal.aborted) {
+        await delay(this.#clock, LOOK_INTERVAL_MS, answered.signal);
+        if (!answered.signal.aborted) await this.#quick.exchange({ method: 'GET', path: '/ping' }, answered.signal);
+      }
+    };
+    watch().catch(() => lost.abort());
+    try {
+      return await http.exchange(request, lost.signal);
+    } finally {
+      answered.abort();
+    }
+  }
+
+  async #send<T>(http: HttpClient, request: HttpRequest, read: (bytes: Buffer) => T): Promise<T> {
+    const { status, bytes } = await this.#watched(http, request).catch((error: unknown) => {
+      throw new MemberAway(this.name, error);
+    });
+    if (status === 200) {
+      try {
+        return read(bytes);
+      } catch (cause) {
+        throw new MemberAway(this.name, new Error(`answers in another form: ${messageOf(cause)}`, { cause }));
+      }
+    }
+    const { error, code } = refusalIn(bytes);
+    // Its own fault is a reason to ask another; what is wrong with the question is not.
+    if (code === undefined || status >= 500) throw new MemberAway(this.name, new Error(error));
+    throw new LatticeError(code, error);
+  }
+}
+
+function refusalIn(bytes: Buffer): { error: string; code: ErrorCode | undefined } {
+  try {
+    const { error, code } = decodeJson(bytes) as { error?: unknown; code?: unknown };
+    const isKnown = typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
+    return { error: String(error), code: isKnown ? (code as ErrorCode) : undefined };
+  } catch (cause) {
+    return { error: `no reason given (${codeOf(cause)})`, code: undefined };
+  }
+}

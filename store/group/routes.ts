@@ -1,0 +1,60 @@
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { z } from 'zod';
+import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
+import { encodeEnds, encodeFolds, encodePoints } from './answers.ts';
+import type { SharedStore } from './open.ts';
+import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';
+
+/** Answers nobody but machines of the site; undefined when the reply is on its way already. */
+export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<boolean>;
+
+/** POST /store/group/…: what the other stores of a group ask this one about its own data. The other end is remote-member.ts. */
+export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedStore, admit: Admit): void {
+  const serve = (what: string, answer: (request: FastifyRequest) => Promise<string | Buffer>): void => {
+    app.post(`/store/group/${what}`, async (request, reply) => {
+      if (!(await admit(request, reply))) return reply;
+      const body = await answer(request);
+      return reply.type(typeof body === 'string' ? 'application/json' : 'application/octet-stream').send(body);
+    });
+  };
+  serve('schema', async () => toJson(await own.schema()));
+  serve('series', async (request) => toJson(await own.series(read(request, placeSchema))));
+  serve('columns', async (request) => encodePoints(await own.columns(read(request, columnsSchema))));
+  serve('folds', async (request) => encodeFolds(await own.folds(read(request, foldsSchema))));
+  serve('ends', async (request) => encodeEnds(await own.ends(read(request, endsSchema))));
+  serve('change', async (request) => {
+    await own.change(read(request, changeSchema));
+    return '{}';
+  });
+  serve('complete', async () => {
+    await completeness.note();
+    return '{}';
+  });
+  serve('behind', async (request) => {
+    completeness.noteBehind(read(request, behindSchema).members);
+    return '{}';
+  });
+  serve('write', async (request) => {
+    const { db, rp, unit } = request.query as Record<string, string | undefined>;
+    const fence = fenceOf(request);
+    return toJson(
+      await own.write({
+        ...{ database: db ?? '', body: request.body as Buffer, stampUnitNs: BigInt(unit ?? '1') },
+        ...(rp === undefined ? {} : { policy: rp }),
+        ...(fence === undefined ? {} : { fence }),
+      }),
+    );
+  });
+}
+
+function fenceOf(request: FastifyRequest): FencingToken | undefined {
+  const header = request.headers[FENCE_HEADER];
+  return header === undefined ? undefined : parseFence(String(header));
+}
+
+/** Throws what is answered with 400. */
+function read<S extends z.ZodType>(request: FastifyRequest, schema: S): z.output<S> {
+  const parsed = schema.safeParse(JSON.parse((request.body as Buffer).toString('utf8')));
+  if (parsed.success) return parsed.data;
+  throw Object.assign(parsed.error, { statusCode: 400 });
+}

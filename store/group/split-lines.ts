@@ -1,0 +1,66 @@
+import { partOf } from '../../core/store-client/index.ts';
+import { newLine, parseLineAt, parseSeriesKey } from '../line-protocol/index.ts';
+
+const NEWLINE = 0x0a;
+/** Senders repeat their series. */
+const KEYS_MAX = 10_000;
+
+/**
+ * Divides a body of line protocol among parts of the data. Lines that cannot be read go where `unreadable` says, which tells what is wrong
+ * with them. A line without a stamp gets this one, in the unit of the request: every store that has the point has to have the same.
+ */
+export class LineSplitter {
+  readonly #placedBy: string;
+  readonly #partsOf = new Map<string, number>();
+
+  constructor(placedBy: string) {
+    this.#placedBy = placedBy;
+  }
+
+  split(body: Uint8Array, stamp: bigint, unreadable: number): Map<number, Uint8Array> {
+    const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
+    const pieces = new Map<number, Uint8Array[]>();
+    const line = newLine();
+    let start = 0;
+    while (start < bytes.length) {
+      let part: number | undefined;
+      let lacksStamp = false;
+      const next = parseLineAt(bytes, start, line, {
+        line: ({ key, stamp }) => {
+          part = this.#partOf(key);
+          lacksStamp = stamp === undefined;
+          return undefined;
+        },
+        malformed: () => {
+          part = unreadable;
+        },
+      });
+      // Undefined for comments and empty lines.
+      if (part !== undefined) {
+        const own = pieces.get(part) ?? [];
+        pieces.set(part, own);
+        own.push(...terminated(bytes.subarray(start, next), lacksStamp, stamp));
+      }
+      start = next;
+    }
+    return new Map([...pieces].map(([part, own]) => [part, Buffer.concat(own)]));
+  }
+
+  #partOf(key: string): number {
+    const known = this.#partsOf.get(key);
+    if (known !== undefined) return known;
+    const series = parseSeriesKey(key);
+    // What is wrong with a key is said by the store that it goes to.
+    const part = typeof series === 'string' ? 0 : partOf(series.measurement, series.tags.get(this.#placedBy));
+    if (this.#partsOf.size >= KEYS_MAX) this.#partsOf.clear();
+    this.#partsOf.set(key, part);
+    return part;
+  }
+}
+
+const BREAK = Buffer.from('\n');
+
+function terminated(line: Buffer, lacksStamp: boolean, stamp: bigint): Buffer[] {
+  if (!lacksStamp) return line.at(-1) === NEWLINE ? [line] : [line, BREAK];
+  return [Buffer.from(line.toString('latin1').trimEnd(), 'latin1'), Buffer.from(` ${stamp}\n`)];
+}

@@ -1,0 +1,75 @@
+import { randomUUID } from 'node:crypto';
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
+import { codeOf } from '../../core/errors/index.ts';
+import { groupRoutes } from '../group/index.ts';
+import { authenticate } from './auth.ts';
+import { BodyRoom } from './body-room.ts';
+import type { StoreAppDeps } from './deps.ts';
+import { messageFor, sendError, statusOf } from './errors.ts';
+import { WriteLane } from './lane/index.ts';
+import { parametersOf } from './parameters.ts';
+import { queryRoutes } from './query.ts';
+import { upkeepRoutes } from './upkeep.ts';
+import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
+import { writeRoutes } from './write.ts';
+
+/** The InfluxDB 1.x HTTP API over an engine. https://docs.influxdata.com/influxdb/v1/tools/api/ */
+export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
+  const app = Fastify({
+    loggerInstance: deps.log,
+    logController: new LogController({ disableRequestLogging: true }),
+    bodyLimit: deps.limits.bodyBytesMax,
+    genReqId: () => randomUUID(),
+    forceCloseConnections: true,
+  });
+  // Clients label line protocol with whatever they like (curl calls it a form), so every body is taken as bytes.
+  app.removeAllContentTypeParsers();
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
+  app.addHook('onRequest', async (request, reply) => {
+    reply.headers(INFLUXDB_HEADERS).header('request-id', request.id);
+  });
+  app.setErrorHandler((error, request, reply) => {
+    const status = statusOf(error);
+    if (status >= 500) request.log.error({ err: error }, 'a request failed');
+    sendError(reply, status, messageFor(error));
+  });
+  app.setNotFoundHandler((_request, reply) => sendError(reply, 404, 'not found'));
+
+  // Who repairs stores looks at it.
+  const startedMs = Math.round(deps.clock.wallMs());
+  app.get('/ping', (_request, reply) => reply.code(204).send());
+  app.get('/health', (_request, reply) =>
+    reply.send({
+      status: 'pass',
+      name: 'lattice-store',
+      site: deps.site,
+      version: INFLUXDB_VERSION,
+      startedMs,
+      ...deps.engine.stats(),
+    }),
+  );
+  const room = new BodyRoom(deps.limits.writeQueueBytesMax);
+  writeRoutes(app, deps, room);
+  queryRoutes(app, deps);
+  upkeepRoutes(app, deps);
+  const lane = new WriteLane(deps, room);
+  lane.attach(app.server);
+  app.addHook('preClose', async () => lane.close());
+  const { shared } = deps;
+  if (shared !== undefined) {
+    const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
+      const identity = await authenticate(deps.authenticator, request, reply, parametersOf(request));
+      if (identity === undefined || identity.role === 'gateway') return identity !== undefined;
+      sendError(reply, 403, `"${identity.username}" is no machine of this site`);
+      return false;
+    };
+    app.register(async (scope) => {
+      // They look at codes, which InfluxDB's clients do not know.
+      scope.setErrorHandler((error, _request, reply) =>
+        sendError(reply, statusOf(error), messageFor(error), codeOf(error)),
+      );
+      groupRoutes(scope, shared, admit);
+    });
+  }
+  return app;
+}

@@ -1,0 +1,17 @@
+import type { FastifyBaseLogger } from 'fastify';
+import type { Authenticator } from '../../core/auth/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { StoreLimits } from '../config.ts';
+import type { Engine } from '../engine/index.ts';
+import type { SharedStore } from '../group/index.ts';
+
+export interface StoreAppDeps {
+  engine: Engine;
+  authenticator: Authenticator;
+  limits: StoreLimits;
+  clock: Clock;
+  site: string;
+  log: FastifyBaseLogger;
+  /** The stores that this one shares the data with, and its own part in that; undefined when it has all. */
+  shared?: SharedStore | undefined;
+}

@@ -1,0 +1,84 @@
+import type { Server, Socket } from 'node:net';
+import { parseBasicAuth } from '../../../core/auth/index.ts';
+import { passOnLogin } from '../auth.ts';
+import type { BodyRoom } from '../body-room.ts';
+import type { StoreAppDeps } from '../deps.ts';
+import { messageFor, statusOf } from '../errors.ts';
+import { answerTo, refusalOf, storeFor, targetOf, type WriteAnswer } from '../write.ts';
+import { type Destination, LaneConnection } from './connection.ts';
+import type { PlainHead } from './head.ts';
+
+/**
+ * The way of plain writes past the HTTP server, which takes several times as long for one as the store does. A connection begins here; with the first
+ * request that is anything else it goes to the server, and stays there.
+ */
+export class WriteLane {
+  readonly #deps: StoreAppDeps;
+  readonly #room: BodyRoom;
+  readonly #connections = new Set<LaneConnection>();
+  #isClosed = false;
+
+  constructor(deps: StoreAppDeps, room: BodyRoom) {
+    this.#deps = deps;
+    this.#room = room;
+  }
+
+  /** Takes the place of the server's own listener. */
+  attach(server: Server): void {
+    const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
+    server.removeAllListeners('connection');
+    const serve = (socket: Socket): void => {
+      for (const listener of listeners) listener.call(server, socket);
+    };
+    server.on('connection', (socket) => this.#take(socket, serve));
+  }
+
+  /** Answers what is under way, and closes. */
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#connections) connection.close();
+  }
+
+  #take(socket: Socket, serve: (socket: Socket) => void): void {
+    if (this.#isClosed) {
+      socket.destroy();
+      return;
+    }
+    const connection = new LaneConnection(socket, {
+      clock: this.#deps.clock,
+      authorize: (head) => this.#authorize(head, socket),
+      reserve: (bytes) => this.#room.reserve(bytes),
+      write: (destination, body) => this.#write(destination, body),
+      left: () => this.#connections.delete(connection),
+      serve,
+    });
+    this.#connections.add(connection);
+  }
+
+  /** Undefined for what the HTTP server has to refuse. */
+  async #authorize(head: PlainHead, socket: Socket): Promise<Destination | undefined> {
+    const { query, authorization, contentLength } = head;
+    const credentials = parseBasicAuth(authorization);
+    if (credentials === undefined || contentLength > this.#deps.limits.bodyBytesMax) return undefined;
+    const address = socket.remoteAddress ?? '';
+    const result = await this.#deps.authenticator.login({ address, socket, ...credentials });
+    if (result.outcome !== 'known') {
+      passOnLogin(socket, authorization, result);
+      return undefined;
+    }
+    const parameters = new URLSearchParams(query);
+    const target = targetOf(parameters, result.identity);
+    return 'status' in target ? undefined : { target, store: storeFor(parameters, this.#deps) };
+  }
+
+  async #write({ target, store }: Destination, body: Buffer): Promise<WriteAnswer> {
+    const { engine, log } = this.#deps;
+    try {
+      return refusalOf(engine, target) ?? answerTo(await store.write({ ...target, body }));
+    } catch (error) {
+      const status = statusOf(error);
+      if (status >= 500) log.error({ err: error }, 'a write failed');
+      return { status, message: messageFor(error) };
+    }
+  }
+}

@@ -1,0 +1,124 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { showGrants, showQueries, showUsers } from './administration.ts';
+import type { PolicyOptions, Statement } from './ast.ts';
+import { databaseOf, policyOf, type QueryContext } from './context.ts';
+import { selectInto } from './into.ts';
+import { removePoints } from './remove.ts';
+import type { StatementResult } from './result.ts';
+import { select } from './select/index.ts';
+import { showContents, showDatabases, showPolicies } from './show.ts';
+
+/** What is shown of others, to those alone who may change things. */
+const CONFIDENTIAL: ReadonlySet<Statement['type']> = new Set(['showUsers', 'showGrants', 'showQueries']);
+
+/** Whether somebody who may only read may send a statement. */
+export function isReadOnly(statement: Statement): boolean {
+  if (statement.type === 'select') return statement.target === undefined;
+  return statement.type.startsWith('show') && !CONFIDENTIAL.has(statement.type);
+}
+
+/** Runs one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, QUERY_LIMIT, STORE_NOT_FOUND. */
+export async function executeStatement(statement: Statement, context: QueryContext): Promise<StatementResult> {
+  switch (statement.type) {
+    case 'select':
+      return statement.target === undefined
+        ? select(statement, context)
+        : selectInto(statement, statement.target, context);
+    case 'showDatabases':
+      return showDatabases(context);
+    case 'showPolicies':
+      return showPolicies(statement.database, context);
+    case 'showMeasurements':
+    case 'showTagKeys':
+    case 'showTagValues':
+    case 'showFieldKeys':
+    case 'showSeries':
+      return showContents(statement, context);
+    case 'showQueries':
+      return showQueries(context);
+    case 'showUsers':
+      return showUsers(context);
+    case 'showGrants':
+      return showGrants(statement.username, context);
+    default:
+      await change(statement, context);
+      return {};
+  }
+}
+
+type Change = Exclude<Statement, { type: 'select' | `show${string}` }>;
+
+const HOUR_NS = 3_600_000_000_000n;
+
+/** Throws QUERY_SYNTAX for less than an hour, as influxd does: what is kept no longer is deleted at once. */
+function assertDuration({ durationNs = 0n }: PolicyOptions): void {
+  if (durationNs === 0n || durationNs >= HOUR_NS) return;
+  throw new LatticeError('QUERY_SYNTAX', 'retention policy duration must be at least 1h0m0s');
+}
+
+async function change(statement: Change, context: QueryContext): Promise<void> {
+  const { engine } = context;
+  switch (statement.type) {
+    case 'createDatabase':
+      await createDatabase(statement, context);
+      break;
+    case 'dropDatabase':
+      await engine.dropDatabase(statement.name);
+      break;
+    case 'dropMeasurement':
+      await engine.dropMeasurement(databaseOf(context, undefined).name, statement.name);
+      break;
+    case 'delete':
+    case 'dropSeries':
+      await removePoints(statement, context);
+      break;
+    case 'killQuery':
+      context.running.kill(statement.id);
+      break;
+    case 'createPolicy':
+      await createPolicy(statement, context);
+      break;
+    case 'alterPolicy':
+      assertDuration(statement);
+      policyOf(context, databaseOf(context, statement.database), statement.name);
+      await engine.alterPolicy(statement.database, statement.name, statement);
+      break;
+    case 'dropPolicy':
+      if (databaseOf(context, statement.database).policy(statement.name) !== undefined) {
+        await engine.dropPolicy(statement.database, statement.name);
+      }
+      break;
+  }
+}
+
+async function createDatabase(
+  statement: Extract<Statement, { type: 'createDatabase' }>,
+  { engine }: QueryContext,
+): Promise<void> {
+  assertDuration(statement.policy ?? {});
+  const isNew = engine.database(statement.name) === undefined;
+  await engine.createDatabase(statement.name);
+  const { policy } = statement;
+  if (policy === undefined || !isNew) return;
+  const first = engine.database(statement.name)?.defaultPolicy?.name as string;
+  if (policy.name === undefined || policy.name === first) await engine.alterPolicy(statement.name, first, policy);
+  else {
+    await engine.createPolicy(statement.name, policy.name, { ...policy, isDefault: true });
+    await engine.dropPolicy(statement.name, first);
+  }
+}
+
+async function createPolicy(
+  statement: Extract<Statement, { type: 'createPolicy' | 'alterPolicy' }>,
+  context: QueryContext,
+): Promise<void> {
+  assertDuration(statement);
+  const known = databaseOf(context, statement.database).policy(statement.name);
+  if (known === undefined) {
+    await context.engine.createPolicy(statement.database, statement.name, statement);
+    return;
+  }
+  const isSame =
+    known.durationNs === (statement.durationNs ?? 0n) && known.isDefault === (statement.isDefault ?? false);
+  if (!isSame) throw new LatticeError('QUERY_SYNTAX', 'retention policy already exists');
+}

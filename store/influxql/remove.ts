@@ -1,0 +1,34 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Expr, MeasurementSource } from './ast.ts';
+import { databaseOf, type QueryContext } from './context.ts';
+import { refsOf } from './expression.ts';
+import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './plan/index.ts';
+import { seriesByMeasurement } from './show.ts';
+
+interface Removal {
+  type: 'delete' | 'dropSeries';
+  sources: MeasurementSource[];
+  where?: Expr;
+}
+
+/** DELETE, which may name a range of time, and DROP SERIES. Both reach into every policy of the request's database. */
+export async function removePoints(statement: Removal, context: QueryContext): Promise<void> {
+  const { engine, nowNs } = context;
+  const database = databaseOf(context, undefined);
+  const { fromNs, toNs, rest } = splitTime(statement.where, nowNs);
+  const hasTime = fromNs !== undefined || toNs !== undefined;
+  if (hasTime && statement.type === 'dropSeries') {
+    throw new LatticeError('QUERY_SYNTAX', "DROP SERIES doesn't support time in WHERE clause");
+  }
+  const names = new Set(refsOf(rest).map(({ name }) => name));
+  for (const policy of database.policies) {
+    for (const { measurement, series } of seriesByMeasurement(statement, context, policy)) {
+      if ([...names].some((name) => measurement.fields.has(name))) {
+        throw new LatticeError('QUERY_SYNTAX', 'fields not supported in WHERE clause during deletion');
+      }
+      if (hasTime) {
+        await engine.deleteRange(database.name, measurement.name, series, fromNs ?? TIME_MIN_NS, toNs ?? TIME_MAX_NS);
+      } else await engine.dropSeries(database.name, measurement.name, series);
+    }
+  }
+}

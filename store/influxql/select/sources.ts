@@ -1,0 +1,161 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Measurement, ScanRow } from '../../engine/index.ts';
+import type { RefExpr, Source } from '../ast.ts';
+import { type Accumulator, takesKind } from '../functions/index.ts';
+import { kindOfRef } from '../plan/index.ts';
+import type { ResultValue } from '../result.ts';
+import { measurementsOf } from '../sources.ts';
+import { endPoints } from './end-point.ts';
+import { FieldReader } from './field-reader.ts';
+import { Fold, feed, placeOf } from './fold.ts';
+import { foldColumns } from './fold-columns.ts';
+import { limitPoints } from './limit.ts';
+import { fetchGroups, groupsOf, readPoints } from './measurement.ts';
+import { type Options, type Run, rangeWithin } from './options.ts';
+import { compareSeries, type Point } from './points.ts';
+import { readSubquery } from './subquery.ts';
+
+/** Every point of a field, or, without one, every row, out of all that a FROM names. */
+export async function readSources(
+  ref: RefExpr | undefined,
+  sources: readonly Source[],
+  options: Options,
+  run: Run,
+): Promise<Point[]> {
+  const parts: Point[][] = [];
+  for (const source of sources) {
+    if (source.type === 'subquery') parts.push(await readSubquery(source.statement, ref, options, run));
+    else {
+      const measurements = measurementsOf(run.context, source);
+      if (options.isDescending) measurements.reverse();
+      for (const measurement of measurements) parts.push(await readPoints(measurement, ref, options, run));
+    }
+  }
+  const filled = parts.filter((part) => part.length > 0);
+  if (filled.length < 2) return filled[0] ?? [];
+  const sign = options.isDescending ? -1n : 1n;
+  return filled
+    .flat()
+    .sort((a, b) => compareSeries(a, b, options.isDescending) || Number(sign * (a.timeNs - b.timeNs)));
+}
+
+/** A function of a field whose points are folded as they are read. */
+export interface FoldRequest {
+  name: string;
+  ref: RefExpr;
+  /** The number among its arguments, or 0. */
+  size: number;
+  create(): Accumulator;
+}
+
+/** Answers several functions, with one pass over each source. */
+export async function foldSources(
+  requests: readonly FoldRequest[],
+  sources: readonly Source[],
+  options: Options,
+  run: Run,
+): Promise<Point[][]> {
+  const folds = requests.map(({ create }) => new Fold(create, options));
+  for (const source of sources) {
+    if (source.type === 'measurement') {
+      for (const measurement of measurementsOf(run.context, source)) {
+        await foldMeasurement(measurement, requests, folds, options, run, sources.length === 1);
+      }
+      continue;
+    }
+    // One run of a subquery answers all functions over it.
+    const beside = [...options.beside, ...requests.map(({ ref }) => ref)];
+    const rows =
+      requests.length === 0 ? [] : await readSubquery(source.statement, undefined, { ...options, beside }, run);
+    for (const [at, request] of requests.entries()) {
+      if (rows.length > 0) checkKind(request);
+      const column = options.beside.length + at;
+      const points = rows.map((row) => ({
+        ...row,
+        value: row.beside[column] ?? null,
+        beside: row.beside.slice(0, options.beside.length),
+      }));
+      feed(folds[at] as Fold, points, options);
+    }
+  }
+  return folds.map((fold) => fold.finish());
+}
+
+async function foldMeasurement(
+  measurement: Measurement,
+  requests: readonly FoldRequest[],
+  folds: readonly Fold[],
+  options: Options,
+  run: Run,
+  isOnly: boolean,
+): Promise<void> {
+  const fields = new FieldReader(measurement);
+  const wanted: { request: FoldRequest; read: (row: ScanRow) => ResultValue; fold: Fold }[] = [];
+  for (const [at, request] of requests.entries()) {
+    const fold = folds[at] as Fold;
+    if (options.interval === undefined && (request.name === 'first' || request.name === 'last')) {
+      feed(fold, await readEnd(measurement, request, options, run), options);
+      continue;
+    }
+    const read = fields.reader(request.ref);
+    if (read !== undefined) wanted.push({ request, read, fold });
+  }
+  if (wanted.length === 0) return;
+  const groups = groupsOf(measurement, options, fields);
+  if (groups.length > 0) for (const { request } of wanted) checkKind(request);
+  const columns = wanted.map(({ request, fold }) => ({ ...request, fold }));
+  if (isOnly && (await foldColumns(measurement, columns, groups, options, run))) return;
+  for (const ref of options.beside) fields.columnOf(ref);
+  await fetchGroups(measurement, groups, fields, { ...rangeWithin(options, run), isDescending: false });
+  for (const group of groups) {
+    for (const { series, condition, tags } of group.series) {
+      const besideOf = fields.besideReader(options.beside, series);
+      const origin = { besideOf: (row: unknown) => besideOf(row as ScanRow) };
+      const place = placeOf(measurement.name, group.dimensions, tags);
+      const sinks = wanted.map(({ fold, read }) => ({ fold, read, add: fold.sink(place, origin) }));
+      await run.reader.scan(measurement, series, {
+        fields: fields.fields,
+        ...rangeWithin(options, run),
+        // Within a window the order does not matter.
+        isDescending: false,
+        onRow(row) {
+          if (condition !== true && !condition(row)) return true;
+          for (const { fold, read, add } of sinks) {
+            const value = read(row);
+            if (value === null) continue;
+            add(value, row[0], row);
+            run.reader.assertRoom(fold.held);
+          }
+          return true;
+        },
+      });
+    }
+  }
+}
+
+/**
+ * The oldest or the newest points of each group; a series is read no further than to its own. Where several series have
+ * a point at that time, influxd looks at two of them and takes the greater value.
+ */
+async function readEnd(
+  measurement: Measurement,
+  { name, ref }: FoldRequest,
+  options: Options,
+  run: Run,
+): Promise<Point[]> {
+  const groups = groupsOf(measurement, options, new FieldReader(measurement));
+  const found = await endPoints(measurement, { name, ref }, groups, options, run);
+  if (found !== undefined) return found;
+  const rows = { limit: 1, offset: 0 };
+  const points = await readPoints(measurement, ref, { ...options, isDescending: name === 'last', rows }, run);
+  const isFiner = options.dimensions.length !== options.groupBy.length;
+  return isFiner ? points : limitPoints(points, { limit: 2, offset: 0 });
+}
+
+/** Throws QUERY_SYNTAX when a function does not take what a field holds. */
+export function checkKind({ name, ref }: Pick<FoldRequest, 'name' | 'ref'>): void {
+  const kind = kindOfRef(ref);
+  if (takesKind(name, kind)) return;
+  const label = name.replace(/^non_negative_/, '').replaceAll('_', ' ');
+  throw new LatticeError('QUERY_SYNTAX', `unsupported ${label} iterator type: *query.${kind}InterruptIterator`);
+}

@@ -1,0 +1,78 @@
+import type { RollupLevel } from '../../../core/protocol/index.ts';
+import { type Measurement, type Series, toTimeNs } from '../../engine/index.ts';
+import type { Grid } from './grid.ts';
+import type { Part } from './parts.ts';
+import { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts';
+
+/** Points of one series that are read in one go; then the store may change, and it is asked anew from there. */
+const TURN_ROWS = 262_144;
+
+export interface FoldRequest {
+  calls: readonly VectorCall[];
+  grid: Grid | undefined;
+  /** The time that is asked for, without gaps: see partsOf. */
+  parts: readonly Part[];
+}
+
+/** Told how many rows were read, of readings or of a rollup, and how many windows there are by now; may give way to other work. */
+export type Passed = (rows: number, level: RollupLevel | undefined, windows: number) => Promise<void>;
+
+/**
+ * What functions come to over the points of some series together: for each function its windows. Undefined when columns do not hold
+ * the values exactly.
+ */
+export async function foldSeries(
+  measurement: Measurement,
+  series: readonly Series[],
+  { calls, grid, parts }: FoldRequest,
+  passed: Passed,
+): Promise<VectorWindow[][] | undefined> {
+  const fold = new VectorFold(calls, grid);
+  // Of several series the last point may be any one's, and the stamps that would tell are rolled up.
+  const isToldApart = series.length === 1 || calls.every(({ name }) => name !== 'last');
+  const read = isToldApart ? parts : [wholeOf(parts)];
+  for (const one of series) {
+    for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
+  }
+  const windows = calls.map((_, call) => [...fold.results(call)]);
+  return calls.some(({ field }, call) => field.type === 'integer' && windows[call]?.some(isInexact))
+    ? undefined
+    : windows;
+}
+
+function wholeOf(parts: readonly Part[]): Part {
+  return { fromNs: (parts[0] as Part).fromNs, toNs: (parts.at(-1) as Part).toNs };
+}
+
+/** False when a value needs to be looked at row by row. */
+async function foldPart(
+  fold: VectorFold,
+  measurement: Measurement,
+  series: Series,
+  { fromNs, toNs, rollup }: Part,
+  passed: Passed,
+): Promise<boolean> {
+  const source = rollup?.measurement ?? measurement;
+  const member = rollup === undefined ? series : source.find(series.key);
+  let nextNs = member === undefined ? undefined : fromNs;
+  while (nextNs !== undefined) {
+    const range = { fromNs: nextNs, toNs, descending: false };
+    let rows = 0;
+    nextNs = undefined;
+    for (const points of source.runs(member as Series, range)) {
+      if (rollup !== undefined) fold.addRollups(points, source);
+      else if (!fold.add(points)) return false;
+      rows += points.to - points.from;
+      if (rows < TURN_ROWS) continue;
+      nextNs = toTimeNs(points.era, points.timesNs[points.to - 1] as number) + 1n;
+      break;
+    }
+    await passed(rows, rollup?.level, fold.size);
+  }
+  return true;
+}
+
+/** Whole numbers are exact in columns as long as their sums are. */
+function isInexact({ value }: VectorWindow): boolean {
+  return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+}

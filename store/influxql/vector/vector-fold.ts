@@ -1,0 +1,112 @@
+import { ROLLUP_PARTS, rollupField } from '../../../core/protocol/index.ts';
+import type { Field, Measurement, Run } from '../../engine/index.ts';
+import { type Fold, foldsFor, type RolledUp, type VectorResult } from './folds.ts';
+import { EraGrid, type Grid } from './grid.ts';
+
+export interface VectorCall {
+  name: string;
+  field: Field;
+  /** percentile's percent. */
+  size: number;
+}
+
+export interface VectorWindow extends VectorResult {
+  /** The window's number on the grid; 0 without one. */
+  window: number;
+}
+
+/**
+ * Functions over the points of one group, window by window, out of columns. Compared with a function call per point it takes
+ * about a thirtieth of the time.
+ */
+export class VectorFold {
+  readonly #calls: readonly { field: Field; create: () => Fold }[];
+  readonly #grid: Grid | undefined;
+  readonly #windows = new Map<number, Fold[]>();
+  #eraGrid: { era: number; grid: EraGrid } | undefined;
+
+  /** The calls must be such that foldsFor knows them. */
+  constructor(calls: readonly VectorCall[], grid: Grid | undefined) {
+    this.#calls = calls.map(({ name, field, size }) => ({
+      field,
+      create: foldsFor(name, field.type, size) as () => Fold,
+    }));
+    this.#grid = grid;
+  }
+
+  /** Windows that have a point. */
+  get size(): number {
+    return this.#windows.size;
+  }
+
+  /** False when the run has whole numbers that doubles do not hold; then what is here is of no use. */
+  add(run: Run): boolean {
+    const found = this.#calls.map(({ field }) => run.column(field.id));
+    if (found.some((column) => column?.wide !== undefined && column.wide.size > 0)) return false;
+    const columns = found.map((column) => column?.values);
+    if (columns.every((column) => column === undefined)) return true;
+    this.#eachWindow(run, (folds, from, to) => {
+      for (let call = 0; call < folds.length; call++) {
+        const values = columns[call];
+        if (values !== undefined) (folds[call] as Fold).take(values, from, to, run.timesNs, run.era);
+      }
+    });
+    return true;
+  }
+
+  /** As add, of the points of a rollup whose buckets lie in one window each. The folds must be such that take rollups. */
+  addRollups(run: Run, { fields }: Pick<Measurement, 'fields'>): void {
+    const parts = this.#calls.map(({ field }): RolledUp | undefined => {
+      const columns = ROLLUP_PARTS.map((part) => {
+        const rolledUp = fields.get(rollupField(field.name, part));
+        return [part, rolledUp && run.column(rolledUp.id)?.values] as const;
+      });
+      // What the series has never had has no column here.
+      return columns.every(([, values]) => values !== undefined)
+        ? (Object.fromEntries(columns) as RolledUp)
+        : undefined;
+    });
+    this.#eachWindow(run, (folds, from, to) => {
+      for (let call = 0; call < folds.length; call++) {
+        const columns = parts[call];
+        if (columns !== undefined) (folds[call] as Fold).takeRollups?.(columns, from, to, run.timesNs, run.era);
+      }
+    });
+  }
+
+  /** The windows in which a call has a value, in no order. */
+  *results(call: number): Generator<VectorWindow> {
+    for (const [window, folds] of this.#windows) {
+      const result = (folds[call] as Fold).result();
+      if (result !== undefined) yield { ...result, window };
+    }
+  }
+
+  #eachWindow(run: Run, take: (folds: readonly Fold[], from: number, to: number) => void): void {
+    const { timesNs, era, to } = run;
+    if (this.#grid === undefined) {
+      take(this.#foldsOf(0), run.from, to);
+      return;
+    }
+    if (this.#eraGrid?.era !== era) this.#eraGrid = { era, grid: new EraGrid(this.#grid, era) };
+    const { grid } = this.#eraGrid;
+    let at = run.from;
+    while (at < to) {
+      const from = at;
+      const window = grid.windowOf(timesNs[from] as number);
+      const endNs = grid.endOf(window);
+      at++;
+      while (at < to && (timesNs[at] as number) < endNs) at++;
+      take(this.#foldsOf(window), from, at);
+    }
+  }
+
+  #foldsOf(window: number): readonly Fold[] {
+    let folds = this.#windows.get(window);
+    if (folds === undefined) {
+      folds = this.#calls.map(({ create }) => create());
+      this.#windows.set(window, folds);
+    }
+    return folds;
+  }
+}

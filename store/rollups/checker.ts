@@ -1,0 +1,82 @@
+import type { FastifyBaseLogger } from 'fastify';
+import { messageOf } from '../../core/errors/index.ts';
+import { type Clock, delay, newest, repeat, type Timer } from '../../core/time/index.ts';
+import type { Engine, Measurement, Rollup } from '../engine/index.ts';
+import { compareRollups } from './compare.ts';
+
+const INTERVAL_MS = 5_000;
+const PIECE_BUCKETS = 60;
+/** It works so long and then rests as long, so that requests are not held up. */
+const TURN_MS = 5;
+
+export interface RollupCheckerOptions {
+  engine: Pick<Engine, 'databases'>;
+  clock: Clock;
+  log: FastifyBaseLogger;
+}
+
+/**
+ * Compares rollups with the readings after they were written, the newest first. Only what was found right is used in place of readings, so it does not matter
+ * who wrote it, from where, and whether all of it has come.
+ */
+export class RollupChecker {
+  readonly #options: RollupCheckerOptions;
+  readonly #stopped = new AbortController();
+  #timer: Timer | undefined;
+  #running: Promise<void> = Promise.resolve();
+  #turnEndMs = 0;
+
+  constructor(options: RollupCheckerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer ??= repeat(this.#options.clock, INTERVAL_MS, () => {
+      this.#running = this.run();
+      return this.#running;
+    });
+  }
+
+  /** Safe twice. */
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#stopped.abort();
+    await this.#running;
+  }
+
+  /** Resolves when nothing is pending any more. Never rejects. */
+  async run(): Promise<void> {
+    this.#turnEndMs = this.#options.clock.monotonicMs() + TURN_MS;
+    for (const database of this.#options.engine.databases()) {
+      for (const source of database.defaultPolicy?.measurements() ?? []) {
+        for (const rollup of source.rollups()) await this.#check(source, rollup);
+      }
+    }
+  }
+
+  async #check(source: Measurement, rollup: Rollup): Promise<void> {
+    const always = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] as [number, number];
+    for (;;) {
+      const piece = newest(rollup.pending(), always, PIECE_BUCKETS * rollup.bucketMs);
+      if (piece === undefined || this.#stopped.signal.aborted) return;
+      rollup.beginCheck(piece);
+      try {
+        rollup.endCheck(await compareRollups(source, rollup, piece, () => this.#giveWay()));
+      } catch (error) {
+        rollup.abandonCheck();
+        const what = { measurement: source.name, level: rollup.level, reason: messageOf(error) };
+        if (!this.#stopped.signal.aborted)
+          this.#options.log.warn(what, 'rollups could not be compared with the readings');
+        return;
+      }
+    }
+  }
+
+  async #giveWay(): Promise<void> {
+    const { clock } = this.#options;
+    if (clock.monotonicMs() < this.#turnEndMs) return;
+    await delay(clock, TURN_MS, this.#stopped.signal);
+    this.#stopped.signal.throwIfAborted();
+    this.#turnEndMs = clock.monotonicMs() + TURN_MS;
+  }
+}

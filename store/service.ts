@@ -1,0 +1,84 @@
+import type { AddressInfo } from 'node:net';
+import type { FastifyBaseLogger } from 'fastify';
+import { followAccounts } from '../core/accounts/index.ts';
+import { Authenticator } from '../core/auth/index.ts';
+import { messageOf } from '../core/errors/index.ts';
+import { listenError, type Service } from '../core/process/index.ts';
+import { type Clock, repeat } from '../core/time/index.ts';
+import type { StoreProcessConfig } from './config.ts';
+import { openEngine } from './engine/index.ts';
+import { openGroup } from './group/index.ts';
+import { buildStoreApp } from './http/index.ts';
+import { RollupChecker } from './rollups/index.ts';
+
+export interface StoreService extends Service {
+  detail: { url: string; db: string };
+}
+
+const MS_PER_HOUR = 3_600_000;
+const NS_PER_HOUR = 3_600_000_000_000n;
+
+/** Opens the files and listens. Throws DATA_LOCKED, PORT_TAKEN, DISK_FAILED. */
+export async function startStore(
+  config: StoreProcessConfig,
+  deps: { clock: Clock; log: FastifyBaseLogger },
+): Promise<StoreService> {
+  const { clock, log } = deps;
+  const { host, port } = config.listen;
+  const { durationHours, checkIntervalMs } = config.retention;
+  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
+  const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
+  const engine = await openEngine({
+    ...{ dataDir: config.dataDir, clock, limits: config.limits },
+    onClockAhead: (aheadMs) =>
+      log.warn(
+        { aheadHours: Math.round(aheadMs / MS_PER_HOUR) },
+        'the clock is far ahead of when this store was last at work: no points are deleted for their age until it has been so for an hour',
+      ),
+  });
+  const { damaged } = engine.stats();
+  if (damaged > 0)
+    log.warn({ damaged }, 'parts of the store could not be read and are left out; see `lattice store check`');
+  const { limits, site } = config;
+  const shared = await openGroup(config, { engine, clock, log });
+  const app = buildStoreApp({ engine, authenticator, limits, clock, site, log, shared });
+  try {
+    await engine.createDatabase(config.database);
+    if (durationHours !== undefined) {
+      const durationNs = BigInt(Math.round(durationHours * 3600)) * (NS_PER_HOUR / 3_600n);
+      const policy = engine.database(config.database)?.defaultPolicy;
+      if (policy !== undefined && policy.durationNs !== durationNs) {
+        await engine.alterPolicy(config.database, policy.name, { durationNs });
+      }
+    }
+    await app.listen({ host, port });
+  } catch (error) {
+    shared?.group.close();
+    await engine.close();
+    throw listenError(error, host, port);
+  }
+  const expiry = repeat(clock, checkIntervalMs, async () => {
+    try {
+      const points = await engine.expire();
+      if (points > 0) log.info({ points }, 'deleted points beyond retention');
+    } catch (error) {
+      log.error({ reason: messageOf(error) }, 'retention failed');
+    }
+  });
+  const checker = new RollupChecker({ engine, clock, log });
+  checker.start();
+  accounts.start();
+  const bound = (app.server.address() as AddressInfo).port;
+  let stopped: Promise<void> | undefined;
+  const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;
+  log.info({ url, db: config.database }, 'the store listens');
+  return {
+    detail: { url, db: config.database },
+    stop() {
+      expiry.cancel();
+      shared?.group.close();
+      stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()]).then(() => engine.close());
+      return stopped;
+    },
+  };
+}

@@ -1,0 +1,92 @@
+import { expect, it } from 'vitest';
+import type { Crowding } from '../../../broker/mqtt/backpressure.ts';
+import { Switchboard } from '../../../broker/mqtt/server/index.ts';
+import type { ShareRouter } from '../../../broker/mqtt/shared-subscriptions/index.ts';
+import type { Session } from '../../../broker/persistence/state/index.ts';
+import { BrokerFederationPort } from '../../../broker/wiring/federation-port.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { MemoryLog } from '../support/memory-log.ts';
+import { openStore } from '../support/store.ts';
+
+it('a deletion that was forgotten here is not taken from a neighbour that still knows of it, unless it deletes something', async () => {
+  const store = await openStore();
+  const { retained } = store.state;
+  const port = new BrokerFederationPort({
+    ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    switchboard: new Switchboard(store),
+    shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
+    crowding: { room: () => undefined } as unknown as Crowding,
+  });
+  const stampMs = Date.now() - 10_000;
+  const entry = (topic: string, payload: string, laterMs = 0) => {
+    return { topic, payload: Buffer.from(payload), qos: 1, stampMs: stampMs + laterMs, stampBroker: 'b' } as const;
+  };
+  expect(await port.mergeRetained([entry('aged', ''), entry('live', 'here')])).toBe(2);
+  retained.forgetTombstones(stampMs + 5_000);
+  expect(retained.tombstones).toBe(0);
+  expect(await port.mergeRetained([entry('aged', ''), entry('live', '', 1)])).toBe(1);
+  expect(retained.size).toBe(0);
+  // The bound of their number forgets them too: 10 here.
+  const many = Array.from({ length: 12 }, (_, at) => entry(`many/${at}`, '', 6_000 + at));
+  expect(await port.mergeRetained(many)).toBe(12);
+  expect(await port.mergeRetained(many)).toBe(0);
+});
+
+it('a batch that waited for a gateway does not take the place of one before it that the disk refused', async () => {
+  const journal = new MemoryLog();
+  const store = await openStore(journal);
+  const room = Promise.withResolvers<void>();
+  let isCrowded = false;
+  const port = new BrokerFederationPort({
+    ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    switchboard: new Switchboard(store),
+    shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
+    crowding: { room: () => (isCrowded ? room.promise : undefined) } as Crowding,
+  });
+  const accept = (until: number): Promise<unknown> => {
+    const message = {
+      topic: 'mesh/v1/home/d1/state',
+      payload: Buffer.from(`${until}`),
+      qos: 1,
+      retain: false,
+    } as const;
+    return port.accept([message], { origin: 'b', incarnation: 'ib', until }).then(() => 'accepted', codeOf);
+  };
+  expect(await accept(1)).toBe('accepted');
+  const append = journal.append.bind(journal);
+  const refusal = Promise.withResolvers<number>();
+  journal.append = () => refusal.promise;
+  const refused = accept(2);
+  await new Promise(setImmediate);
+  isCrowded = true;
+  const behind = accept(3);
+  journal.append = append;
+  refusal.reject(new LatticeError('LOG_FULL', 'full'));
+  expect(await refused).toBe('LOG_FULL');
+  room.resolve();
+  expect(await behind).toBe('DISK_FAILED');
+  expect(port.acceptedUntil('b', 'ib')).toBe(1);
+});
+
+it('a member of a shared subscription gets a retained message that a comparison brought before its stream', async () => {
+  const store = await openStore();
+  const port = new BrokerFederationPort({
+    ...{ brokerId: 'broker-42', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    switchboard: new Switchboard(store),
+    shares: {
+      localTarget: (filter: string) => ({ filter, broker: 'broker-42', clientId: 'member' }),
+    } as unknown as ShareRouter<Session>,
+    crowding: { room: () => undefined } as unknown as Crowding,
+  });
+  const filter = '$share/g/mesh/v1/home/+/meta';
+  await store.commit({ kind: 'subscribe', clientId: 'member', subscriptions: [{ topic: filter, qos: 1 }] });
+  const topic = 'mesh/v1/home/d1/meta';
+  const stamp = { ms: Date.now() - 10_000, broker: 'b' };
+  const payload = Buffer.from('here');
+  await port.mergeRetained([{ topic, payload, qos: 1, stampMs: stamp.ms, stampBroker: stamp.broker }]);
+  const shares = [{ filter, broker: 'broker-42' }];
+  const message = { topic, payload, qos: 1, retain: true, stamp, shares } as const;
+  await port.accept([{ ...message, shares: [...shares] }], { origin: 'b', incarnation: 'ib', until: 1 });
+  const member = store.state.sessions.get('member') as Session;
+  expect([...member.queue.deliveries()].map((delivery) => delivery.message.payload.toString())).toEqual(['here']);
+});

@@ -1,0 +1,33 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { auditList } from '../../../../cli/commands/audit/audit.ts';
+import { freePort } from '../../../support/free-port.ts';
+
+/** A gateway's address; without an answer it takes requests and is silent, as one that was stopped. */
+async function gateway(answer?: string): Promise<string> {
+  const server = createServer((_request, response) => {
+    if (answer !== undefined) response.end(answer);
+  });
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test('the ledger is read from another gateway while the first ones are dead or stand still', async () => {
+  vi.stubEnv('LATTICE_USERNAME', 'operator');
+  vi.stubEnv('LATTICE_PASSWORD', 'a word');
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => {
+    write.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  const gateways = [`http://127.0.0.1:${await freePort()}`, await gateway(), await gateway('the ledger\n')];
+  expect(await auditList({ data: 'none', json: true, gateway: gateways })).toBe(0);
+  expect(write).toHaveBeenCalledWith('the ledger\n');
+});

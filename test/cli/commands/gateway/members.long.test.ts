@@ -1,0 +1,92 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually } from '../../../support/eventually.ts';
+import { CliSite } from '../../support/site.ts';
+
+let site: CliSite;
+beforeAll(async () => {
+  site = await CliSite.start();
+});
+afterAll(() => site?.stop());
+
+describe('lattice gateway and lattice audit', () => {
+  it('adds a learner, promotes it and removes it, hands the lead over, and enters each in the ledger', async () => {
+    const { raft } = site.gateways;
+    await raft.startMember('gateway-4');
+    const added = await site.run(`gateway add gateway-4 ${raft.addressOf('gateway-4')} --learner --json`);
+    expect(JSON.parse(added.stdout).members).toContainEqual(
+      expect.objectContaining({ name: 'gateway-4', role: 'learner' }),
+    );
+    await eventually(() => expect(raft.member('gateway-4').group.status?.leader).toBeDefined());
+    expect((await site.run('gateway promote gateway-4')).stdout).toContain('gateway-4 (voter)');
+    const heir = ['gateway-1', 'gateway-2'].find((name) => raft.member(name).group.status?.leader !== name) as string;
+    expect(await site.run(`gateway transfer ${heir}`)).toMatchObject({ code: 0, stdout: `${heir} leads.\n` });
+    await eventually(async () => expect((await raft.leader()).name).toBe(heir));
+    const list = await site.run('gateway list');
+    expect(list.stdout).toContain(`${heir} leads`);
+    expect(list.stdout).toMatch(/gateway-4 +voter/);
+    expect((await site.run('gateway remove gateway-4')).stdout).not.toContain('gateway-4');
+    const audit = await site.run('audit list');
+    const acts = [
+      'ledger.genesis',
+      'ledger.author',
+      'gateway.add',
+      'gateway.promote',
+      'gateway.transfer',
+      'gateway.remove',
+    ];
+    expect([...audit.stdout.matchAll(/(ledger|gateway)\.[a-z]+/g)].map(([act]) => act)).toEqual(acts);
+  });
+
+  it('adds a voter once it follows, and one that cannot be reached as a learner, which is as easily removed', async () => {
+    const { raft } = site.gateways;
+    await raft.startMember('gateway-5');
+    const added = await site.run(`gateway add gateway-5 ${raft.addressOf('gateway-5')}`);
+    expect(added).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/^The members are .*gateway-5 \(voter\)\.\n$/),
+    });
+    const mistyped = await site.run('gateway add gateway-6 127.0.0.1:9');
+    expect(mistyped.stderr).toContain(
+      'gateway-6 is a learner now, and does not vote: it does not follow yet at 127.0.0.1:9',
+    );
+    expect((await site.run('gateway promote gateway-6')).stderr).toContain('has not been heard at 127.0.0.1:9 yet');
+    for (const name of ['gateway-6', 'gateway-5']) expect((await site.run(`gateway remove ${name}`)).code).toBe(0);
+    await eventually(() => expect(raft.member('gateway-5').group.status).toBeUndefined());
+  });
+
+  it('says why a change is refused, and enters that too', async () => {
+    const { code, stderr } = await site.run('gateway promote gateway-1');
+    expect(stderr).toMatch(/^MEMBER_CHANGE_REFUSED: gateway-1 is a voter already/);
+    expect(code).toBe(1);
+    const unknown = await site.run('gateway remove gateway-9');
+    expect(unknown.stderr).toMatch(/^MEMBER_CHANGE_REFUSED: .*gateway-9/);
+    expect((await site.run('audit list')).stdout).toMatch(/gateway\.remove\.failed .*MEMBER_CHANGE_REFUSED/);
+  });
+
+  it('revokes who may sign, once, and says who may not any more', async () => {
+    const revoked = await site.run('audit revoke operator');
+    expect(revoked).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/^What operator signs from now on is refused/),
+    });
+    expect((await site.run('gateway transfer gateway-1')).stderr).toMatch(/^AUTHOR_REVOKED: /);
+    await rm(join(site.data, 'operator.key'));
+    expect((await site.run('audit revoke nobody')).stderr).toMatch(/^COORDINATION_REJECTED: nobody is no author/);
+  });
+
+  it('verifies the ledger of the mesh and an exported one, and names the entry that was changed', async () => {
+    expect((await site.run('audit verify')).stdout).toMatch(/^\d+ entries hold together/);
+    const file = join(site.data, 'ledger.ndjson');
+    await writeFile(file, (await site.run('audit list --json')).stdout);
+    expect((await site.run('audit verify', '--file', file)).code).toBe(0);
+    expect((await site.run('audit verify --root-key zz')).stderr).toMatch(/^USAGE: zz is no key/);
+    expect((await site.run('gateway list --gateway foo')).stderr).toMatch(/^USAGE: foo is no address/);
+    const changed = (await readFile(file, 'utf8')).replace('gateway-4', 'gateway-5');
+    await writeFile(file, changed);
+    const { code, stderr } = await site.run('audit verify', '--file', file);
+    expect(stderr).toMatch(/^LEDGER_INVALID: Entry 3 is bad \(hash\)/);
+    expect(code).toBe(1);
+  });
+});

@@ -1,0 +1,75 @@
+import { describe, expect, it } from 'vitest';
+import { absences, agreementText, bestAgreement } from '../../../cli/views/cluster-table.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+
+type Member = AgreementStatus['members'][number];
+
+const follower: AgreementStatus = {
+  driver: 'raft',
+  role: 'follower',
+  leader: 'g1',
+  term: 3,
+  revision: 9,
+  members: [
+    { name: 'g1', role: 'voter', isUp: true, roundTripMs: 1.2 },
+    { name: 'g2', role: 'voter' },
+    { name: 'g3', role: 'learner', isUp: false },
+  ],
+};
+const leader: AgreementStatus = { ...follower, role: 'leader', revision: 10 };
+const { leader: _, ...without } = follower;
+const candidate: AgreementStatus = { ...without, role: 'candidate', term: 8 };
+
+describe('what is told of the agreement', () => {
+  it('comes from the leader, else from whoever knows one, though another has a newer term', () => {
+    expect(bestAgreement([candidate, follower, leader])).toBe(leader);
+    expect(bestAgreement([candidate, follower])).toBe(follower);
+    expect(bestAgreement([])).toBeUndefined();
+  });
+
+  it('names the leader, the term, and the state of each member', () => {
+    const text = agreementText([follower]) as string;
+    expect(text).toContain('g1 leads, term 3, revision 9');
+    expect(text).toMatch(/^g1 +leader +up +1\.2 ms/m);
+    expect(text).toMatch(/^g3 +learner +AWAY/m);
+  });
+
+  it('says who seems to be there, and who was found beside', () => {
+    const [g1, g2, g3] = follower.members as [Member, Member, Member];
+    const members: Member[] = [
+      { ...g1, seems: 'alive' },
+      { ...g2, seems: 'suspect' },
+      { ...g3, seems: 'dead' },
+    ];
+    const found = [{ name: 'g4', address: '10.0.0.4:7400', by: 'mdns' as const, seenAgoMs: 12 }];
+    const text = agreementText([{ ...follower, members, found }]) as string;
+    expect(text).toMatch(/^g1 +leader +up /m);
+    expect(text).toMatch(/^g2 +voter +NO ANSWER/m);
+    expect(text).toMatch(/^g3 +learner +DEAD/m);
+    expect(text).toContain('1 of 2 voters are there: too few to agree on anything.');
+    expect(text).toContain('lattice gateway add g4 10.0.0.4:7400');
+  });
+
+  it('says how many more may go when some are missing', () => {
+    const site = (states: Member['seems'][]): AgreementStatus => ({
+      ...leader,
+      members: states.map((seems, at) => ({ name: `g${at + 1}`, role: 'voter', seems })),
+    });
+    const text = (...states: Member['seems'][]) => agreementText([site(states)]) as string;
+    expect(text('alive', 'alive', 'alive')).not.toContain('voters are there');
+    expect(text('alive', 'alive', 'dead')).toMatch(
+      /2 of 3 voters are there: when one more goes, nothing can be agreed on\.$/,
+    );
+    expect(text('alive', 'alive', 'alive', 'alive', 'left')).toMatch(/4 of 5 voters are there: 1 more may go\.$/);
+  });
+
+  it('says that nobody leads, and why a gateway takes no part', () => {
+    expect(agreementText([candidate])).toContain('NO LEADER');
+    const failed: AgreementStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
+    const told = absences([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
+    expect(told).toHaveLength(1);
+    expect(told[0]).toMatch(
+      /^g2 takes no part in the agreement: Its log is damaged\. To begin anew: lattice gateway remove g2/,
+    );
+  });
+});

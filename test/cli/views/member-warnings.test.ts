@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { memberWarnings } from '../../../cli/views/member-warnings.ts';
+import type { AgreementStatus } from '../../../core/protocol/index.ts';
+
+const status = (...names: string[]): AgreementStatus => ({
+  ...{ driver: 'raft', role: 'leader', leader: 'g1', term: 1, revision: 1 },
+  members: names.map((name) => ({ name, role: 'voter' })),
+});
+const running = (...ids: string[]) => ids.map((id) => ({ id, address: `host:${id}` }));
+
+it('a mesh with other gateways than agreed on is told whom to add and whom to remove', () => {
+  expect(memberWarnings(running('g1', 'g2'), [status('g1', 'g2')])).toEqual([]);
+  expect(memberWarnings(running('g1', 'g2'), [status('g1')])).toEqual([
+    expect.stringMatching(/^g2 is no member yet.*: lattice gateway add g2 host:g2$/),
+  ]);
+  expect(memberWarnings(running('g1'), [status('g1', 'g2')])).toEqual([
+    expect.stringMatching(/^g2 does not run any more.*: lattice gateway remove g2$/),
+  ]);
+});
+
+it('nothing is told while nobody leads: a group that begins knows no members yet', () => {
+  const { leader: _, ...without } = status();
+  expect(memberWarnings(running('g1'), [without])).toEqual([]);
+  expect(memberWarnings(running('g1'), [])).toEqual([]);
+});

@@ -1,0 +1,23 @@
+import { describe, expect, it } from 'vitest';
+import { storesTable } from '../../../cli/views/stores-table.ts';
+
+const store = { name: 'influx http://i', isUp: true, behind: 2, rejected: 1, missed: 0 };
+
+describe('the table of stores', () => {
+  it('sums what the gateways know of a store, and says what becomes of a point that comes again', () => {
+    const text = storesTable([
+      { stores: [store, { ...store, name: 'vm', rewrites: 'keeps-both' }] },
+      { stores: [{ ...store, isUp: false, behind: 3, rewrites: 'overwrites' }] },
+      {},
+    ]);
+    const rows = text?.split('\n').map((line) => line.split(/\s{2,}/));
+    expect(rows?.slice(1)).toEqual([
+      ['influx http://i', 'up for 1 of 2', '5', '2', '0', 'takes its place'],
+      ['vm', 'up', '2', '1', '0', 'COUNTS TWICE'],
+    ]);
+  });
+
+  it('is left out where gateways do not tell', () => {
+    expect(storesTable([{}])).toBeUndefined();
+  });
+});

@@ -1,0 +1,86 @@
+import { describe, expect, it } from 'vitest';
+import { accountLine, isClosed } from '../../../cli/views/accounting-line.ts';
+import { count, table } from '../../../core/command/output.ts';
+import { ERROR_CODES, type ErrorCode, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
+import { accountSchema, type ReadingAccount, sumAccounts } from '../../../core/protocol/index.ts';
+
+function account(fields: Partial<ReadingAccount>): ReadingAccount {
+  return { ...sumAccounts([]), ...fields };
+}
+
+const EXIT_CODES = [
+  ['USAGE', 2],
+  ['CONFIG_INVALID', 2],
+  ['CONFIG_UNREADABLE', 2],
+  ['SCENARIO_INVALID', 2],
+  ['UNREACHABLE', 3],
+  ['STORE_UNREACHABLE', 3],
+  ['REFUSED_FOR_SAFETY', 4],
+  ['DATA_LOCKED', 4],
+  ['RUNTIME_UNAVAILABLE', 3],
+  ['COORDINATION_UNAVAILABLE', 3],
+  ['COORDINATION_TIMEOUT', 3],
+  ['AUTH_FAILED', 3],
+  ['LOCK_TIMEOUT', 4],
+  ['DEVICE_METHOD_UNKNOWN', 2],
+  ['DEVICE_ARGUMENTS_INVALID', 2],
+  ['DEVICE_UNKNOWN', 3],
+  ['DEVICE_OFFLINE', 3],
+  ['DEVICE_CALL_LATE', 3],
+  ['LOCK_LOST', 5],
+  ['FLASH_UNFINISHED', 5],
+] as const;
+const NAMED = new Set<string>(EXIT_CODES.map(([code]) => code));
+
+describe('the account of readings', () => {
+  it('is summed over gateways, term by term', () => {
+    const keys = Object.keys(accountSchema.shape);
+    const first = Object.fromEntries(keys.map((key, index) => [key, index + 1])) as ReadingAccount;
+    const second = Object.fromEntries(keys.map((key) => [key, 100])) as ReadingAccount;
+    expect(sumAccounts([first, second])).toEqual(Object.fromEntries(keys.map((key, index) => [key, index + 101])));
+    expect(Object.values(sumAccounts([]))).toEqual(keys.map(() => 0));
+  });
+
+  it('is one line, with what is not nought', () => {
+    expect(accountLine(account({ sent: 1_234, stored: 1_200, buffered: 34 }))).toBe(
+      '1 234 sent = 1 200 stored + 34 buffered + 0 dropped · 0 duplicates left out',
+    );
+    const open = account({ sent: 10, stored: 1, dropped: 2, rejected: 3, missing: 4, duplicates: 5 });
+    expect(accountLine(open)).toBe(
+      '10 sent = 1 stored + 0 buffered + 2 dropped + 3 rejected + 4 missing · 5 duplicates left out',
+    );
+  });
+
+  it('is closed when nothing is missing', () => {
+    expect(isClosed(account({ sent: 3, stored: 3 }))).toBe(true);
+    expect(isClosed(account({ sent: 3, stored: 2, missing: 1 }))).toBe(false);
+  });
+});
+
+describe('tables and numbers', () => {
+  it('are aligned, without spaces at the end', () => {
+    const rows = [
+      ['broker-1', 'up'],
+      ['b', ''],
+    ];
+    expect(table(['NAME', 'STATE'], rows)).toBe('NAME      STATE\nbroker-1  up\nb');
+  });
+
+  it('are grouped by three', () => {
+    expect([0, 999, 1_000, 1_234_567.4].map(count)).toEqual(['0', '999', '1 000', '1 234 567']);
+  });
+});
+
+describe('exitCodeOf', () => {
+  it.each(EXIT_CODES)('of %s is %i', (code, exitCode) => {
+    expect(exitCodeOf(new LatticeError(code, 'x'))).toBe(exitCode);
+  });
+
+  it('is 1 for every other error', () => {
+    const others = Object.keys(ERROR_CODES).filter((code) => !NAMED.has(code)) as ErrorCode[];
+    for (const code of others) {
+      expect(exitCodeOf(new LatticeError(code, 'x'))).toBe(1);
+    }
+    expect(exitCodeOf(new Error('x'))).toBe(1);
+  });
+});

@@ -1,0 +1,34 @@
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'lattice-hints-'));
+const program = join(root, 'cli.js');
+writeFileSync(program, '');
+for (const [folder, target] of Object.entries({
+  linked: program,
+  'node_modules/.bin': program,
+  other: process.execPath,
+})) {
+  mkdirSync(join(root, folder), { recursive: true });
+  symlinkSync(target, join(root, folder, 'lattice'));
+}
+afterAll(() => rmSync(root, { recursive: true }));
+
+test.each([
+  ['on PATH', { PATH: `${root}/linked` }, '.lattice', 'lattice sub'],
+  ['not on PATH', {}, '.lattice', './cli.js sub'],
+  ["only on npm's PATH", { PATH: `${root}/node_modules/.bin` }, '.lattice', './cli.js sub'],
+  ['shadowed by another program', { PATH: `${root}/other:${root}/linked` }, '.lattice', './cli.js sub'],
+  [
+    'started by npm from elsewhere',
+    { INIT_CWD: `${root}/other` },
+    '.lattice',
+    `${program} sub --data ${root}/.lattice`,
+  ],
+  ['given another data folder', {}, "it's mine", "./cli.js sub --data './it'\\''s mine'"],
+])('a hint works when lattice is %s', (_name, env, data, expected) => {
+  expect(pasteableCommand(join(root, data), { argv: ['node', program], env, cwd: () => root })('sub')).toBe(expected);
+});

@@ -1,0 +1,165 @@
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import {
+  builtInMethods,
+  CallDesk,
+  type CallRecords,
+  DeviceCaller,
+  MemoryCallRecords,
+  type Method,
+  method,
+} from '../../../../core/device/calls/index.ts';
+import type { DeviceReply } from '../../../../core/protocol/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
+
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+function deskWith(methods: Record<string, Method>, records: CallRecords = new MemoryCallRecords()) {
+  const replies: DeviceReply[] = [];
+  const clock = new VirtualClock();
+  const desk = new CallDesk({
+    ...{ methods, records, clock, nowMs: () => 1_000 },
+    answer: async (reply) => void replies.push(reply),
+  });
+  const ask = (command: object): Promise<void> => desk.take(Buffer.from(JSON.stringify(command)));
+  return { desk, replies, ask, clock };
+}
+
+describe('the desk of a device', () => {
+  it('does once what was asked often, and gives the one answer again', async () => {
+    let times = 0;
+    const gate = Promise.withResolvers<void>();
+    const open = method(z.strictObject({}), async () => gate.promise.then(() => ++times), { hasEffect: true });
+    const { ask, replies } = deskWith({ open });
+    const both = [ask({ id: 'a', method: 'open' }), ask({ id: 'a', method: 'open' })];
+    gate.resolve();
+    await Promise.all(both);
+    await ask({ id: 'a', method: 'open' });
+    expect(replies).toEqual([
+      { id: 'a', result: 1 },
+      { id: 'a', result: 1 },
+    ]);
+    await ask({ id: 'b', method: 'open' });
+    expect(times).toBe(2);
+  });
+
+  it('does not begin again what it was stopped in, nor what comes too late', async () => {
+    let times = 0;
+    const open = method(z.strictObject({}), () => ++times, { hasEffect: true });
+    const records: CallRecords = {
+      find: async (id) => (id === 'a' ? 'begun' : undefined),
+      noteBegun: async () => {},
+      noteAnswer: async () => {},
+    };
+    const { ask, replies } = deskWith({ open }, records);
+    await ask({ id: 'a', method: 'open' });
+    await ask({ id: 'b', method: 'open', notAfter: 900 });
+    expect(replies).toMatchObject([{ code: 'DEVICE_CALL_INTERRUPTED' }, { code: 'DEVICE_CALL_LATE' }]);
+    expect(times).toBe(0);
+    await ask({ id: 'c', method: 'open', notAfter: 1_000 });
+    expect(replies.at(-1)).toEqual({ id: 'c', result: 1 });
+  });
+
+  it('says what it does not know, what does not fit, and what went wrong', async () => {
+    const set: [string, boolean, number | undefined][] = [];
+    const { ask, replies } = deskWith(
+      builtInMethods({
+        identify: () => ({ name: 'pump' }),
+        read: () => {
+          throw new Error('the bus is wedged');
+        },
+        setGpio: async (...given) => void set.push(given),
+      }),
+    );
+    await ask({ id: '1', method: 'toString' });
+    await ask({ id: '2', method: 'gpio', params: { output: 'fan', value: 2 } });
+    await ask({ id: '3', method: 'read' });
+    await ask({ id: '4', method: 'gpio', params: { output: 'fan', value: 1, pulseMs: 500 } });
+    await ask({ id: '5', method: 'identify' });
+    expect(replies).toEqual([
+      { id: '1', code: 'DEVICE_METHOD_UNKNOWN', reason: '"toString" is none of ping, identify, read, gpio.' },
+      { id: '2', code: 'DEVICE_ARGUMENTS_INVALID', reason: expect.stringMatching(/^value: /) },
+      { id: '3', code: 'DEVICE_CALL_FAILED', reason: 'the bus is wedged' },
+      { id: '4', result: { output: 'fan', value: false } },
+      { id: '5', result: { name: 'pump', methods: ['ping', 'identify', 'read', 'gpio'] } },
+    ]);
+    expect(set).toEqual([['fan', true, 500]]);
+    await ask({ method: 'ping' });
+    expect(replies).toHaveLength(5);
+  });
+
+  it('takes no more than it can keep in view', async () => {
+    const wait = method(z.strictObject({}), () => new Promise(() => {}));
+    const { ask, replies } = deskWith({ wait });
+    for (let id = 0; id < 16; id++) void ask({ id: `${id}`, method: 'wait' });
+    await ask({ id: 'more', method: 'wait' });
+    expect(replies).toMatchObject([{ id: 'more', code: 'DEVICE_BUSY' }]);
+  });
+
+  it('ends the device only when its answer is out, or nobody acknowledges it', async () => {
+    const events: string[] = [];
+    const clock = new VirtualClock();
+    const desk = new CallDesk({
+      methods: builtInMethods({ identify: () => ({}), reboot: async () => void events.push('reboot') }),
+      records: new MemoryCallRecords(),
+      clock,
+      nowMs: () => undefined,
+      answer: () => {
+        events.push('answer');
+        return new Promise(() => {});
+      },
+    });
+    void desk.take(Buffer.from('{"id":"r","method":"reboot","notAfter":1}'));
+    await turn();
+    expect(events).toEqual(['answer']);
+    clock.advance(2_000);
+    await desk.stop();
+    expect(events).toEqual(['answer', 'reboot']);
+  });
+});
+
+describe('a caller', () => {
+  const setUp = () => {
+    const clock = new VirtualClock();
+    const asked: { id: string }[] = [];
+    const caller = new DeviceCaller({ clock, publish: async (payload) => void asked.push(JSON.parse(payload)) });
+    return { clock, asked, caller };
+  };
+  const request = { id: 'x', method: 'ping', params: {} };
+
+  it('asks until it is answered, and not a device that is away or unknown', async () => {
+    const { clock, asked, caller } = setUp();
+    caller.heard('availability', 'online');
+    const answer = caller.call(request, 5_000);
+    await turn();
+    clock.advance(1_000);
+    await turn();
+    expect(asked).toMatchObject([request, request]);
+    caller.heard('reply', '{"id":"other","result":1}');
+    caller.heard('reply', '{"id":"x","result":"pong"}');
+    expect(await answer).toBe('pong');
+
+    const away = setUp();
+    away.caller.heard('availability', 'offline');
+    await expect(away.caller.call(request, 5_000)).rejects.toMatchObject({ code: 'DEVICE_OFFLINE' });
+    const nobody = setUp();
+    const refused = expect(nobody.caller.call(request, 5_000)).rejects.toMatchObject({ code: 'DEVICE_UNKNOWN' });
+    nobody.clock.advance(2_000);
+    await refused;
+    expect([away.asked, nobody.asked]).toEqual([[], []]);
+  });
+
+  it('gives up at the deadline, and gives on the code of the device', async () => {
+    const { clock, caller } = setUp();
+    caller.heard('availability', 'online');
+    const late = expect(caller.call(request, 5_000)).rejects.toMatchObject({ code: 'DEVICE_CALL_LATE' });
+    await turn();
+    clock.advance(5_000);
+    await late;
+    const refused = setUp();
+    refused.caller.heard('availability', 'online');
+    const call = refused.caller.call(request, 5_000);
+    refused.caller.heard('reply', '{"id":"x","code":"E17","reason":"no water"}');
+    await expect(call).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED', message: 'E17: no water' });
+  });
+});

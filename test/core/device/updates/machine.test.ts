@@ -1,0 +1,100 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import {
+  NEW_DEVICE,
+  runningVersion,
+  STARTS_MAX,
+  stepUpdate,
+  type UpdateEvent,
+  type UpdateState,
+} from '../../../../core/device/updates/index.ts';
+
+const wanted = (version: number, attempt = 1) => ({ version, attempt });
+const after = (state: UpdateState, ...events: UpdateEvent[]): UpdateState =>
+  events.reduce((now, event) => stepUpdate(now, event).state, state);
+const updated = (state: UpdateState, version: number): UpdateState =>
+  after(
+    state,
+    { type: 'desired', wanted: wanted(version) },
+    { type: 'fetched', wanted: wanted(version) },
+    { type: 'started' },
+    { type: 'well' },
+  );
+const TWO = updated(updated(NEW_DEVICE, 1), 2);
+
+it('puts a release into the slot that does not run, tries it, and keeps it when it is well', () => {
+  expect(TWO).toMatchObject({ runs: 'b', slots: { a: 1, b: 2 }, provenVersion: 2, trial: undefined });
+  const { state, effects } = stepUpdate(TWO, { type: 'desired', wanted: wanted(3) });
+  expect(effects).toEqual([{ type: 'fetch', slot: 'a', wanted: wanted(3) }]);
+  expect(state.slots).toEqual({ b: 2 });
+  const fetched = stepUpdate(state, { type: 'fetched', wanted: wanted(3) });
+  expect(fetched.effects).toEqual([{ type: 'restart' }]);
+  expect(fetched.state).toMatchObject({ runs: 'a', slots: { a: 3, b: 2 }, trial: { before: 'b' } });
+});
+
+it('returns when it is not well, says why, and does not try that again unless it is asked to', () => {
+  const trial = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
+  const { state, effects } = stepUpdate(trial, { type: 'unwell', reason: 'No connection.' });
+  expect(effects).toEqual([{ type: 'restart' }]);
+  expect(runningVersion(state)).toBe(2);
+  expect(state.failed).toMatchObject({ version: 3, code: 'UPDATE_UNHEALTHY', reason: 'No connection.' });
+  expect(stepUpdate(state, { type: 'desired', wanted: wanted(3) }).effects).toEqual([]);
+  expect(stepUpdate(state, { type: 'desired', wanted: wanted(3, 2) }).effects).toHaveLength(1);
+});
+
+it('returns when a release ends again and again', () => {
+  let state = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
+  for (let start = 0; start < STARTS_MAX; start++) {
+    state = after(state, { type: 'started' });
+    expect(runningVersion(state)).toBe(3);
+  }
+  expect(runningVersion(after(state, { type: 'started' }))).toBe(2);
+});
+
+it('refuses what is older than what has run', () => {
+  const { state, effects } = stepUpdate(TWO, { type: 'desired', wanted: wanted(1) });
+  expect(effects).toEqual([]);
+  expect(state.failed).toMatchObject({ version: 1, isReturned: false, code: 'ARTIFACT_OUTDATED' });
+});
+
+it('goes on with the other slot, or with what it came with, when a release is lost', () => {
+  const one = after(TWO, { type: 'lost' });
+  expect(one).toMatchObject({ runs: 'a', slots: { a: 1 } });
+  expect(after(one, { type: 'lost' })).toMatchObject({ runs: undefined, slots: {} });
+});
+
+it('does not go on with a release that was not well when the one that runs is lost', () => {
+  const trial = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
+  const back = after(trial, { type: 'unwell', reason: 'No connection.' });
+  expect(runningVersion(back)).toBe(2);
+  expect(after(back, { type: 'lost' })).toMatchObject({ runs: undefined, trial: undefined });
+});
+
+/** As it can happen: a release is fetched only when that was asked for. */
+it('always has a whole release to run, whatever happens in whatever order', () => {
+  const version = fc.integer({ min: 1, max: 5 });
+  const event = fc.oneof(
+    fc.record({
+      type: fc.constant('desired' as const),
+      wanted: fc.record({ version, attempt: fc.constantFrom(1, 2) }),
+    }),
+    fc.constantFrom<UpdateEvent>({ type: 'started' }, { type: 'well' }, { type: 'unwell', reason: 'x' }),
+    fc.constant('fetched' as const),
+  );
+  fc.assert(
+    fc.property(fc.array(event, { maxLength: 60 }), (events) => {
+      let state = NEW_DEVICE;
+      let fetching: { version: number; attempt: number } | undefined;
+      for (const one of events) {
+        if (one === 'fetched' && fetching === undefined) continue;
+        const step = stepUpdate(state, one === 'fetched' ? { type: 'fetched', wanted: fetching! } : one);
+        state = step.state;
+        if (one === 'fetched') fetching = undefined;
+        for (const effect of step.effects) if (effect.type === 'fetch') fetching = effect.wanted;
+        expect(state.runs === undefined || state.slots[state.runs] !== undefined).toBe(true);
+        expect(state.trial === undefined || state.runs !== state.trial.before).toBe(true);
+        if (state.trial === undefined) expect(runningVersion(state)).toBeLessThanOrEqual(state.provenVersion);
+      }
+    }),
+  );
+});

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { parseShadowRequest } from '../../../../core/protocol/index.ts';
+
+test.each(['half a \ud800pair', 'a\u001fpath', 'a\nline', '', 'x'.repeat(129)])(
+  '%j is the name of no setting',
+  (name) => {
+    for (const part of ['reported', 'desired']) {
+      expect(() => parseShadowRequest({ state: { [part]: { on: true, [name]: 1 } } })).toThrow(
+        expect.objectContaining({ code: 'SHADOW_INVALID' }),
+      );
+    }
+  },
+);
+
+test('names of settings are of any script', () => {
+  const state = { reported: { 'Vorlauf °C': 1, 温度: 2, '🌡': 3 } };
+  expect(parseShadowRequest({ state })).toEqual({ state });
+});

@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../core/time/index.ts';
+import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
+import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
+import { endOfFrames, payloadOf, readAll } from './support.ts';
+
+/*
+ * A full megabyte of log that is cut off anywhere. Opening reads every segment from its start, so small ones make a million openings bearable; and since no
+ * segment is read otherwise for what lies two before it, those are left out as if they had been trimmed. All bytes take some minutes
+ * (npm run soak:log); usually every so many are tried, another one of them in each frame.
+ */
+const MEGABYTE = 1024 * 1024;
+const SEGMENT_BYTES = 4_096;
+const STRIDE = Number(process.env['LATTICE_CUT_STRIDE'] ?? 211);
+const FRAME_HEADER_BYTES = 20;
+
+const open = (fs: PowerCutFs): Promise<SegmentedLog> =>
+  openLog({ directory: '/log', segmentBytes: SEGMENT_BYTES }, { clock: new VirtualClock(), fs });
+
+it('keeps what lies before the cut, whole, and goes on behind it', { timeout: 1_800_000 }, async () => {
+  const fs = new PowerCutFs();
+  const log = await open(fs);
+  const texts: string[] = [];
+  while (log.bytes < MEGABYTE + 2 * SEGMENT_BYTES) {
+    const payloads = Array.from({ length: 50 }, (_, index) =>
+      payloadOf(texts.length + index, 40 + ((index * 37) % 300)),
+    );
+    await Promise.all(payloads.map((payload) => log.append(payload)));
+    for (const payload of payloads) texts.push(payload.toString());
+  }
+  const mark = Buffer.from(fs.contentOf('/log/end-mark'));
+  await log.close();
+  const paths = fs.pathsLike(SEGMENT_PATH);
+  let bytesLeft = MEGABYTE;
+  let cuts = 0;
+  for (let at = paths.length - 1; bytesLeft > 0; at--) {
+    const [before, path] = [paths[at - 1] as string, paths[at] as string];
+    const content = fs.contentOf(path);
+    const first = Number(path.slice(-24, -4));
+    for (let cut = content.length - (cuts % STRIDE); cut >= 0 && content.length - cut < bytesLeft; cut -= STRIDE) {
+      cuts++;
+      const after = new PowerCutFs();
+      after.setContent(before, fs.contentOf(before));
+      after.setContent(path, content.subarray(0, cut));
+      // It was written when the log was opened, and says nothing of these positions.
+      after.setContent('/log/end-mark', mark);
+      const again = await open(after);
+      const whole = positionBehind(content, cut, first);
+      const found = await readAll(again, SEGMENT_BYTES);
+      const start = again.firstPosition;
+      if (again.nextPosition !== whole || found.size !== whole - start)
+        expect([cut, again.nextPosition]).toEqual([cut, whole]);
+      for (const [position, text] of found) if (text !== texts[position]) expect(text).toBe(texts[position]);
+      expect(again.gaps.length).toBe(0);
+      expect(await again.append(payloadOf(1))).toBe(whole);
+      await again.close();
+    }
+    bytesLeft -= content.length;
+  }
+  expect(cuts).toBeGreaterThanOrEqual(Math.floor(MEGABYTE / STRIDE) - paths.length);
+});
+
+/** The position behind the last frame that is whole, worked out from the lengths alone. */
+function positionBehind(content: Buffer, cut: number, first: number): number {
+  let position = first;
+  const end = Math.min(cut, endOfFrames(content));
+  for (let start = 32; start + FRAME_HEADER_BYTES <= end; position++) {
+    start += FRAME_HEADER_BYTES + content.readUInt32LE(start + 8);
+    if (start > cut) break;
+  }
+  return position;
+}

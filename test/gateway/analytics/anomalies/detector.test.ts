@@ -1,0 +1,90 @@
+import { describe, expect, it } from 'vitest';
+import { type Alert, parseMeshTopic, parseReading } from '../../../../core/protocol/index.ts';
+import { dryRun, parseScenario, type Truth } from '../../../../device-sim/index.ts';
+import { type DeviceAlert, score } from '../../../../device-sim/truth/score.ts';
+import { anomaliesConfigSchema, Detector } from '../../../../gateway/analytics/anomalies/index.ts';
+
+const CONFIG = anomaliesConfigSchema.parse({});
+
+interface Watched {
+  alerts: DeviceAlert[];
+  truths: Truth[];
+  readings: number;
+}
+
+async function watch(scenario: object): Promise<Watched> {
+  const watched: Watched = { alerts: [], truths: [], readings: 0 };
+  const detector = new Detector({
+    ...{ by: 'gateway-1', ...CONFIG },
+    onAlert: (site, device, alert) => watched.alerts.push({ site, device, ...alert }),
+  });
+  const run = dryRun({ ...parseScenario(scenario), seed: 11 }, { onTruth: (truth) => watched.truths.push(truth) });
+  for await (const { topic, payload } of run) {
+    const { site, device } = parseMeshTopic(topic) as { site: string; device: string };
+    const { tsMs, ...reading } = parseReading(Buffer.from(payload), Number.MAX_SAFE_INTEGER);
+    detector.note({ site, device, tsMs: tsMs as number, ...reading });
+    watched.readings++;
+  }
+  return watched;
+}
+
+describe('the anomaly detector', () => {
+  it('finds the labelled events of the recorded motes, and nothing else', async () => {
+    // At speed 500 a reading comes every 10 ms; the recordings that all four have take 4,416 of them.
+    const { alerts, truths, readings } = await watch({
+      stop: { afterS: 44.15 },
+      fleets: [{ kind: 'mote-replay', speed: 500 }],
+    });
+    expect(readings).toBeGreaterThan(17_600);
+    const events = truths.filter((truth) => truth.type === 'fault');
+    const { found, falseAlerts, recallOfTime } = score(events, alerts, 0);
+    expect({ events: events.length, found, falseAlerts }).toEqual({ events: 2, found: 2, falseAlerts: 0 });
+    expect(recallOfTime).toBeGreaterThan(0.9);
+  });
+
+  it('is silent about healthy devices, whatever their interval is', async () => {
+    const fleet = (intervalMs: number) => ({ kind: 'simulated', prefix: `s${intervalMs}`, count: 10, intervalMs });
+    const { alerts, readings } = await watch({
+      stop: { afterReadings: 60_000 },
+      fleets: [fleet(1_000), fleet(10_000), fleet(60_000)],
+    });
+    expect(readings).toBe(60_000);
+    expect(alerts).toEqual([]);
+  });
+
+  const reading = (second: number, temperature: number, device = 'a') => ({
+    ...{ site: 'home', device, tsMs: second * 1_000, seq: undefined, boot: undefined, timeQuality: 'sync' as const },
+    metrics: { temperature, colour: 'red' },
+  });
+
+  it('takes what lasts for how things are now, and leaves out what comes late', () => {
+    const alerts: Alert[] = [];
+    const detector = new Detector({ by: 'g', ...CONFIG, onAlert: (_site, _device, alert) => alerts.push(alert) });
+    for (let second = 0; second < 100; second++) detector.note(reading(second, 20 + (second % 2) / 10));
+    detector.note(reading(50, 90));
+    expect(alerts).toEqual([]);
+    for (let second = 100; second < 600; second++) detector.note(reading(second, 30 + (second % 2) / 10));
+    expect(alerts).toMatchObject([
+      { metric: 'temperature', state: 'open', fromMs: 100_000, value: 30, by: 'g' },
+      { metric: 'temperature', state: 'over', fromMs: 100_000 },
+    ]);
+  });
+
+  it('watches each of several readings that have one stamp, as of a device that tells of its metrics one by one', () => {
+    const alerts: Alert[] = [];
+    const detector = new Detector({ by: 'g', ...CONFIG, onAlert: (_site, _device, alert) => alerts.push(alert) });
+    for (let second = 0; second < 101; second++) {
+      detector.note(reading(second, 20 + (second % 2) / 10));
+      detector.note({ ...reading(second, 0), metrics: { humidity: second < 100 ? 40 + (second % 2) / 10 : 90 } });
+    }
+    expect(alerts).toMatchObject([{ metric: 'humidity', state: 'open', value: 90 }]);
+  });
+
+  it('watches no more devices than it may, and counts the others', () => {
+    const detector = new Detector({ by: 'g', ...CONFIG, devicesMax: 1, onAlert: () => {} });
+    for (const device of ['a', 'b', 'b', 'a']) detector.note(reading(1, 20, device));
+    expect(detector).toMatchObject({ devices: 1, unwatched: 2 });
+    detector.forget(new Set(Array.from({ length: 64 }, (_, shard) => shard)));
+    expect(detector.devices).toBe(0);
+  });
+});

@@ -1,0 +1,66 @@
+import pino from 'pino';
+import { type StampedReading, shardOf } from '../../../../core/protocol/index.ts';
+import type { VirtualClock } from '../../../../core/time/index.ts';
+import { countLeftOver, Gatherer, Statistics } from '../../../../gateway/analytics/statistics/index.ts';
+import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
+import { DocRef } from '../../../../gateway/cluster/crdt/types/index.ts';
+import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
+import { MemoryLog } from '../../../support/memory-log.ts';
+
+/** What counts at one gateway, on a state without a disk: what was flushed stands, and a crash takes the rest. */
+export class CountingGateway {
+  readonly buffer = new MemoryLog();
+  readonly state: State;
+  readonly statistics: Statistics;
+  readonly shared;
+  readonly shards = new Set<number>();
+  gatherer: Gatherer;
+  readonly #clock: VirtualClock;
+
+  constructor(clock: VirtualClock, name: string, site = 'north') {
+    let lastMs = 0;
+    const stampMs = (): number => (lastMs = Math.max(lastMs + 1 / 1_024, clock.wallMs()));
+    const state = new State({ replica: `${site}/${name}~1`, stampMs });
+    this.#clock = clock;
+    this.state = state;
+    this.shared = {
+      ...{ state, isWhole: true },
+      doc: (collection: string, key: string) => new DocRef(state, collection, key),
+    };
+    this.statistics = new Statistics(this.shared);
+    this.gatherer = this.#newGatherer();
+  }
+
+  /** It owns the shards of these readings from now on. */
+  owns(...readings: readonly StampedReading[]): void {
+    for (const { site, device } of readings) this.shards.add(shardOf(site, device));
+  }
+
+  async take(reading: StampedReading, keptMs?: number): Promise<void> {
+    await this.buffer.append(encodeRecord({ type: 'reading', reading }));
+    this.gatherer.note(reading, keptMs);
+  }
+
+  /** As after SIGKILL: what was flushed is there, and what is in the buffer. */
+  async restart(): Promise<void> {
+    this.gatherer = this.#newGatherer();
+    await countLeftOver(this.buffer, this.gatherer);
+  }
+
+  /** All that this state has and the other has not. */
+  tell(other: CountingGateway): void {
+    other.state.join(this.state.since(other.state.vector()));
+  }
+
+  #newGatherer(): Gatherer {
+    return new Gatherer({
+      ...{ clock: this.#clock, shared: this.shared, log: pino({ level: 'silent' }) },
+      owns: (shard) => this.shards.has(shard),
+      position: () => this.buffer.nextPosition,
+    });
+  }
+}
+
+export function readingOf(device: string, tsMs: number, temperature: number, site = 'north'): StampedReading {
+  return { site, device, tsMs, boot: undefined, seq: undefined, timeQuality: 'sync', metrics: { temperature } };
+}

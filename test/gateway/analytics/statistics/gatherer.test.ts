@@ -1,0 +1,237 @@
+import fc from 'fast-check';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
+import { CountingGateway, readingOf } from './gateways.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+/** Longer than others need to tell what they have counted. */
+const SETTLED_MS = 11_000;
+
+let clock: VirtualClock;
+let a: CountingGateway;
+let b: CountingGateway;
+
+beforeEach(() => {
+  clock = new VirtualClock(1_800_000_000_000);
+  a = new CountingGateway(clock, 'a');
+  b = new CountingGateway(clock, 'b');
+});
+
+const nextReading = (device = 'thermo', temperature = 20) => {
+  clock.advance(200);
+  return readingOf(device, clock.wallMs(), temperature);
+};
+
+const ask = (at: CountingGateway, question: string) =>
+  answerQuery(parseQuery(question), { statistics: at.statistics, devices: { newest: () => [] } }, clock.wallMs());
+
+function countAt(gateway: CountingGateway): number {
+  return Number(ask(gateway, 'count(readings) last 24h').rows[0]?.value ?? 0);
+}
+
+function settle(...gateways: CountingGateway[]): void {
+  clock.advance(SETTLED_MS);
+  for (const gateway of gateways) gateway.gatherer.flush();
+}
+
+describe('a gateway that counts', () => {
+  it('goes on from its own cells after it was killed, with what was in its buffer and not told', async () => {
+    a.owns(nextReading());
+    for (let n = 0; n < 10; n++) await a.take(nextReading());
+    a.gatherer.flush();
+    for (let n = 0; n < 5; n++) await a.take(nextReading());
+    await a.restart();
+    for (let n = 0; n < 3; n++) await a.take(nextReading());
+    settle(a);
+    expect(countAt(a)).toBe(18);
+    await a.restart();
+    settle(a);
+    expect(countAt(a)).toBe(18);
+  });
+
+  it('leaves to its stand-by what it had not told when it died, and nothing else', async () => {
+    a.owns(nextReading());
+    const kept = [];
+    for (let n = 0; n < 20; n++) {
+      const reading = nextReading();
+      kept.push({ reading, keptMs: clock.wallMs() });
+      await a.take(reading);
+      if (n === 11) a.gatherer.flush();
+    }
+    a.tell(b);
+    b.owns(nextReading());
+    // Nothing of it was stored, so the stand-by takes all that it kept into its buffer.
+    for (const { reading, keptMs } of kept) await b.take(reading, keptMs);
+    for (let n = 0; n < 4; n++) await b.take(nextReading());
+    settle(b);
+    expect(countAt(b)).toBe(24);
+    // It comes back, with the rest in its buffer, and hears that another has taken over.
+    a.shards.clear();
+    await a.restart();
+    b.tell(a);
+    settle(a);
+    expect(countAt(a)).toBe(24);
+  });
+
+  it('has counted what it took when a shard is handed over, although the next owner takes some of it too', async () => {
+    a.owns(nextReading());
+    const readings = Array.from({ length: 8 }, () => ({ reading: nextReading(), keptMs: clock.wallMs() }));
+    for (const { reading } of readings) await a.take(reading);
+    a.shards.clear();
+    b.owns(nextReading());
+    for (const { reading, keptMs } of readings.slice(5)) await b.take(reading, keptMs);
+    await b.take(nextReading());
+    b.gatherer.flush();
+    a.gatherer.flush();
+    a.tell(b);
+    settle(b);
+    expect(countAt(b)).toBe(9);
+  });
+
+  it.each(['goes on', 'is silent'])(
+    'counts nothing that came while it stood still and another took over, when the device %s',
+    async (then) => {
+      a.owns(nextReading());
+      a.gatherer.start();
+      await a.take(nextReading());
+      // Its timers do not run meanwhile.
+      const missed = Array.from({ length: 15 }, () => ({ reading: nextReading(), keptMs: clock.wallMs() }));
+      b.owns(nextReading());
+      for (const { reading, keptMs } of missed) await b.take(reading, keptMs);
+      if (then === 'goes on') await b.take(nextReading());
+      // It wakes up, and takes what has waited for it before it hears of the new map.
+      for (const { reading } of missed) await a.take(reading);
+      a.shards.clear();
+      settle(b);
+      b.tell(a);
+      settle(a);
+      a.gatherer.stop();
+      expect(countAt(a)).toBe(then === 'goes on' ? 17 : 16);
+    },
+  );
+
+  it('counts what came while it stood still, when nobody took over', async () => {
+    a.owns(nextReading());
+    a.gatherer.start();
+    const waited = Array.from({ length: 15 }, () => nextReading());
+    for (const reading of waited) await a.take(reading);
+    settle(a);
+    a.gatherer.stop();
+    expect(countAt(a)).toBe(15);
+  });
+
+  it('keeps minutes for an hour and ten minutes for a day, and then nothing', async () => {
+    a.owns(nextReading());
+    for (let minute = 0; minute < 200; minute++) {
+      await a.take(nextReading('thermo', minute));
+      a.gatherer.flush();
+      a.gatherer.tidy();
+      clock.advance(MINUTE_MS);
+    }
+    expect(countAt(a)).toBe(200);
+    expect(ask(a, 'max(temperature) last 24h').rows).toEqual([{ value: 199, count: 200 }]);
+    // Of an hour and of ten minutes behind it.
+    const cells = a.state.sizes.entries - a.state.sizes.removals;
+    expect(cells).toBeLessThan(2 * (70 + 15) + 10);
+    clock.advance(25 * HOUR_MS);
+    a.gatherer.tidy();
+    expect(countAt(a)).toBe(0);
+    expect(a.state.sizes.entries - a.state.sizes.removals).toBeLessThan(10);
+  });
+
+  it('leaves no more behind the longer a gateway is away that would have to know of what it takes away', async () => {
+    a.owns(nextReading());
+    const entriesAfter = async (hours: number): Promise<number> => {
+      for (let minute = 0; minute < hours * 60; minute++) {
+        await a.take(nextReading());
+        a.gatherer.flush();
+        a.gatherer.tidy();
+        clock.advance(MINUTE_MS);
+      }
+      return a.state.sizes.entries;
+    };
+    const before = await entriesAfter(4);
+    // Those for tens of minutes still come.
+    expect((await entriesAfter(4)) - before).toBeLessThan(2 * 30);
+    expect(countAt(a)).toBe(480);
+  });
+
+  it('goes on after hours with what it had not put into coarser windows', async () => {
+    a.owns(nextReading());
+    for (let minute = 0; minute < 20; minute++) {
+      await a.take(nextReading());
+      clock.advance(MINUTE_MS);
+    }
+    a.gatherer.flush();
+    clock.advance(108 * MINUTE_MS);
+    for (let minute = 0; minute < 20; minute++) {
+      await a.take(nextReading());
+      clock.advance(MINUTE_MS);
+    }
+    a.gatherer.flush();
+    expect(countAt(a)).toBe(40);
+    a.gatherer.tidy();
+    expect(countAt(a)).toBe(40);
+  });
+
+  it('puts what comes late where it belongs, also when that has aged', async () => {
+    a.owns(nextReading());
+    const lateMs = clock.wallMs();
+    clock.advance(3 * HOUR_MS);
+    await a.take(readingOf('thermo', lateMs, 7));
+    await a.take(nextReading('thermo', 20));
+    a.gatherer.flush();
+    expect(ask(a, 'min(temperature) last 1h').rows).toMatchObject([{ value: 20 }]);
+    expect(ask(a, 'min(temperature) last 4h').rows).toMatchObject([{ value: 7 }]);
+  });
+});
+
+it('comes to the same at every gateway, in whatever order and however often they hear of each other', () => {
+  const step = fc.oneof(
+    fc.record({
+      kind: fc.constant('read' as const),
+      at: fc.nat(2),
+      device: fc.nat(9),
+      value: fc.integer({ min: -50, max: 50 }),
+    }),
+    fc.record({ kind: fc.constant('flush' as const), at: fc.nat(2) }),
+    fc.record({ kind: fc.constant('tell' as const), at: fc.nat(2), to: fc.nat(2) }),
+    fc.record({ kind: fc.constant('wait' as const), minutes: fc.nat(15) }),
+  );
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+      clock = new VirtualClock(1_800_000_000_000);
+      const gateways = ['a', 'b', 'c'].map((name) => new CountingGateway(clock, name));
+      const values: number[] = [];
+      for (const step of steps) {
+        if (step.kind === 'wait') {
+          clock.advance(step.minutes * MINUTE_MS);
+          continue;
+        }
+        const gateway = gateways[step.at] as CountingGateway;
+        if (step.kind === 'read') {
+          const reading = readingOf(`${step.at}-${step.device}`, clock.wallMs(), step.value);
+          gateway.owns(reading);
+          gateway.gatherer.note(reading);
+          values.push(step.value);
+        } else if (step.kind === 'flush') {
+          gateway.gatherer.flush();
+          gateway.gatherer.tidy();
+        } else {
+          gateway.tell(gateways[step.to] as CountingGateway);
+        }
+      }
+      for (const gateway of gateways) gateway.gatherer.flush();
+      for (const from of [...gateways, ...gateways]) for (const to of gateways) if (to !== from) from.tell(to);
+      const questions = ['sum(temperature) last 24h', 'p50(temperature) last 24h', 'distinct(device) last 24h'];
+      const answers = gateways.map((gateway) => questions.map((question) => ask(gateway, question).rows));
+      expect(answers[1]).toEqual(answers[0]);
+      expect(answers[2]).toEqual(answers[0]);
+      expect(answers[0]?.[0]?.[0]?.count ?? 0).toBe(values.length);
+      expect(answers[0]?.[0]?.[0]?.value ?? 0).toBe(values.reduce((sum, value) => sum + value, 0));
+    }),
+    { numRuns: 60 },
+  );
+});

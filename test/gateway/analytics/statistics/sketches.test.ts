@@ -1,0 +1,110 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { Devices, DISTINCT_ERROR, Numbers, RELATIVE_ERROR } from '../../../../gateway/analytics/statistics/index.ts';
+import { VALUE_BYTES_MAX } from '../../../../gateway/cluster/crdt/codec/value-codec.ts';
+
+/** Of sensors: both signs, zeros, many magnitudes; and what no sensor says. */
+const values = fc.array(
+  fc.oneof(
+    fc.double({ min: -100, max: 100, noNaN: true }),
+    fc.integer({ min: -5, max: 5 }),
+    fc.constant(1e9),
+    fc.constant(-1e-5),
+  ),
+  { minLength: 1, maxLength: 200 },
+);
+
+function numbersOf(given: readonly number[]): Numbers {
+  const numbers = new Numbers();
+  for (const value of given) numbers.add(value);
+  return numbers;
+}
+
+function devicesOf(names: Iterable<string>): Devices {
+  const devices = new Devices();
+  for (const name of names) devices.add('north', name);
+  return devices;
+}
+
+function merged<T extends { merge(other: T): void }>(into: T, ...others: T[]): T {
+  for (const other of others) into.merge(other);
+  return into;
+}
+
+describe('the numbers of a metric', () => {
+  it('tell every quantile within the promised error of the exact one', () => {
+    fc.assert(
+      fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (given, part) => {
+        const exact = [...given].sort((one, other) => one - other)[Math.floor(part * (given.length - 1))] as number;
+        const told = numbersOf(given).quantile(part) as number;
+        expect(Math.abs(told - exact)).toBeLessThanOrEqual(RELATIVE_ERROR * Math.abs(exact) * (1 + 1e-9) + 1e-6);
+      }),
+    );
+  });
+
+  it('come to the same in whatever order and groups they are merged', () => {
+    fc.assert(
+      fc.property(values, values, values, (one, other, third) => {
+        const whole = numbersOf([...one, ...other, ...third]);
+        const left = merged(numbersOf(one), numbersOf(other), numbersOf(third));
+        const right = merged(numbersOf(third), merged(numbersOf(other), numbersOf(one)));
+        for (const part of [0, 0.5, 0.95, 1]) {
+          expect([left.quantile(part), right.quantile(part)]).toEqual([whole.quantile(part), whole.quantile(part)]);
+        }
+        for (const { count, min, max, sum } of [left, right]) {
+          expect([count, min, max]).toEqual([whole.count, whole.min, whole.max]);
+          expect(sum).toBeCloseTo(whole.sum, 3);
+        }
+      }),
+    );
+  });
+
+  it('are the same after bytes and back, in few of them', () => {
+    fc.assert(
+      fc.property(values, (given) => {
+        const bytes = numbersOf(given).encode();
+        expect(Numbers.decode(bytes)?.encode()).toEqual(bytes);
+      }),
+    );
+    const aMinute = Array.from({ length: 60_000 }, (_, n) => 18 + 6 * Math.sin(n));
+    expect(numbersOf(aMinute).encode().length).toBeLessThan(600);
+  });
+
+  it('stay bounded, whatever a device says', () => {
+    const magnitudes = Array.from({ length: 40_000 }, (_, n) => 10 ** (n / 1_000 - 20));
+    const numbers = numbersOf([...magnitudes.flatMap((value) => [value, -value]), Number.MAX_VALUE, Number.MAX_VALUE]);
+    for (let doubled = 0; doubled < 10; doubled++) numbers.merge(Numbers.decode(numbers.encode()) as Numbers);
+    expect(numbers.encode().length).toBeLessThan(VALUE_BYTES_MAX);
+    expect([numbers.max, numbers.sum]).toEqual([Number.MAX_VALUE, Number.MAX_VALUE]);
+  });
+});
+
+describe('the devices that were heard', () => {
+  it('are told apart within a few times the promised error, for small numbers and great ones', () => {
+    for (const count of [0, 1, 10, 100, 1_000, 5_000, 12_000, 100_000]) {
+      const told = devicesOf(Array.from({ length: count }, (_, n) => `thermo-${n}`)).distinct();
+      expect(Math.abs(told - count)).toBeLessThanOrEqual(Math.max(1, 3 * DISTINCT_ERROR * count));
+    }
+  });
+
+  it('are no more when they are heard again, or merged in whatever order', () => {
+    const names = fc.array(fc.string({ minLength: 1, maxLength: 8 }), { maxLength: 300 });
+    fc.assert(
+      fc.property(names, names, (one, other) => {
+        const whole = devicesOf(new Set([...one, ...other]));
+        const left = merged(devicesOf(one), devicesOf(other), devicesOf(one));
+        const right = merged(devicesOf(other), devicesOf(one));
+        expect([left.distinct(), right.distinct()]).toEqual([whole.distinct(), whole.distinct()]);
+        expect(right.count).toBe(one.length + other.length);
+        expect(Devices.decode(left.encode())?.encode()).toEqual(left.encode());
+      }),
+    );
+  });
+});
+
+it('takes nothing that is none for a summary', () => {
+  const good = [numbersOf([1, 2, 3]).encode(), devicesOf(['a', 'b']).encode()];
+  for (const bytes of [...good.map((whole) => whole.subarray(0, -1)), new Uint8Array(), 'text', undefined]) {
+    expect([Numbers.decode(bytes), Devices.decode(bytes)]).toEqual([undefined, undefined]);
+  }
+});

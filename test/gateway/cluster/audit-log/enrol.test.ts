@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import {
+  createSigningKey,
+  enrolAuthor,
+  ledgeredTransaction,
+  revokeLedgerAuthor,
+  siteRootKey,
+  verifyLedgerOf,
+} from '../../../../gateway/cluster/audit-log/index.ts';
+import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
+
+const SITE_KEY = 'the key of a site, for tests';
+
+function author(name: string) {
+  return { name, key: createSigningKey() };
+}
+
+test('authors who hold the site key enrol in any order, also twice, and their acts verify by the root of that key alone', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const authors = [author('gateway-1'), author('gateway-2'), author('operator')];
+  await Promise.all([...authors, ...authors].map((one) => enrolAuthor(options, SITE_KEY, one)));
+  for (const one of authors) await ledgeredTransaction({ ...options, author: one }, { act: 'config.set', details: {} });
+  const rootKey = siteRootKey(SITE_KEY).publicKey;
+  const verdict = await verifyLedgerOf(options.group, { rootKey });
+  expect(verdict).toMatchObject({ ok: true });
+  const foreign = await verifyLedgerOf(options.group, { rootKey: siteRootKey('another key').publicKey });
+  expect(foreign).toMatchObject({ ok: false, count: 0 });
+});
+
+test('who holds another site key cannot enrol', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  await enrolAuthor(options, SITE_KEY, author('gateway-1'));
+  await expect(enrolAuthor(options, 'another key', author('stranger'))).rejects.toMatchObject({
+    code: 'LEDGER_INVALID',
+  });
+});
+
+test('nobody takes the place of the root, or takes it away, so that others can always enrol', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const operator = author('operator');
+  await enrolAuthor(options, SITE_KEY, operator);
+  await expect(enrolAuthor(options, SITE_KEY, author('site'))).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
+  const revoked = revokeLedgerAuthor({ ...options, author: operator }, 'site');
+  await expect(revoked).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
+  await enrolAuthor(options, SITE_KEY, author('gateway-9'));
+});
+
+test('who was revoked cannot enrol again with the same key, and can with a new one', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const [stolen, operator] = [author('gateway-1'), author('operator')];
+  for (const one of [stolen, operator]) await enrolAuthor(options, SITE_KEY, one);
+  expect(await revokeLedgerAuthor({ ...options, author: operator }, 'gateway-1')).toMatchObject({ succeeded: true });
+  await expect(enrolAuthor(options, SITE_KEY, stolen)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
+  const late = ledgeredTransaction({ ...options, author: stolen }, { act: 'config.set', details: {} });
+  await expect(late).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
+  const renewed = author('gateway-1');
+  await enrolAuthor(options, SITE_KEY, renewed);
+  await expect(enrolAuthor(options, SITE_KEY, stolen)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
+  await ledgeredTransaction({ ...options, author: renewed }, { act: 'config.set', details: {} });
+  expect(await verifyLedgerOf(options.group, { rootKey: siteRootKey(SITE_KEY).publicKey })).toMatchObject({ ok: true });
+});
+
+test('a key that was revoked signs nothing more, under whatever other name it is known', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const [anna, operator] = [author('anna'), author('operator')];
+  // The account of a data folder was given another name; the key in it stays.
+  const renamed = { name: 'anna-2', key: anna.key };
+  for (const one of [anna, renamed, operator]) await enrolAuthor(options, SITE_KEY, one);
+  expect(await revokeLedgerAuthor({ ...options, author: operator }, 'anna')).toMatchObject({ succeeded: true });
+  const late = ledgeredTransaction({ ...options, author: renamed }, { act: 'config.set', details: {} });
+  await expect(late).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
+  await expect(enrolAuthor(options, SITE_KEY, renamed)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
+});

@@ -1,0 +1,66 @@
+import { pino } from 'pino';
+import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import type { Agreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import { membershipConfigSchema, openMembership } from '../../../../gateway/cluster/membership/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { describeWithPeers } from '../../../support/peers.ts';
+import { startEtcd } from '../coordination/etcd-server.ts';
+import { open, SITE_KEY } from './open.ts';
+
+describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
+  it('have one leader, and another with a greater token once that one stops', async () => {
+    const etcd = await startEtcd();
+    const config = { driver: 'etcd', endpoints: [etcd.url] };
+    const gateways = await Promise.all(['g1', 'g2'].map((name) => open(name, config, ['g1', 'g2'])));
+    const tokens = new Map<string, number | undefined>();
+    for (const [nth, gateway] of gateways.entries()) {
+      gateway.onLeadership((token) => tokens.set(`g${nth + 1}`, token));
+    }
+    const leading = (): string[] => [...tokens].flatMap(([name, token]) => (token === undefined ? [] : [name]));
+    await eventually(() => expect(leading()).toHaveLength(1));
+    const [first = ''] = leading();
+    const token = tokens.get(first) as number;
+    expect(await gateways[1]?.status()).toMatchObject({ driver: 'etcd', leader: first });
+    const [old, other] = (first === 'g1' ? gateways : gateways.toReversed()) as [Agreement, Agreement];
+    await old.stop();
+    await eventually(() => expect(leading()).toEqual([first === 'g1' ? 'g2' : 'g1']));
+    expect(Math.max(...[...tokens.values()].map((each) => each ?? 0))).toBeGreaterThan(token);
+    await other.stop();
+    await etcd.stop();
+  });
+
+  it('find each other by nothing but the address of etcd, and again when one comes back at another port', async () => {
+    const etcd = await startEtcd();
+    const names = ['g1', 'g2'];
+    const start = async (name: string) => {
+      const agreement = await open(name, { driver: 'etcd', endpoints: [etcd.url] }, names);
+      const config = membershipConfigSchema.parse({});
+      const own = { site: 'home', name };
+      const deps = { clock: systemClock, random: seededRandom(name), log: pino({ level: 'silent' }) };
+      return { agreement, membership: await openMembership({ config, own, siteKey: SITE_KEY, agreement, ...deps }) };
+    };
+    const stop = async ({ agreement, membership }: Awaited<ReturnType<typeof start>>): Promise<void> => {
+      await membership.stop();
+      await agreement.stop();
+    };
+    const [first, second] = [await start('g1'), await start('g2')];
+    const sees = async (gateway: typeof first, other: string): Promise<void> => {
+      const { members } = await gateway.agreement.status();
+      expect(members.find(({ name }) => name === other)).toMatchObject({ isUp: true, address: expect.any(String) });
+      const heard = gateway.membership.members().find(({ name }) => name === other);
+      expect(heard).toMatchObject({ state: 'alive', heardAgoMs: expect.any(Number) });
+    };
+    await eventually(() => sees(first, 'g2'));
+    await eventually(() => sees(second, 'g1'));
+    await stop(second);
+    await eventually(() => expect([...first.membership.dead()]).toEqual(['g2']));
+    const again = await start('g2');
+    await eventually(() => sees(first, 'g2'));
+    expect([...first.membership.dead()]).toEqual([]);
+    await stop(again);
+    await stop(first);
+    await etcd.stop();
+  });
+});

@@ -1,0 +1,23 @@
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { type Agreement, agreementSchema, openAgreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+
+export const SITE_KEY = 'the key of a site, for tests';
+
+/** One gateway's part in the agreement of its site, as its configuration says. */
+export function open(
+  name: string,
+  config: object,
+  members: readonly string[],
+  dataDir = mkdtempSync(join(tmpdir(), `lattice-agreement-${name}-`)),
+): Promise<Agreement> {
+  return openAgreement(agreementSchema.parse(config), {
+    ...{ site: 'home', name, siteKey: SITE_KEY, dataDir, members: [...members] },
+    ...{ clock: systemClock, stamps: { clock: systemClock, uncertaintyMs: () => 1 } },
+    ...{ random: seededRandom(`${name} ${process.hrtime.bigint()}`), log: pino({ level: 'silent' }) },
+  });
+}

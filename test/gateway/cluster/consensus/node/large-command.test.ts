@@ -1,0 +1,21 @@
+import { afterEach, expect, test } from 'vitest';
+import { codeOf } from '../../../../../core/errors/index.ts';
+import { eventually } from '../../../../support/eventually.ts';
+import { RaftSite, type SiteMember } from '../../../../support/raft-site.ts';
+
+const MIB = 1024 * 1024;
+
+let site: RaftSite;
+afterEach(() => site?.stop());
+
+test('a command that fits into no message is refused, and the largest one that is taken does not stop what comes behind it', async () => {
+  site = await RaftSite.start(3);
+  const leader = await site.leader();
+  const follower = site.all.find((each) => each !== leader) as SiteMember;
+  for (const { group, coordinator } of [leader, follower]) {
+    expect(await group.propose('too large', Buffer.alloc(8 * MIB), 1_000).catch(codeOf)).toBe('COORDINATION_REJECTED');
+    // It is no request of anybody, so that nobody is answered.
+    group.propose('largest', Buffer.alloc(8 * MIB - 128 * 1024, 'x'), 1_000).catch(() => {});
+    await eventually(() => coordinator.put('a', '1', { timeoutMs: 3_000 }));
+  }
+});

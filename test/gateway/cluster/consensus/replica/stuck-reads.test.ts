@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { Reads } from '../../../../../gateway/cluster/consensus/replica/reads.ts';
+
+test('nothing is left of reads that were refused while nothing could be applied', () => {
+  const reads = new Reads(1, 20, () => {});
+  const refused: string[] = [];
+  let looks = 0;
+  // Whoever compares the index has kept something of the read.
+  const look = (): number => {
+    looks += 1;
+    return 10;
+  };
+  const index = { valueOf: look } as unknown as number;
+  for (const id of ['a', 'b']) reads.addConfirmed({ id, query: undefined, deadlineMs: 5 }, index);
+  reads.addConfirmed({ id: 'c', query: undefined, deadlineMs: 50 }, 10);
+  reads.expire(10, (id) => refused.push(id));
+  expect(refused).toEqual(['a', 'b']);
+  reads.ready(1);
+  expect(looks).toBe(0);
+  expect(reads.ready(10).map(({ id }) => id)).toEqual(['c']);
+});

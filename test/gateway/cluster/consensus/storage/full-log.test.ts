@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest';
+import { codeOf } from '../../../../../core/errors/index.ts';
+import { VirtualClock } from '../../../../../core/time/index.ts';
+import type { LogFile, LogFs } from '../../../../../core/wal/index.ts';
+import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
+import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
+import { DIRECTORY, entryAt, snapshotAt } from './script.ts';
+
+/** Segments that know their size alone: half a GiB would take a while otherwise. */
+function hollow(disk: PowerCutFs): LogFs {
+  const open = async (path: string, mode: 'create' | 'existing'): Promise<LogFile> => {
+    const file = await disk.open(path, mode);
+    if (!SEGMENT_PATH.test(path)) return file;
+    return {
+      ...file,
+      close: async () => {},
+      datasync: async () => {},
+      truncate: async () => {},
+      writev: async () => {},
+    };
+  };
+  return new Proxy(disk, {
+    get: (target, name) => {
+      if (name === 'open') return open;
+      const value = Reflect.get(target, name);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+/** So small that what is left of the log at last has no room for a record without entries. */
+const SIZE = 60;
+
+test('a log that has grown to its bound, since no checkpoint could be written, takes entries again after one', async () => {
+  const storage = await openRaftStorage(DIRECTORY, { clock: new VirtualClock(), fs: hollow(new PowerCutFs()) });
+  const hardState = { term: 1, vote: 0, commit: 1 };
+  await storage.persist({ snapshot: snapshotAt(1, 1), hardState, entries: [] });
+  const batchAt = (index: number, bytes: number) => ({
+    snapshot: undefined,
+    hardState: { ...hardState, commit: index },
+    entries: [entryAt(index, 1, 'x'.repeat(bytes))],
+  });
+  let index = 2;
+  let code: unknown;
+  for (let left = 512 * 1024 ** 2; code === undefined; index += 1) {
+    const bytes = left > 4_300_000 ? 4_000_000 : left > 400_000 ? left - 300_000 : SIZE;
+    left -= bytes + 50;
+    code = await storage.persist(batchAt(index, bytes)).then(() => undefined, codeOf);
+  }
+  expect(code).toBe('LOG_FULL');
+
+  // As the member does it: each is tried again and again.
+  expect(await storage.checkpoint(snapshotAt(index - 2, 1)).catch(codeOf)).toBeUndefined();
+  expect(await storage.persist(batchAt(index - 1, SIZE)).catch(codeOf)).toBeUndefined();
+});

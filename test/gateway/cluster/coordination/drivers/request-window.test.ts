@@ -1,0 +1,83 @@
+import { describe, expect, test } from 'vitest';
+import { codeOf } from '../../../../../core/errors/index.ts';
+import { VirtualClock } from '../../../../../core/time/index.ts';
+import { RequestWindow } from '../../../../../gateway/cluster/coordination/drivers/request-window.ts';
+
+const SIZE_MAX = 4;
+const TIMES = { timeoutMs: 500 };
+
+/** Requests under way, each until it is answered. */
+class Asked {
+  readonly clock = new VirtualClock();
+  readonly window = new RequestWindow(SIZE_MAX, this.clock);
+  readonly underWay = new Map<number, () => void>();
+  leftMs = 0;
+
+  ask(times: { timeoutMs: number; signal?: AbortSignal } = TIMES): Promise<unknown> {
+    return this.window.run(times, (sequence, leftMs) => {
+      this.leftMs = leftMs;
+      return new Promise<void>((resolve) => this.underWay.set(sequence, resolve));
+    });
+  }
+
+  async answer(sequence: number): Promise<void> {
+    this.underWay.get(sequence)?.();
+    this.underWay.delete(sequence);
+    await settled();
+  }
+}
+
+/** Whatever waits for a promise that is resolved has gone on. */
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+describe('the window of requests', () => {
+  test('lets no more through than the state remembers, though all ask in one turn', async () => {
+    const asked = new Asked();
+    const answers = Array.from({ length: 10 }, () => asked.ask());
+    expect([...asked.underWay.keys()]).toEqual([1, 2, 3, 4]);
+    // The oldest holds the others up, not their number.
+    await asked.answer(3);
+    expect([...asked.underWay.keys()]).toEqual([1, 2, 4]);
+    await asked.answer(1);
+    expect([...asked.underWay.keys()]).toEqual([2, 4, 5]);
+    for (let sequence = 2; sequence <= 10; sequence++) await asked.answer(sequence);
+    await Promise.all(answers);
+    expect(asked.underWay.size).toBe(0);
+  });
+
+  test('counts the time that a request has waited', async () => {
+    const asked = new Asked();
+    for (let nth = 0; nth < SIZE_MAX; nth++) void asked.ask({ timeoutMs: 10_000 });
+    void asked.ask();
+    asked.clock.advance(200);
+    await asked.answer(1);
+    expect(asked.leftMs).toBe(300);
+  });
+
+  test('gives no number to one that is given up in the moment in which it would have its turn', async () => {
+    const window = new RequestWindow(1, new VirtualClock());
+    const caller = new AbortController();
+    const untilAborted = (): Promise<void> =>
+      new Promise((resolve) => caller.signal.addEventListener('abort', () => resolve()));
+    const times = { ...TIMES, signal: caller.signal };
+    const asked = [window.run(times, untilAborted), window.run(times, untilAborted)];
+    caller.abort();
+    await Promise.allSettled(asked);
+    expect(await window.run(TIMES, async () => 'asked')).toBe('asked');
+  });
+
+  test('ends the wait with the time of a request, or when it is given up, and takes no number for it', async () => {
+    const asked = new Asked();
+    for (let nth = 0; nth < SIZE_MAX; nth++) void asked.ask({ timeoutMs: 10_000 });
+    const late = asked.ask().catch(codeOf);
+    const caller = new AbortController();
+    const givenUp = asked.ask({ timeoutMs: 10_000, signal: caller.signal }).catch(codeOf);
+    caller.abort();
+    expect(await givenUp).toBe('COORDINATION_UNAVAILABLE');
+    asked.clock.advance(500);
+    expect(await late).toBe('COORDINATION_UNAVAILABLE');
+    void asked.ask();
+    await asked.answer(1);
+    expect([...asked.underWay.keys()]).toEqual([2, 3, 4, 5]);
+  });
+});

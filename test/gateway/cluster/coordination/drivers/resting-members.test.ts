@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { VirtualClock } from '../../../../../core/time/index.ts';
+import { RestingMembers } from '../../../../../gateway/cluster/coordination/drivers/etcd/resting-members.ts';
+
+test('a member of etcd that has failed is left alone while there are others, and asked again when all have', async () => {
+  const clock = new VirtualClock();
+  const resting = new RestingMembers(clock);
+  const [a, b] = [resting.policyOf('a'), resting.policyOf('b')];
+  const ask = (policy: typeof a, fault?: string) =>
+    policy
+      .execute(() => (fault === undefined ? 'answer' : Promise.reject(new Error(fault))))
+      .catch((error: Error) => error.message);
+  const away = '14 UNAVAILABLE: No connection established';
+  expect(await ask(a, away)).toBe(away);
+  expect(await ask(a)).toContain('another member is asked');
+  expect(await ask(b, 'a fault of the request')).toBe('a fault of the request');
+  expect(await ask(b)).toBe('answer');
+  expect(await ask(b, away)).toBe(away);
+  // Both have failed: neither is passed over.
+  expect(await ask(a)).toBe('answer');
+  expect(await ask(b)).toContain('another member is asked');
+  clock.advance(1_000);
+  expect(await ask(b)).toBe('answer');
+});

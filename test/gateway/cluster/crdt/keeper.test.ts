@@ -1,0 +1,28 @@
+import pino from 'pino';
+import { expect, test } from 'vitest';
+import { Keeper } from '../../../../gateway/cluster/crdt/keeper.ts';
+import type { StateStore } from '../../../../gateway/cluster/crdt/storage/index.ts';
+
+test('a new name comes to the disk also when a checkpoint in the old one was under way', async () => {
+  const ends: (() => void)[] = [];
+  const store = {
+    isLogLong: true,
+    get isCheckpointing() {
+      return ends.length % 2 === 1;
+    },
+    checkpoint: () => new Promise<void>((resolve) => ends.push(resolve)),
+  };
+  const keeper = new Keeper({
+    ...{ store: store as unknown as StateStore, log: pino({ level: 'silent' }) },
+    ...{ counters: { persistFailures: 0, checkpoints: 0 }, durable: () => new Map(), flushed: async () => {} },
+  });
+  keeper.checkpointWhenDue();
+  store.isLogLong = false;
+  keeper.renamed();
+  keeper.checkpointWhenDue();
+  expect(ends).toHaveLength(1);
+  ends[0]?.();
+  ends.push(() => {});
+  keeper.checkpointWhenDue();
+  expect(ends).toHaveLength(3);
+});

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { Stability } from '../../../../../gateway/cluster/crdt/sync/stability.ts';
+
+const vector = (counters: Record<string, number>) => new Map(Object.entries(counters));
+
+test('nothing is stable before it is known who has to know, or while one of these has said nothing', () => {
+  const stability = new Stability();
+  expect(stability.stable(vector({ a: 3 }))).toEqual(new Map());
+  stability.require(['b', 'c']);
+  stability.note({ of: 'b', vector: vector({ a: 2 }), at: vector({ a: 2 }) }, vector({ a: 3 }));
+  expect(stability.stable(vector({ a: 3 }))).toEqual(new Map());
+  expect(stability.missing()).toEqual(['c']);
+  stability.note({ of: 'c', vector: vector({ a: 1 }), at: vector({ a: 1 }) }, vector({ a: 3 }));
+  expect(stability.stable(vector({ a: 3 }))).toEqual(vector({ a: 1 }));
+  expect(stability.stable(vector({}))).toEqual(new Map());
+});
+
+test('a report counts only once what the reporter knew is known here: a write made without the removal may still be on its way', () => {
+  const stability = new Stability();
+  stability.require(['b']);
+  // b has heard of removal 1 of a, and has written something before, which is not here yet.
+  stability.note({ of: 'b', vector: vector({ a: 1, b: 1 }), at: vector({ a: 1, b: 1 }) }, vector({ a: 1 }));
+  expect(stability.stable(vector({ a: 1 }))).toEqual(new Map());
+  stability.review(vector({ a: 1, b: 1 }));
+  expect(stability.stable(vector({ a: 1, b: 1 }))).toEqual(vector({ a: 1, b: 1 }));
+});
+
+test('who is no member any more need not know, and counts anew when it is back', () => {
+  const stability = new Stability();
+  stability.require(['b', 'c']);
+  stability.note({ of: 'b', vector: vector({ a: 5 }), at: vector({ a: 5 }) }, vector({ a: 5 }));
+  stability.require(['b']);
+  expect(stability.stable(vector({ a: 5 }))).toEqual(vector({ a: 5 }));
+  stability.require(['b', 'c']);
+  expect(stability.stable(vector({ a: 5 }))).toEqual(new Map());
+});

@@ -1,0 +1,42 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  type Claim,
+  MEMBER_STATES,
+  mergeClaims,
+  precedence,
+} from '../../../../../gateway/cluster/membership/core/index.ts';
+
+const claim = fc.record<Claim>({
+  name: fc.constant('a'),
+  incarnation: fc.nat({ max: 5 }),
+  state: fc.constantFrom(...MEMBER_STATES),
+});
+
+describe('claims about a member', () => {
+  it('merge in any order, any groups and any number of times to the same', () => {
+    fc.assert(
+      fc.property(claim, claim, claim, (a, b, c) => {
+        expect(mergeClaims(a, b)).toEqual(mergeClaims(b, a));
+        expect(mergeClaims(mergeClaims(a, b), c)).toEqual(mergeClaims(a, mergeClaims(b, c)));
+        expect(mergeClaims(a, a)).toEqual(a);
+        expect(mergeClaims(mergeClaims(a, b), b)).toEqual(mergeClaims(a, b));
+      }),
+    );
+  });
+
+  it('have a total order: the incarnation, then the state', () => {
+    const sorted = [
+      { incarnation: 1, state: 'alive' },
+      { incarnation: 1, state: 'suspect' },
+      { incarnation: 1, state: 'dead' },
+      { incarnation: 1, state: 'left' },
+      { incarnation: 2, state: 'alive' },
+    ] as const;
+    for (const [one, first] of sorted.entries()) {
+      for (const [other, second] of sorted.entries()) {
+        expect(Math.sign(precedence(first, second))).toBe(Math.sign(one - other));
+      }
+    }
+  });
+});

@@ -1,0 +1,37 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { expect, it, onTestFinished } from 'vitest';
+import { chunkHash } from '../../../../core/device/artifacts/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import { ChunkFiles } from '../../../../gateway/devices/artifacts/chunk-files.ts';
+import { Keeper } from '../../../../gateway/devices/artifacts/keeper.ts';
+
+const HOUR_MS = 3_600_000;
+
+it('keeps a chunk that somebody asks for while it is about to be let go', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'lattice-keeper-'));
+  onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  const files = await ChunkFiles.open({ directory, bytesMax: 1_000_000 });
+  const [asked, unasked] = [randomBytes(10), randomBytes(10)];
+  for (const bytes of [asked, unasked]) await files.write(chunkHash(bytes), bytes);
+  const clock = new VirtualClock();
+  const keeper: Keeper = new Keeper({
+    ...{ own: 'gateway-1', copies: 2, gateways: () => ['gateway-1'], files, clock, log: pino({ level: 'silent' }) },
+    exchange: { heldBy: async () => new Set() },
+    fetch: async () => undefined,
+    catalogue: {
+      list: async ({ isFresh = false } = {}) => {
+        // An upload begins while the others are asked: it is told that the chunk is here.
+        if (isFresh) keeper.noteAsked([chunkHash(asked)]);
+        return [];
+      },
+    },
+  });
+  await keeper.look();
+  clock.advance(HOUR_MS);
+  await keeper.look();
+  expect(files.names()).toEqual([chunkHash(asked)]);
+});

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { eventually } from '../../../support/eventually.ts';
+import { UpdatingSite } from './updating-site.ts';
+
+/** How long a new release of these devices has to do well. */
+const GATE = { stayMs: 500, withinMs: 30_000 };
+
+it('brings a release to 200 devices in waves, although the leader is lost, and halts the next one at the canary', async () => {
+  const site = await UpdatingSite.start();
+  await site.fleet(200, { ...GATE, faults: [{ version: 2, kind: 'crash' }] });
+  await site.put(1);
+  const { id } = await site.begin({ waves: [{ count: 2 }, { share: 0.25 }] });
+  await eventually(async () => expect((await site.rollout(id)).wave).toBeGreaterThanOrEqual(2), undefined, 250);
+  await site.stop(await site.leader());
+  const done = await site.ended(id);
+  expect(done).toMatchObject({ phase: 'done', failures: [] });
+  expect(done.waves.map(({ devices, updated }) => [devices, updated])).toEqual([
+    [2, 2],
+    [48, 48],
+    [150, 150],
+  ]);
+
+  await site.put(2);
+  const next = await site.begin({ waves: [{ count: 2 }] });
+  const { phase, waves, reason, failures } = await site.ended(next.id);
+  expect(phase).toBe('halted');
+  expect(waves[1]).toMatchObject({ devices: 198, updated: 0, failed: 0 });
+  expect(reason).toContain('devices failed');
+  expect(failures[0]?.reason).toContain('UPDATE_UNHEALTHY It was started 3 times and never was well.');
+}, 300_000);

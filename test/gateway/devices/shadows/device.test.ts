@@ -1,0 +1,76 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import mqtt from 'mqtt';
+import { pino } from 'pino';
+import { expect, test } from 'vitest';
+import { basicAuthHeader, hashPassword } from '../../../../core/auth/index.ts';
+import { systemRandom } from '../../../../core/random/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { gatewayConfigSchema } from '../../../../gateway/config.ts';
+import { startGateway } from '../../../../gateway/gateway.ts';
+import { cleanup, credentials, SITE, SITE_KEY, startBroker } from '../../../broker/support/harness.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { freePorts } from '../../../support/free-port.ts';
+
+const OPERATOR = { username: 'ann', password: 'right' };
+
+/** A gateway that is alone in its group, at that broker. Gives the address of its API. */
+async function gatewayAt(brokerPort: number): Promise<string> {
+  const dataDir = await mkdtemp(join(tmpdir(), 'lattice-shadow-'));
+  cleanup(() => rm(dataDir, { recursive: true, force: true }));
+  const [port, dead] = (await freePorts(2)) as [number, number];
+  const accounts = [
+    { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' },
+  ];
+  const config = gatewayConfigSchema.parse({
+    ...{ id: 'gateway-1', site: SITE, members: ['gateway-1'], dataDir, accounts, siteKey: SITE_KEY },
+    http: { port: 0 },
+    broker: { url: `mqtt://127.0.0.1:${brokerPort}` },
+    store: { url: `http://127.0.0.1:${dead}`, database: 'none' },
+    agreement: {
+      driver: 'raft',
+      listen: { port },
+      members: [{ name: 'gateway-1', address: `127.0.0.1:${port}` }],
+    },
+  });
+  const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };
+  const gateway = await startGateway(config, deps);
+  cleanup(() => gateway.stop());
+  return gateway.detail['http'] as string;
+}
+
+test('a device at a real broker hears its delta from a real gateway, and its report stands in the API', async () => {
+  const { port } = await startBroker();
+  const url = `${await gatewayAt(port)}/devices/${SITE}/lamp/shadow`;
+  const headers = {
+    authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password),
+    'content-type': 'application/json',
+  };
+  const read = async () => (await fetch(url, { headers })).json();
+  const account = credentials('device', 'lamp');
+  const device = await mqtt.connectAsync(`mqtt://127.0.0.1:${port}`, { ...account, reconnectPeriod: 0 });
+  cleanup(() => device.endAsync(true));
+  const own = `mesh/v1/${SITE}/lamp`;
+  const heard = new Map<string, unknown>();
+  device.on('message', (topic, payload) => heard.set(topic.slice(own.length + 1), JSON.parse(payload.toString())));
+  await device.subscribeAsync(`${own}/shadow/#`, { qos: 1 });
+
+  const body = JSON.stringify({ state: { desired: { on: true, level: 3 } } });
+  await eventually(async () => expect((await fetch(url, { method: 'POST', headers, body })).status).toBe(200));
+  await eventually(() =>
+    expect(heard.get('shadow/update/delta')).toMatchObject({ version: 1, state: { on: true, level: 3 } }),
+  );
+  await device.publishAsync(`${own}/shadow/update`, '{"state":{"reported":{"on":true,"level":2}}}', { qos: 1 });
+  await eventually(() => expect(heard.get('shadow/update/delta')).toMatchObject({ state: { level: 3 } }));
+  await eventually(() =>
+    expect(heard.get('shadow/update/accepted')).toMatchObject({ state: { reported: { on: true, level: 2 } } }),
+  );
+  expect(await read()).toMatchObject({ state: { reported: { on: true, level: 2 }, delta: { level: 3 } } });
+
+  // What is desired of it is not for a device to say.
+  const closed = new Promise<void>((resolve) => device.once('close', () => resolve()));
+  device.publish(`${own}/shadow/set`, '{"state":{"desired":{"level":2}}}', { qos: 0 });
+  await closed;
+  expect(await read()).toMatchObject({ version: 1, state: { desired: { level: 3 } } });
+});

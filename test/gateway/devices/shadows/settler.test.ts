@@ -1,0 +1,48 @@
+import { once } from 'node:events';
+import { setImmediate as turn } from 'node:timers/promises';
+import { pino } from 'pino';
+import { expect, test } from 'vitest';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import { createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
+import { DocRef } from '../../../../gateway/cluster/crdt/index.ts';
+import { type Change, succession } from '../../../../gateway/devices/desired-config/index.ts';
+import { ShadowRecords } from '../../../../gateway/devices/shadows/records.ts';
+import { Settler } from '../../../../gateway/devices/shadows/settler.ts';
+import { replicaNamed } from '../../cluster/crdt/replicas.ts';
+
+test('what waits is agreed on once a change over several sites that held the device was given up', async () => {
+  const state = replicaNamed('a');
+  const shared = { state, isWhole: true, doc: (collection: string, key: string) => new DocRef(state, collection, key) };
+  const records = new ShadowRecords(shared);
+  records.wait('home/lamp', 'on', { value: true, base: 0, by: 'ann' });
+  const clock = new VirtualClock();
+  let isHeld = true;
+  const settler = new Settler({
+    ...{ site: 'home', shared, records, clock, log: pino({ level: 'silent' }) },
+    author: { name: 'root', key: createSigningKey() },
+    fleet: {
+      async change(_author: unknown, [{ settings }]: [Change]) {
+        if (isHeld) throw new LatticeError('TRANSACTION_IN_DOUBT', 'It is being decided.');
+        return [succession(undefined, typeof settings === 'function' ? settings(undefined) : settings, { nowMs: 1 })];
+      },
+      async *watchDesired(signal: AbortSignal) {
+        yield* [];
+        await once(signal, 'abort');
+      },
+    } as never,
+    onLeadership: (listener) => {
+      listener(1);
+      return () => {};
+    },
+  });
+  settler.start();
+  for (const held of [true, true, false, false]) {
+    isHeld = held;
+    clock.advance(500);
+    await turn();
+  }
+  expect(records.agreed('home/lamp')).toMatchObject({ version: 1, settings: { on: true } });
+  expect(records.waiting('home/lamp').size).toBe(0);
+  await settler.stop();
+});

@@ -1,0 +1,105 @@
+import { pino } from 'pino';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { type Span, systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
+import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
+import { keepMsOf, retentionConfigSchema, rollupJob } from '../../../../gateway/jobs/rollups/index.ts';
+import type { Job } from '../../../../gateway/jobs/scheduler/index.ts';
+import { asFencedStore, createStore, type FencedStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
+import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
+import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+
+export const MINUTE = 60_000;
+export const HOUR = 60 * MINUTE;
+const SCOPE = 'home/leader';
+type Fields = Record<string, number>;
+
+/** A real embedded store, the agreement of a site in memory, and an account of what was measured. */
+export class RollupBench {
+  readonly clock = new VirtualClock(Math.floor(Date.now() / HOUR) * HOUR);
+  readonly coordinator: MemoryCoordinator;
+  readonly store: FencedStore;
+  readonly #memory = new MemoryStore(this.clock);
+  readonly #stopServer: () => Promise<void>;
+  readonly #measured = new Map<string, { device: string; atMs: number; metrics: Fields }>();
+
+  private constructor(url: string, stopServer: () => Promise<void>) {
+    this.coordinator = new MemoryCoordinator(this.#memory);
+    const target = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
+    this.store = asFencedStore(createStore(target, { clock: systemClock }))!;
+    this.#stopServer = stopServer;
+  }
+
+  static async start(): Promise<RollupBench> {
+    const server = await startEmbedded();
+    return new RollupBench(server.url, () => server.stop());
+  }
+
+  async stop(): Promise<void> {
+    this.#memory.stop();
+    await this.store.close();
+    await this.#stopServer();
+  }
+
+  /** Stores readings as a gateway does, and tells of their minutes unless it is not to. */
+  async measure(readings: [device: string, atMs: number, metrics: Fields][], { isTold = true } = {}): Promise<void> {
+    const points = readings.map(([device, atMs, metrics]): Point => {
+      this.#measured.set(`${device}/${atMs}`, { device, atMs, metrics });
+      const fields = { ...metrics, seq: 7n, tq: 'sync', mode_text: 'eco' };
+      return { measurement: 'reading', tags: { site: 'home', device }, fields, timeNs: BigInt(atMs) * 1_000_000n };
+    });
+    const { rejected } = await this.store.write(points);
+    if (rejected.length > 0) throw new Error(rejected[0]!.reason);
+    const spans = readings.map(([, atMs]): Span => {
+      const startMs = Math.floor(atMs / MINUTE) * MINUTE;
+      return [startMs, startMs + MINUTE];
+    });
+    if (isTold) await addTouched(this.coordinator, 'gateway-1', spans, {});
+  }
+
+  job(store: Pick<FencedStore, 'query' | 'writeFenced'> = this.store): Job {
+    const { coordinator, clock } = this;
+    const keepMs = keepMsOf(retentionConfigSchema.parse({}));
+    return rollupJob({ schedule: '* * * * *', store, database: 'lattice', coordinator, clock, keepMs });
+  }
+
+  /** One run by the leader of that term. */
+  async run(token: number, job = this.job(), signal = new AbortController().signal): Promise<string | undefined> {
+    const fence = { scope: SCOPE, token };
+    await claimFence(this.coordinator, fence);
+    return job.run({ fence, signal, log: pino({ level: 'silent' }), isAskedFor: false });
+  }
+
+  /** What the store has of a level: by device and time, the fields. */
+  async stored(level: '1m' | '1h'): Promise<Map<string, Fields>> {
+    const series = await this.store.query(`SELECT * FROM "${level}"."reading" GROUP BY "device"`);
+    return new Map(
+      series.flatMap(({ tags, columns, values }) =>
+        values.map(([time, ...cells]) => {
+          const known = cells.flatMap((cell, index) => (typeof cell === 'number' ? [[columns[index + 1], cell]] : []));
+          return [`${tags?.['device']}/${time}`, Object.fromEntries(known) as Fields] as const;
+        }),
+      ),
+    );
+  }
+
+  /** What it should have, from every reading that was measured before a time. */
+  expected(bucketMs: number, beforeMs = Number.POSITIVE_INFINITY): Map<string, Fields> {
+    const buckets = new Map<string, Fields>();
+    for (const { device, atMs, metrics } of [...this.#measured.values()].sort((a, b) => a.atMs - b.atMs)) {
+      const startMs = Math.floor(atMs / bucketMs) * bucketMs;
+      if (startMs + bucketMs > beforeMs) continue;
+      const key = `${device}/${startMs}`;
+      const bucket = buckets.get(key) ?? {};
+      buckets.set(key, bucket);
+      for (const [metric, value] of Object.entries(metrics)) {
+        bucket[`${metric}_sum`] = (bucket[`${metric}_sum`] ?? 0) + value;
+        bucket[`${metric}_count`] = (bucket[`${metric}_count`] ?? 0) + 1;
+        bucket[`${metric}_min`] = Math.min(bucket[`${metric}_min`] ?? value, value);
+        bucket[`${metric}_max`] = Math.max(bucket[`${metric}_max`] ?? value, value);
+        bucket[`${metric}_last`] = value;
+      }
+    }
+    return buckets;
+  }
+}

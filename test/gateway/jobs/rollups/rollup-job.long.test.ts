@@ -1,0 +1,179 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { addTouched, readPending } from '../../../../gateway/jobs/rollups/book.ts';
+import { retentionJob } from '../../../../gateway/jobs/rollups/index.ts';
+import { HOUR, MINUTE, RollupBench } from './rollup-bench.ts';
+
+let bench: RollupBench;
+let now: number;
+beforeEach(async () => {
+  bench = await RollupBench.start();
+  now = bench.clock.wallMs();
+});
+afterEach(() => bench.stop());
+
+/** Readings of two devices, ten seconds apart unless it says otherwise; quarters, whose sums are exact in any order. */
+function course(fromMs: number, toMs: number, everyMs = 10_000): [string, number, Record<string, number>][] {
+  const readings: [string, number, Record<string, number>][] = [];
+  for (let atMs = fromMs; atMs < toMs; atMs += everyMs) {
+    const step = atMs / 10_000;
+    readings.push(['pump', atMs, { temperature: (step % 97) / 4, power_max: step % 13 }]);
+    if (step % 5 !== 0) readings.push(['fan', atMs + 3, { temperature: 2 - (step % 31) / 4 }]);
+  }
+  return readings;
+}
+
+/** The levels are as the readings are, as far as buckets have ended. */
+async function expectWhole(): Promise<void> {
+  const nowMs = bench.clock.wallMs();
+  expect(await bench.stored('1m')).toEqual(bench.expected(MINUTE, nowMs));
+  expect(await bench.stored('1h')).toEqual(bench.expected(HOUR, nowMs));
+}
+
+describe('rollups', () => {
+  it('begin with all that the store has, leave out what has not ended, and go on with what comes', async () => {
+    await bench.measure(course(now - 2 * HOUR, now + 4.5 * MINUTE), { isTold: false });
+    bench.clock.advance(4.5 * MINUTE);
+    await bench.run(1);
+    expect((await bench.stored('1m')).size).toBe(2 * 124);
+    await expectWhole();
+    await bench.measure(course(now + 4.5 * MINUTE, now + 6 * MINUTE));
+    bench.clock.advance(1.5 * MINUTE);
+    expect(await bench.run(1)).toBe('4 points of a minute, 0 of an hour');
+    await expectWhole();
+    expect(await bench.run(1)).toBe('0 points of a minute, 0 of an hour');
+  });
+
+  it('leave nothing out when they begin with a clock that is behind', async () => {
+    await bench.measure(course(now - HOUR, now + 2 * HOUR), { isTold: false });
+    await bench.run(1);
+    bench.clock.advance(2 * HOUR + 3 * MINUTE);
+    await bench.run(1);
+    await expectWhole();
+    expect((await bench.stored('1m')).size).toBe(2 * 180);
+  });
+
+  it('compute the minute and the hour of a late reading again, and no other', async () => {
+    await bench.measure(course(now - 3 * HOUR, now));
+    bench.clock.advance(3 * MINUTE);
+    await bench.run(1);
+    await bench.measure([['pump', now - 2.5 * HOUR + 1, { temperature: 1_000 }]]);
+    expect(await bench.run(1)).toBe('2 points of a minute, 2 of an hour');
+    await expectWhole();
+    const hour = (await bench.stored('1h')).get(`pump/${now - 3 * HOUR}`);
+    expect(hour).toMatchObject({ temperature_max: 1_000, temperature_count: 361, power_max_count: 360 });
+  });
+
+  it('catch up after a day without a leader', async () => {
+    await bench.measure(course(now - MINUTE, now));
+    await bench.run(1);
+    for (let hour = 0; hour < 24; hour += 6) {
+      await bench.measure(course(now + hour * HOUR, now + (hour + 6) * HOUR, 290_000));
+    }
+    bench.clock.advance(24 * HOUR + 3 * MINUTE);
+    await bench.run(2);
+    expect((await bench.stored('1h')).size).toBe(2 * 25);
+    await expectWhole();
+    expect(await readPending(bench.coordinator, {})).toEqual({ '1m': [], '1h': [] });
+  });
+
+  it('are computed in smaller steps where the store cannot answer for long ones', async () => {
+    await bench.measure(course(now - 2 * HOUR, now - HOUR));
+    await bench.measure(course(now - 5 * MINUTE, now));
+    bench.clock.advance(3 * MINUTE);
+    let refused = 0;
+    const job = bench.job({
+      async query(statement, signal) {
+        const [, from, to] = /time >= (\d+)ms AND time < (\d+)ms GROUP BY time\(1m/.exec(statement) ?? [];
+        if (Number(to) - Number(from) <= 8 * MINUTE || from === undefined) return bench.store.query(statement, signal);
+        refused++;
+        throw new LatticeError('QUERY_LIMIT', 'too long');
+      },
+      writeFenced: (...write) => bench.store.writeFenced(...write),
+    });
+    await bench.run(1, job);
+    expect(refused).toBeGreaterThan(0);
+    await expectWhole();
+  });
+
+  it('lose and double nothing when the lead changes after any write of a run', async () => {
+    await bench.measure(course(now - 3 * HOUR, now));
+    bench.clock.advance(3 * MINUTE);
+    let runs = 0;
+    for (let isOver = false; !isOver; ) {
+      const lead = new AbortController();
+      const { store } = bench;
+      const job = bench.job({
+        query: (statement, signal) => store.query(statement, signal),
+        // The store has it, and the leader does not come to say so.
+        writeFenced: (...write) => store.writeFenced(...write).finally(() => ++runs <= 6 && lead.abort()),
+      });
+      isOver = await bench.run(runs + 1, job, lead.signal).then(
+        () => true,
+        () => false,
+      );
+    }
+    expect(runs).toBeGreaterThan(6);
+    await expectWhole();
+  });
+
+  it('of an old leader, late by a pause, do not take the place of newer ones', async () => {
+    await bench.measure(course(now - 2 * MINUTE, now));
+    bench.clock.advance(3 * MINUTE);
+    const [reached, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const { store } = bench;
+    const old = bench.run(
+      1,
+      bench.job({
+        query: (statement, signal) => store.query(statement, signal),
+        async writeFenced(...write) {
+          reached.resolve();
+          await goOn.promise;
+          return store.writeFenced(...write);
+        },
+      }),
+    );
+    await reached.promise;
+    await bench.measure([['pump', now - 1, { temperature: 500 }]]);
+    await bench.run(2);
+    goOn.resolve();
+    await expect(old).rejects.toMatchObject({ code: 'FENCED' });
+    await expectWhole();
+  });
+
+  it('are left as they are when the store has let go of the readings', async () => {
+    await bench.measure(course(now - 5 * HOUR, now));
+    bench.clock.advance(3 * MINUTE);
+    await bench.run(1);
+    const before = await bench.stored('1m');
+    const lateMs = now - 4 * HOUR;
+    // It would show if the minute were computed again.
+    await bench.measure([['pump', lateMs + 1, { temperature: 1_000 }]], { isTold: false });
+    await bench.store.query('ALTER RETENTION POLICY "autogen" ON "lattice" DURATION 2h');
+    await addTouched(bench.coordinator, 'gateway-1', [[lateMs, lateMs + MINUTE]], {});
+    expect(await bench.run(2)).toBe('0 points of a minute, 0 of an hour');
+    expect(await bench.stored('1m')).toEqual(before);
+  });
+});
+
+describe('retention', () => {
+  it('shortens the time of readings once they are rolled up, and not before', async () => {
+    const { store, coordinator, clock } = bench;
+    const job = retentionJob({
+      ...{ schedule: '30 * * * *', store, database: 'lattice', coordinator, clock },
+      ...{ readingsDays: 30, isRolledUp: true },
+    });
+    const shown = async () => {
+      const [policies] = await store.query('SHOW RETENTION POLICIES ON "lattice"');
+      return Object.fromEntries(policies!.values.map(([name, duration]) => [name, duration]));
+    };
+    await bench.measure(course(now - 40 * 24 * HOUR, now - 40 * 24 * HOUR + MINUTE), { isTold: false });
+    expect(await bench.run(1, job)).toBe('older readings wait to be rolled up');
+    expect(await shown()).toEqual({ autogen: '0s' });
+    await bench.run(1);
+    expect(await bench.run(1, job)).toBe('readings are kept for 30 days from now on');
+    expect(await shown()).toEqual({ autogen: '720h0m0s', '1m': '17520h0m0s', '1h': '0s' });
+    expect(await bench.run(1, job)).toBe('readings are kept for 30 days');
+    expect((await bench.stored('1m')).size).toBe(2);
+  });
+});

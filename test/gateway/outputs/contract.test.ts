@@ -1,0 +1,46 @@
+import { systemClock } from '../../../core/time/index.ts';
+import { createStore, type StoreConfig, storeTargetSchema } from '../../../gateway/outputs/index.ts';
+import { type StoreUnderTest, timeSeriesStoreContract } from '../../contract/time-series-store.ts';
+import { startGroup } from '../../store/group/stores.ts';
+import { ask, PASSWORD, startEmbedded, startInfluxd, type TestServer, USERNAME } from '../../store/servers.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+
+async function startOneOfThree(): Promise<TestServer> {
+  const group = await startGroup(3);
+  return { url: group.urls[0] as string, stop: () => group.stop() };
+}
+
+function storeOn(
+  driver: StoreConfig['driver'],
+  start: () => Promise<TestServer>,
+  more: Pick<StoreUnderTest, 'needsShardFirst'> = {},
+): () => Promise<StoreUnderTest> {
+  return async () => {
+    const server = await start();
+    return {
+      config: storeTargetSchema.parse({ driver, url: server.url, username: USERNAME, password: PASSWORD }),
+      open: (config) => createStore(config, { clock: systemClock }),
+      askExact: async (q, db) => (await ask(server.url, { q, db, epoch: 'ns' })).text,
+      stop: () => server.stop(),
+      ...more,
+    };
+  };
+}
+
+timeSeriesStoreContract('embedded driver, embedded store', storeOn('embedded', startEmbedded));
+timeSeriesStoreContract('influx driver, embedded store', storeOn('influx', startEmbedded));
+timeSeriesStoreContract(
+  'embedded driver, one of three stores that share the data',
+  storeOn('embedded', startOneOfThree),
+);
+
+/*
+ * influxd 1.6.7 makes the memory of a new shard with its first write (tsdb/engine/tsm1/cache.go, init). One that comes beside it, before that is done,
+ * is answered with 204 and goes nowhere but into the log: no query finds it until influxd is started again.
+ */
+const INFLUXD = { needsShardFirst: true };
+
+describeWithPeers('with influxd', ['influxd'], () => {
+  timeSeriesStoreContract('embedded driver, influxd', storeOn('embedded', startInfluxd, INFLUXD));
+  timeSeriesStoreContract('influx driver, influxd', storeOn('influx', startInfluxd, INFLUXD));
+});

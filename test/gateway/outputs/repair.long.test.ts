@@ -1,0 +1,116 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../core/random/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import {
+  type RepairCounts,
+  type RepairSide,
+  repair,
+  repairSide,
+  storeTargetSchema,
+} from '../../../gateway/outputs/index.ts';
+import {
+  ask,
+  PASSWORD,
+  sendLines,
+  startEmbedded,
+  startInfluxd,
+  type TestServer,
+  USERNAME,
+} from '../../store/servers.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+
+const DAY_S = 86_400;
+/** More than are compared at once. */
+const DAYS = 9;
+const START_S = Math.floor(Date.now() / 1_000 / DAY_S) * DAY_S - DAYS * DAY_S;
+const END_MS = (START_S + DAYS * DAY_S) * 1_000;
+
+/** Ten devices with a reading a quarter of an hour on the first, the fifth and the ninth day, with every type of field and numbers of 63 bits. */
+function linesOf(seed: string): string[] {
+  const random = seededRandom(seed);
+  const lines: string[] = [];
+  for (let second = START_S; second < START_S + DAYS * DAY_S; second += 900) {
+    if (Math.floor((second - START_S) / DAY_S) % 4 !== 0) continue;
+    for (let device = 0; device < 10; device++) {
+      const fields = [`t=${(random.next() * 40).toFixed(3)}`, `n=${9_007_199_254_740_993n + BigInt(second)}i`];
+      if (random.below(4) === 0) fields.push(`s="it's ${random.below(9)}"`, `b=${random.below(2) === 0}`);
+      lines.push(
+        `reading,device=d\\ ${device},site=home ${fields.join(',')} ${second}${String(device).padStart(9, '0')}`,
+      );
+    }
+  }
+  return lines;
+}
+
+const everything = async ({ url }: TestServer): Promise<string> =>
+  (await ask(url, { q: 'SELECT * FROM reading GROUP BY *; SHOW FIELD KEYS', db: 'lattice', epoch: 'ns' })).text;
+
+function suite(name: string, start: () => Promise<TestServer>): void {
+  describe(`repair, ${name}`, () => {
+    let from: TestServer;
+    let to: TestServer;
+    let sides: RepairSide[];
+    const lines = linesOf('1');
+
+    beforeEach(async () => {
+      [from, to] = await Promise.all([startEmbedded(), start()]);
+      await ask(from.url, { q: 'CREATE RETENTION POLICY "1m" ON lattice DURATION 10000h REPLICATION 1' });
+      sides = [from, to].map(({ url }) => {
+        const config = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
+        return repairSide(config, { clock: systemClock }) as RepairSide;
+      });
+      expect((await sendLines(from.url, 'lattice', lines.join('\n'))).status).toBe(204);
+    });
+    afterEach(async () => {
+      await Promise.all(sides.map((side) => side.close()));
+      await Promise.all([from.stop(), to.stop()]);
+    });
+
+    const run = (changes: object = {}): Promise<RepairCounts> =>
+      repair(sides[0] as RepairSide, sides[1] as RepairSide, {
+        ...{ clock: systemClock, signal: new AbortController().signal, fence: { scope: 'test', token: 1 } },
+        ...{ span: [0, END_MS] as const, ...changes },
+      });
+
+    it('fills a store that has nothing, and then finds nothing to do', async () => {
+      const told: number[] = [];
+      const counts = await run({ onProgress: ({ copied }: RepairCounts) => told.push(copied) });
+      expect(counts).toMatchObject({ copied: lines.length, refused: 0 });
+      expect(told.at(-1)).toBe(lines.length);
+      expect(await everything(to)).toBe(await everything(from));
+      expect(await run()).toMatchObject({ differed: 0, copied: 0 });
+    });
+
+    it('copies the hours that differ and no others', async () => {
+      const isGone = (at: number): boolean => at === 17 || (at >= 1_000 && at < 1_003);
+      await ask(to.url, { q: 'CREATE DATABASE lattice' });
+      await sendLines(to.url, 'lattice', lines.filter((_, at) => !isGone(at)).join('\n'));
+      // A value that was written anew while the other was away.
+      const line = lines[2_000] as string;
+      const again = `${line.slice(0, line.indexOf(' t='))} t=99.5${line.slice(line.lastIndexOf(' '))}`;
+      await sendLines(from.url, 'lattice', again);
+      const counts = await run();
+      // Four readings of each device in an hour.
+      expect(counts).toMatchObject({ differed: 5, copied: 20 });
+      expect(await everything(to)).toBe(await everything(from));
+    });
+
+    it('copies numbers that are large and no whole ones by their type', async () => {
+      const line = `reading,device=large,site=home ns=1763800000000000017,t=-1e17 ${START_S}000000000`;
+      expect((await sendLines(from.url, 'lattice', line)).status).toBe(204);
+      const isWanted = (device: string): boolean => device === 'large';
+      expect(await run({ isWanted })).toMatchObject({ copied: 1, refused: 0 });
+      const { text } = await ask(to.url, { q: "SELECT ns, t FROM reading WHERE device = 'large'", db: 'lattice' });
+      expect(text).toContain('1763800000000000000,-100000000000000000');
+    });
+
+    it('leaves alone what the other is not to have', async () => {
+      await run({ isWanted: (device: string) => device === 'd 3' });
+      const { text } = await ask(to.url, { q: 'SHOW SERIES', db: 'lattice' });
+      expect(JSON.parse(text).results[0].series[0].values).toEqual([['reading,device=d\\ 3,site=home']]);
+    });
+  });
+}
+
+suite('from an embedded store to another', startEmbedded);
+describeWithPeers('with influxd', ['influxd'], () => suite('from an embedded store to influxd', startInfluxd));

@@ -1,0 +1,148 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { BootLedger } from '../../../../gateway/pipeline/accounting/boot-ledger.ts';
+
+describe('BootLedger', () => {
+  it('stays bounded when a device skips numbers, and its counts stay right', () => {
+    const ledger = new BootLedger();
+    for (let seq = 2; seq <= 2_000; seq += 2) expect(ledger.take(seq)).toBe(true);
+    expect(ledger.snapshot('b').taken.length).toBeLessThanOrEqual(64);
+    expect(ledger.count()).toMatchObject({ sent: 2_000, taken: 1_000, dropped: 0, missing: 1_000 });
+  });
+
+  it('does not call a number taken that is too old to tell', () => {
+    const ledger = new BootLedger();
+    for (let seq = 2; seq <= 2_000; seq += 2) ledger.take(seq);
+    expect(ledger.has(3)).toBe(false);
+    expect(ledger.take(3)).toBe(false);
+    expect(ledger.count().taken).toBe(1_000);
+  });
+
+  it('does not count a jump of a million numbers as readings lost', () => {
+    const ledger = new BootLedger();
+    for (const seq of [1, 2, 4, 900_000_000_000, 900_000_000_001]) expect(ledger.take(seq)).toBe(true);
+    expect(ledger.count()).toMatchObject({ sent: 6, taken: 5, dropped: 0, missing: 1 });
+    expect(ledger.has(900_000_000_001)).toBe(true);
+  });
+
+  it('counts what was dropped once, however many gaps there are and however often one is declared', () => {
+    const [ledger, other] = [new BootLedger(), new BootLedger()];
+    for (let seq = 1; seq <= 400; seq++) {
+      if (seq % 4 !== 0) ledger.take(seq);
+      else {
+        ledger.declareDropped(seq, seq);
+        // A stand-by tells what it was told before.
+        ledger.merge(other.fates('b'));
+        other.merge(ledger.fates('b'));
+      }
+    }
+    expect(ledger.count()).toMatchObject({ sent: 400, taken: 300, dropped: 100, missing: 0 });
+  });
+
+  it('keeps the account, none of it below nought, whatever comes, and whatever another gateway tells', () => {
+    const seq = fc.integer({ min: 1, max: 3_000 });
+    const event = fc.oneof(
+      fc.record({ kind: fc.constantFrom('take', 'stored', 'rejected', 'giveUp'), seq }),
+      fc.tuple(seq, fc.integer({ min: 0, max: 20 })).map(([from, more]) => ({ kind: 'drop', from, to: from + more })),
+      fc.constant({ kind: 'tell' }),
+    );
+    const happen = (ledger: BootLedger, it: { kind: string; seq?: number; from?: number; to?: number }): void => {
+      if (it.kind === 'take') ledger.take(it.seq as number);
+      else if (it.kind === 'giveUp') ledger.giveUp(it.seq as number);
+      else if (it.kind === 'drop') ledger.declareDropped(it.from as number, it.to as number);
+      // A gateway settles what it has taken.
+      else if (ledger.has(it.seq as number)) ledger.settle(it.seq as number, it.kind as 'stored' | 'rejected');
+    };
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.boolean(), event), { maxLength: 400 }), (events) => {
+        const ledgers = [new BootLedger(), new BootLedger()];
+        events.forEach(([first, it], index) => {
+          const [own, other] = first ? [0, 1] : [1, 0];
+          if (it.kind === 'tell') ledgers[own]!.merge(JSON.parse(JSON.stringify(ledgers[other]!.fates('b'))));
+          else happen(ledgers[own]!, it);
+          if (index % 50 === 49) {
+            ledgers[own] = BootLedger.restore(JSON.parse(JSON.stringify(ledgers[own]!.snapshot('b'))));
+          }
+        });
+        for (const ledger of ledgers) {
+          const { sent, taken, dropped, missing, stored, rejected, buffered } = ledger.count();
+          expect(sent).toBe(taken + dropped + missing);
+          expect(Math.min(taken, dropped, missing, stored, rejected, buffered)).toBeGreaterThanOrEqual(0);
+        }
+      }),
+      { numRuns: 60 },
+    );
+  });
+});
+
+/** Numbers 1 to n of a life go through two gateways, one after the other, as a shard moves between them. */
+describe('the account of a life whose shard moves', () => {
+  it('closes once both have stored what they took, whoever took what, and counts each number once', () => {
+    const course = fc.record({
+      n: fc.integer({ min: 1, max: 60 }),
+      /** What the first took, and of it what it stored before it died and what it told. */
+      taken: fc.nat(60),
+      stored: fc.nat(60),
+      told: fc.nat(60),
+      /** From where on the second had kept all. */
+      keptFrom: fc.integer({ min: 1, max: 60 }),
+    });
+    fc.assert(
+      fc.property(course, (given) => {
+        const taken = Math.min(given.taken, given.n);
+        const stored = Math.min(given.stored, taken);
+        const told = Math.min(given.told, stored);
+        const keptFrom = Math.min(given.keptFrom, taken + 1);
+        const [one, other] = [new BootLedger(), new BootLedger()];
+        for (let seq = 1; seq <= taken; seq++) one.take(seq);
+        for (let seq = 1; seq <= stored; seq++) {
+          one.settle(seq, 'stored');
+          if (seq === told) other.merge(one.fates('b'));
+        }
+        // It dies; the other takes over what it had kept and has not been told of, and what comes from then on.
+        for (let seq = keptFrom; seq <= given.n; seq++) if (!other.isSettled(seq)) other.take(seq);
+        const open = other.count();
+        expect(open.taken).toBe(open.stored + open.buffered);
+        expect(open.missing).toBe(open.sent - open.taken);
+        for (let seq = 1; seq <= given.n; seq++)
+          if (other.has(seq) && !other.isSettled(seq)) other.settle(seq, 'stored');
+        // The first comes back, and stores what was still in its buffer.
+        for (let seq = stored + 1; seq <= taken; seq++) one.settle(seq, 'stored');
+        other.merge(one.fates('b'));
+        other.merge(one.fates('b'));
+        const { n } = given;
+        expect(other.count()).toEqual({ ...NOTHING, sent: n, taken: n, stored: n });
+      }),
+    );
+  });
+
+  it('does not count what waits in its buffer as buffered when another gateway has stored it meanwhile', () => {
+    const [one, other] = [new BootLedger(), new BootLedger()];
+    for (const ledger of [one, other]) for (const seq of [1, 2, 3]) ledger.take(seq);
+    one.settle(1, 'stored');
+    one.settle(2, 'rejected');
+    other.merge(one.fates('b'));
+    expect(other.count()).toMatchObject({ sent: 3, taken: 3, stored: 1, rejected: 1, buffered: 1 });
+  });
+
+  it('shows as lost what the buffer should have and has not', () => {
+    const ledger = new BootLedger();
+    for (const seq of [1, 2, 3]) ledger.take(seq);
+    ledger.settle(1, 'stored');
+    ledger.noteDrained();
+    expect(ledger.count()).toMatchObject({ taken: 3, stored: 1, buffered: 0 });
+  });
+
+  it('takes over where a device was met in mid-life', () => {
+    const [one, other] = [new BootLedger(), new BootLedger()];
+    for (const seq of [5_000_000, 5_000_001]) {
+      one.take(seq);
+      one.settle(seq, 'stored');
+    }
+    other.merge(one.fates('b'));
+    other.take(5_000_002);
+    expect(other.count()).toMatchObject({ sent: 3, taken: 3, stored: 2, buffered: 1, missing: 0 });
+  });
+});
+
+const NOTHING = { sent: 0, taken: 0, dropped: 0, missing: 0, stored: 0, rejected: 0, buffered: 0 };

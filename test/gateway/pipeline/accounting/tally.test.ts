@@ -1,0 +1,59 @@
+import { describe, expect, it } from 'vitest';
+import { isClosed } from '../../../../cli/views/accounting-line.ts';
+import {
+  Ledger,
+  ownAccount,
+  shardAccounts,
+  Tally,
+  wholeAccount,
+} from '../../../../gateway/pipeline/accounting/index.ts';
+
+const device = { site: 's', device: 'd', boot: 'b' };
+const NOTHING = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
+
+function setUp(taken: number) {
+  const ledger = new Ledger();
+  const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered: NOTHING });
+  for (let seq = 1; seq <= taken; seq++) ledger.take({ ...device, seq });
+  const settle = (seqs: number[], fate: 'stored' | 'rejected'): void => {
+    for (const seq of seqs) ledger.settle({ ...device, seq }, fate);
+  };
+  return { ledger, tally, settle, account: () => wholeAccount(ledger, tally, { received: taken, refused: 0 }) };
+}
+
+describe('the account', () => {
+  it('follows a reading from the buffer into the store or the dead letters', () => {
+    const { settle, account } = setUp(10);
+    expect(account()).toMatchObject({ sent: 10, stored: 0, buffered: 10, lost: 0 });
+    settle([1, 2, 3, 4, 5, 6], 'stored');
+    settle([7], 'rejected');
+    expect(account()).toMatchObject({ sent: 10, stored: 6, rejected: 1, buffered: 3, lost: 0 });
+  });
+
+  it('calls lost what was taken and is neither buffered nor settled when the buffer is drained', () => {
+    const { ledger, tally, settle, account } = setUp(10);
+    settle([1, 2, 3, 4, 5, 6, 7], 'stored');
+    ledger.noteDrained();
+    tally.noteDrained();
+    expect(account()).toMatchObject({ stored: 7, buffered: 0, lost: 3 });
+  });
+
+  it('counts readings without a number, which stay with the gateway that took them', () => {
+    const { ledger, tally, account } = setUp(2);
+    for (let i = 0; i < 3; i++) tally.takeUnnumbered();
+    tally.settle('stored', false);
+    tally.settle('rejected', false);
+    expect(account()).toMatchObject({ sent: 5, unnumbered: 3, stored: 1, rejected: 1, buffered: 3, lost: 0 });
+    expect(ownAccount(ledger, tally, { received: 0, refused: 0 })).toMatchObject({ sent: 3, stored: 1, buffered: 1 });
+    expect(tally.written).toEqual({ stored: 1, rejected: 1 });
+  });
+
+  it('is told for each shard by itself', () => {
+    const { ledger } = setUp(4);
+    const accounts = shardAccounts(ledger, Array(64).keys());
+    const [own, ...more] = accounts.filter(({ devices }) => devices > 0);
+    expect(more).toEqual([]);
+    expect(own?.account).toMatchObject({ sent: 4, buffered: 4 });
+    expect(accounts.every(({ account }) => isClosed(account))).toBe(true);
+  });
+});

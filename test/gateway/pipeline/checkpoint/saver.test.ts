@@ -1,0 +1,46 @@
+import { pino } from 'pino';
+import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import { openLog } from '../../../../core/wal/index.ts';
+import { Ledger } from '../../../../gateway/pipeline/accounting/index.ts';
+import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
+import { scratchFolder } from '../../../core/wal/support.ts';
+
+it('saves more seldom what takes long, and at once when it has to', async () => {
+  const directory = await scratchFolder();
+  const clock = new VirtualClock(0);
+  const buffer = await openLog({ directory: `${directory}/buffer` }, { clock });
+  let takenPosition = 0;
+  let saves = 0;
+  const current = (): GatewayProgress => {
+    saves++;
+    clock.advance(100);
+    return {
+      ...{
+        version: 3,
+        takenPosition: ++takenPosition,
+        ledger: new Ledger().snapshot(),
+      },
+      replication: { storesNeeded: 1, settled: { floor: 0, ranges: [] }, targets: {} },
+      ...{ written: { stored: 0, rejected: 0 }, touched: [] },
+      unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
+    };
+  };
+  const saver = new ProgressSaver({
+    path: `${directory}/progress.json`,
+    buffer,
+    current,
+    clock,
+    log: pino({ level: 'silent' }),
+  });
+  await saver.saveNowAndThen();
+  clock.advance(4_000);
+  await saver.saveNowAndThen();
+  expect(saves).toBe(1);
+  await saver.save();
+  expect(saves).toBe(2);
+  clock.advance(5_000);
+  await saver.saveNowAndThen();
+  expect(saves).toBe(3);
+  await buffer.close();
+});

@@ -1,0 +1,117 @@
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import pino from 'pino';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { openLog } from '../../../../core/wal/index.ts';
+import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
+import { wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
+import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
+import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
+import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-bounds.ts';
+import { BufferBounds } from '../../../../gateway/pipeline/overflow/index.ts';
+import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
+
+const SILENT = pino({ level: 'silent' });
+
+/** Keeps points by their identity, as a real one does. */
+export class PointStore implements TimeSeriesStore {
+  readonly name = 'points';
+  isUp = false;
+  readonly points = new Map<string, Point>();
+
+  async write(points: readonly Point[]): Promise<WriteResult> {
+    await this.ping();
+    for (const point of points) {
+      this.points.set(JSON.stringify([point.measurement, point.tags, String(point.timeNs)]), point);
+    }
+    return { rejected: [] };
+  }
+
+  async ping(): Promise<void> {
+    if (!this.isUp) throw new LatticeError('STORE_UNREACHABLE', 'away');
+  }
+
+  /** Readings, by device and number. */
+  get readings(): string[] {
+    return this.#of(MEASUREMENTS.reading).map(({ tags, fields }) => `${tags['device']}/${fields['seq']}`);
+  }
+
+  /** How many readings the gap records declare. */
+  get declared(): number {
+    const counts = [...this.#of(MEASUREMENTS.gap), ...this.#of(MEASUREMENTS.linkGap)].map(
+      ({ fields }) => fields['count'],
+    );
+    return counts.reduce<number>((sum, count) => sum + Number(count), 0);
+  }
+
+  #of(measurement: string): Point[] {
+    return [...this.points.values()].filter((point) => point.measurement === measurement);
+  }
+
+  async query() {
+    return [];
+  }
+  async probe() {
+    return 'overwrites' as const;
+  }
+  async ensureDatabase() {}
+  async close() {}
+}
+
+/** The way of a reading through a gateway, with a real buffer on a real disk, and no network. */
+export async function startBuffered(directory: string, bounds: Bounds, store: PointStore, knowsTime = () => true) {
+  const clock = systemClock;
+  const { bytesMax, segmentBytes } = bounds;
+  const log = await openLog({ directory: join(directory, 'buffer'), bytesMax, segmentBytes }, { clock });
+  const path = join(directory, 'progress.json');
+  const recovered = await recover(path, log, SILENT);
+  const { ledger, tally } = recovered;
+  const registry = { noteReading: () => {}, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
+  const intake: Intake = new Intake(
+    { clock, log, ledger, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
+    recovered.takenPosition,
+  );
+  const replicator = new Replicator({
+    ...{ log, clock, stores: [store], consistency: 'all', start: recovered.replication, random: seededRandom(1) },
+    ...{ latency: new RecentLatency(), handOffBytesMax: bytesMax / 2, batchBytesMax: 64 * 1024, lingerMs: 0 },
+    ...{ backoffMsMin: 5, backoffMsMax: 20, liveLateMsMax: 60_000, backfillLatencyMsMax: 1_000 },
+    ...{ backfillRateMin: 100_000, backfillRateMax: 100_000 },
+    onSettled: (record, fate) => {
+      if (record.type !== 'reading') return;
+      const { site, device, boot, seq } = record.reading;
+      const isNumbered = boot !== undefined && seq !== undefined;
+      tally.settle(fate, isNumbered);
+      if (isNumbered) ledger.settle({ site, device, boot, seq }, fate);
+    },
+    ...{ keepRejected: async () => {}, onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },
+  });
+  const current = () => ({
+    ...{ version: 3 as const, takenPosition: intake.takenPosition, replication: replicator.progress() },
+    ...{ ledger: ledger.snapshot(), written: { ...tally.written }, unnumbered: { ...tally.unnumbered } },
+    touched: recovered.touched.snapshot(),
+  });
+  const saver = new ProgressSaver({ path, buffer: log, log: SILENT, clock, current });
+  const care = new BufferBounds({
+    ...{ gateway: 'gateway-1', bounds, log, clock, knowsTime, ledger, tally, intake, replicator },
+    save: () => saver.save(),
+    freeBytes: async () => {
+      const { bavail, bsize } = await statfs(directory);
+      return bavail * bsize;
+    },
+    onGivenUp: () => {},
+  });
+  replicator.start();
+  return {
+    ...{ log, intake, replicator, care },
+    save: () => saver.save(),
+    account: () => wholeAccount(ledger, tally, intake.counters),
+    stop: async () => {
+      await replicator.stop();
+      await saver.save();
+      await log.close();
+    },
+  };
+}

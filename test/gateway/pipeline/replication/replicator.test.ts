@@ -1,0 +1,338 @@
+import { describe, expect, it, vi } from 'vitest';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
+import { encodeRecord, type Readable } from '../../../../gateway/pipeline/buffer/index.ts';
+import {
+  type Consistency,
+  progressBelow,
+  RecentLatency,
+  type ReplicationProgress,
+  Replicator,
+  type ReplicatorOptions,
+} from '../../../../gateway/pipeline/replication/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { MemoryLog } from '../../../support/memory-log.ts';
+
+function readingRecord(seq: number): Uint8Array {
+  const reading = { site: 'home', device: 'd', boot: 'b', seq, tsMs: 1_800_000_000_000, timeQuality: 'sync' as const };
+  return encodeRecord({ type: 'reading', reading: { ...reading, metrics: { temperature: seq } } });
+}
+
+class FakeStore implements TimeSeriesStore {
+  readonly name: string;
+  readonly written: bigint[] = [];
+  failures = 0;
+  /** Writes wait for it. */
+  gate: Promise<void> = Promise.resolve();
+  /** Writes that have begun. */
+  begun = 0;
+  reject: (point: Point) => string | undefined = () => undefined;
+
+  constructor(name = 'fake') {
+    this.name = name;
+  }
+
+  async write(points: readonly Point[]): Promise<WriteResult> {
+    if (this.failures > 0) {
+      this.failures--;
+      throw new LatticeError('STORE_UNREACHABLE', 'away');
+    }
+    this.begun++;
+    await this.gate;
+    const rejected: WriteResult['rejected'] = [];
+    points.forEach((point, index) => {
+      const reason = this.reject(point);
+      if (reason === undefined) this.written.push(point.fields['seq'] as bigint);
+      else rejected.push({ index, reason });
+    });
+    return { rejected };
+  }
+
+  async query() {
+    return [];
+  }
+  async ping() {}
+  async probe() {
+    return 'unknown' as const;
+  }
+  async ensureDatabase() {}
+  async close() {}
+}
+
+interface SetUp {
+  start?: ReplicationProgress;
+  stores?: FakeStore[];
+  consistency?: Consistency;
+  log?: MemoryLog;
+  handOffBytesMax?: number;
+  parts?: Partial<ReplicatorOptions>;
+}
+
+function setUp({
+  start = progressBelow(0),
+  stores = [new FakeStore()],
+  consistency = 'majority',
+  log = new MemoryLog(),
+  handOffBytesMax = Number.MAX_SAFE_INTEGER,
+  parts = {},
+}: SetUp = {}) {
+  const [keepRejected, onUnreadable, onStoreState, onMissed] = [vi.fn(async () => {}), vi.fn(), vi.fn(), vi.fn()];
+  const settled: [number, string][] = [];
+  const copied: number[] = [];
+  const replicator = new Replicator({
+    ...{ log, stores, consistency, start, handOffBytesMax, liveLateMsMax: 60_000 },
+    clock: systemClock,
+    random: seededRandom(1),
+    latency: new RecentLatency(),
+    batchBytesMax: 300,
+    lingerMs: 0,
+    backoffMsMin: 1,
+    backoffMsMax: 4,
+    backfillRateMin: 100_000,
+    backfillRateMax: 100_000,
+    backfillLatencyMsMax: 1_000,
+    onSettled: (record, fate) => settled.push([seqOf(record), fate]),
+    onCopied: (to, records) => to === stores[0] && copied.push(...records.map(({ position }) => position + 1)),
+    ...{ keepRejected, onUnreadable, onStoreState, onMissed },
+    ...parts,
+  });
+  const store = stores[0] as FakeStore;
+  return { log, store, replicator, keepRejected, onUnreadable, onStoreState, onMissed, settled, copied };
+}
+
+const seqOf = (record: Readable): number => (record.type === 'reading' ? (record.reading.seq ?? 0) : 0);
+
+async function fill(log: MemoryLog, fromSeq: number, toSeq: number): Promise<void> {
+  for (let seq = fromSeq; seq <= toSeq; seq++) await log.append(readingRecord(seq));
+}
+
+const seqs = (from: number, to: number): bigint[] =>
+  Array.from({ length: to - from + 1 }, (_, at) => BigInt(from + at));
+const inOrder = (written: readonly bigint[]): bigint[] => [...written].sort((one, other) => (one < other ? -1 : 1));
+
+describe('a replicator with one store', () => {
+  it('copies the buffer in order and moves on only behind what the store has', async () => {
+    const { log, store, replicator, copied } = setUp();
+    await fill(log, 1, 20);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(20));
+    expect(store.written).toEqual(seqs(1, 20));
+    expect(copied.map(BigInt)).toEqual(seqs(1, 20));
+    expect(replicator.counters.batches).toBeGreaterThan(1);
+    await replicator.stop();
+  });
+
+  it('makes up for a backlog at full pace while nothing new comes', async () => {
+    const clock = new VirtualClock(1_800_000_000_000);
+    const rates = { backfillRateMin: 1_000, backfillRateMax: 200_000, liveLateMsMax: 2_000 };
+    const { log, replicator } = setUp({ parts: { clock, batchBytesMax: 64 * 1_024, ...rates } });
+    await fill(log, 1, 50_000);
+    replicator.start();
+    const startMs = clock.monotonicMs();
+    while (replicator.position < 50_000) {
+      clock.advance(10);
+      await new Promise(setImmediate);
+    }
+    expect(clock.monotonicMs() - startMs).toBeLessThan(10_000);
+    const stopping = replicator.stop();
+    clock.advance(60_000);
+    await stopping;
+  });
+
+  it('loses nothing in an outage, and tells of it once', async () => {
+    const { log, store, replicator, onStoreState } = setUp();
+    store.failures = 5;
+    await fill(log, 1, 1);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(1));
+    expect(store.written).toEqual([1n]);
+    expect(onStoreState.mock.calls.map(([, isUp]) => isUp)).toEqual([false, true]);
+    await replicator.stop();
+  });
+
+  it('does not move on while the store is away, and ends when told to', async () => {
+    const { log, store, replicator } = setUp();
+    store.failures = Number.POSITIVE_INFINITY;
+    await fill(log, 1, 1);
+    replicator.start();
+    await eventually(() => expect(replicator.counters.retries).toBeGreaterThan(2));
+    expect(replicator.isStoreUp).toBe(false);
+    await replicator.stop();
+    expect(replicator.position).toBe(0);
+  });
+
+  it('keeps what the store refuses for good before it moves on, and stores the rest', async () => {
+    const { log, store, replicator, keepRejected, settled } = setUp();
+    store.reject = (point) => (point.fields['seq'] === 2n ? 'field type conflict' : undefined);
+    let isKept = (): void => {};
+    keepRejected.mockImplementation(() => new Promise<void>((resolve) => (isKept = resolve)));
+    await fill(log, 1, 3);
+    replicator.start();
+    await eventually(() => expect(keepRejected).toHaveBeenCalledOnce());
+    expect(replicator.position).toBeLessThan(2);
+    isKept();
+    await eventually(() => expect(replicator.position).toBe(3));
+    expect(store.written).toEqual([1n, 3n]);
+    expect(keepRejected.mock.calls).toMatchObject([
+      [[{ record: { reading: { seq: 2 } }, reason: 'field type conflict' }], store],
+    ]);
+    expect(settled).toEqual([
+      [1, 'stored'],
+      [2, 'rejected'],
+      [3, 'stored'],
+    ]);
+    await replicator.stop();
+  });
+
+  it('tells of bytes that it cannot read, and goes on behind them', async () => {
+    const { log, store, replicator, onUnreadable } = setUp();
+    await fill(log, 1, 1);
+    await log.append(Buffer.from('{"z":1}'));
+    await fill(log, 2, 2);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(3));
+    expect(store.written).toEqual([1n, 2n]);
+    expect(onUnreadable).toHaveBeenCalledOnce();
+    await replicator.stop();
+  });
+
+  it('goes on where it was told to', async () => {
+    const { log, store, replicator } = setUp({ start: progressBelow(2) });
+    await fill(log, 1, 4);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(4));
+    expect(store.written).toEqual([3n, 4n]);
+    await replicator.stop();
+  });
+
+  it('lets new readings go before a backlog, makes up for it, and is where it was after a restart in between', async () => {
+    const { log, store, replicator, settled } = setUp();
+    let open = (): void => {};
+    store.gate = new Promise((resolve) => (open = resolve));
+    await fill(log, 1, 200);
+    replicator.start();
+    // Of the backlog two are under way at once.
+    await eventually(() => expect(store.begun).toBe(2));
+    await fill(log, 201, 201);
+    await eventually(() => expect(store.begun).toBe(3));
+    open();
+    await eventually(() => expect(store.written).toContain(201n));
+    expect(store.written.indexOf(201n)).toBeLessThan(100);
+    await replicator.stop();
+    const before = replicator.progress();
+
+    const again = setUp({ start: before, log, stores: [store] });
+    again.replicator.start();
+    await eventually(() => expect(again.replicator.position).toBe(201));
+    await again.replicator.stop();
+    expect(inOrder(store.written)).toEqual(seqs(1, 201));
+    expect([...settled, ...again.settled]).toHaveLength(201);
+  });
+
+  it('leaves nothing out after a moment in which the store stood still', async () => {
+    const { log, store, replicator } = setUp();
+    const shut = (): (() => void) => {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      store.gate = promise;
+      return resolve;
+    };
+    replicator.start();
+    await fill(log, 1, 1);
+    await eventually(() => expect(replicator.position).toBe(1));
+    const openFirst = shut();
+    await fill(log, 2, 2);
+    await eventually(() => expect(store.begun).toBe(2));
+    await fill(log, 3, 200);
+    const openSecond = shut();
+    openFirst();
+    await eventually(() => expect(store.begun).toBeGreaterThan(2));
+    // Would go first, were the others left out.
+    await fill(log, 201, 201);
+    for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+    openSecond();
+    await eventually(() => expect(replicator.position).toBe(201));
+    expect(store.written).toEqual(seqs(1, 201));
+    await replicator.stop();
+  });
+});
+
+describe('a replicator with several stores', () => {
+  const three = (): FakeStore[] => ['a', 'b', 'c'].map((name) => new FakeStore(name));
+
+  it.each([
+    { consistency: 'one', away: 2, settles: true },
+    { consistency: 'majority', away: 1, settles: true },
+    { consistency: 'majority', away: 2, settles: false },
+    { consistency: 'all', away: 1, settles: false },
+  ] as const)('counts by $consistency with $away of three away: $settles', async ({ consistency, away, settles }) => {
+    const stores = three();
+    for (const store of stores.slice(0, away)) store.failures = Number.POSITIVE_INFINITY;
+    const { log, replicator, settled } = setUp({ stores, consistency });
+    await fill(log, 1, 20);
+    replicator.start();
+    await eventually(() => expect(stores.at(-1)?.written).toEqual(seqs(1, 20)));
+    if (settles) await eventually(() => expect(settled).toHaveLength(20));
+    else expect(settled).toEqual([]);
+    expect(replicator.isStoreUp).toBe(settles);
+    // The log is needed until the last has it.
+    for (const target of Object.values(replicator.progress().targets).slice(0, away)) expect(target.floor).toBe(0);
+    for (const store of stores) store.failures = 0;
+    await eventually(() => expect(stores.map(({ written }) => written.length)).toEqual([20, 20, 20]));
+    await eventually(() => expect(settled).toHaveLength(20));
+    await replicator.stop();
+  });
+
+  it('is rejected when every store that decided refused it, and stored when one has it', async () => {
+    const stores = three();
+    for (const store of stores) store.reject = ({ fields }) => (fields['seq'] === 3n ? 'no' : undefined);
+    const [, , last] = stores as [FakeStore, FakeStore, FakeStore];
+    last.reject = ({ fields }) => (fields['seq'] === 3n || fields['seq'] === 4n ? 'no' : undefined);
+    const { log, replicator, settled, keepRejected } = setUp({ stores, consistency: 'all' });
+    await fill(log, 1, 5);
+    replicator.start();
+    await eventually(() => expect(settled).toHaveLength(5));
+    expect(settled.filter(([, fate]) => fate === 'rejected')).toEqual([[3, 'rejected']]);
+    const letters = keepRejected.mock.calls as unknown as [unknown[], FakeStore][];
+    expect(letters.flatMap(([rejected]) => rejected)).toHaveLength(3 + 1);
+    await replicator.stop();
+  });
+
+  it('gives up at the bound what a store lacks that is away, counted, and only what the others have', async () => {
+    const stores = three();
+    const [lost] = stores as [FakeStore];
+    lost.failures = Number.POSITIVE_INFINITY;
+    const { log, replicator, onMissed } = setUp({ stores, handOffBytesMax: 300 });
+    await fill(log, 1, 50);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(50));
+    replicator.giveUpBeyondBound();
+    const missed = replicator.status()[0]?.missed ?? 0;
+    expect(missed).toBeGreaterThan(30);
+    expect(missed).toBeLessThan(50);
+    expect(onMissed.mock.calls).toEqual([[lost, missed]]);
+    lost.failures = 0;
+    await eventually(() => expect(replicator.status()[0]?.behind).toBe(0));
+    // What it was asked to take before may have come as well.
+    expect(lost.written).toEqual(expect.arrayContaining(seqs(missed + 1, 50)));
+    await replicator.stop();
+  });
+
+  it('counts each reading once when the stores change between two starts', async () => {
+    const [a, b] = three() as [FakeStore, FakeStore];
+    b.failures = Number.POSITIVE_INFINITY;
+    const both = setUp({ stores: [a, b], consistency: 'all' });
+    await fill(both.log, 1, 10);
+    both.replicator.start();
+    await eventually(() => expect(a.written).toHaveLength(10));
+    await both.replicator.stop();
+    expect(both.settled).toEqual([]);
+
+    const alone = setUp({ stores: [a], log: both.log, start: both.replicator.progress() });
+    alone.replicator.start();
+    await eventually(() => expect(alone.settled).toHaveLength(10));
+    await alone.replicator.stop();
+  });
+});

@@ -1,0 +1,151 @@
+import { pino } from 'pino';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { ShardMap } from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { type Coordinator, claimFence } from '../../../../gateway/cluster/coordination/index.ts';
+import { currentMap, MapKeeper, reportKey, SHARDS_KEY, weightKey } from '../../../../gateway/pipeline/shards/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
+import { TestSuspicions } from './support.ts';
+
+let store: MemoryStore;
+let group: Coordinator;
+let home: Awaited<ReturnType<typeof openSite>>;
+const stops: (() => Promise<void>)[] = [];
+
+beforeEach(async () => {
+  store = new MemoryStore(systemClock);
+  group = new MemoryCoordinator(store);
+  home = await openSite('home', group);
+});
+afterEach(async () => {
+  for (const stop of stops.splice(0).reverse()) await stop();
+  store.stop();
+});
+
+/** A keeper whose lead, and whose view of who is dead, a test gives and takes. */
+function openKeeper(name: string, over: Coordinator = group) {
+  const suspicions = new TestSuspicions();
+  let tell: (token: number | undefined) => void = () => {};
+  const keeper = new MapKeeper({
+    ...{ group: over, scope: SCOPE, author: ROOT, suspicions, clock: systemClock, random: seededRandom(name) },
+    ...{ log: pino({ level: 'silent' }), retryMs: 20, balanceMs: 30 },
+    onLeadership(listener) {
+      tell = listener;
+      return () => {};
+    },
+  });
+  keeper.start();
+  stops.push(() => keeper.stop());
+  return { keeper, suspicions, lead: (token: number | undefined) => tell(token) };
+}
+
+async function mapThat(fits: (map: ShardMap) => void): Promise<ShardMap> {
+  await eventually(async () => fits((await currentMap(group)) as ShardMap));
+  return (await currentMap(group)) as ShardMap;
+}
+
+const owners = ({ shards }: ShardMap): string[] => [...new Set(shards.map(({ owner }) => owner))].sort();
+
+describe('the keeper of the map of shards', () => {
+  it('writes one for the members, by the leader alone, each in the ledger', async () => {
+    const [a, b] = [openKeeper('a'), openKeeper('b')];
+    a.keeper.setMembers(['g2', 'g1']);
+    b.keeper.setMembers(['g1', 'g2']);
+    expect(await currentMap(group)).toBeUndefined();
+    a.lead(3);
+    const first = await mapThat((map) => expect(map).toMatchObject({ epoch: 1, members: ['g1', 'g2'], term: 3 }));
+    expect(first.shards).toHaveLength(64);
+    expect(owners(first)).toEqual(['g1', 'g2']);
+    a.lead(undefined);
+    b.lead(4);
+    b.keeper.setMembers(['g1', 'g2', 'g3']);
+    const second = await mapThat((map) =>
+      expect(map).toMatchObject({ epoch: 2, members: ['g1', 'g2', 'g3'], term: 4 }),
+    );
+    expect(second.shards.map(({ owner }) => owner)).toEqual(first.shards.map(({ owner }) => owner));
+    // An old leader that does not know of the new one, and sees other members.
+    a.lead(3);
+    a.keeper.setMembers(['g1']);
+    await a.keeper.stop();
+    expect(await currentMap(group)).toEqual(second);
+    expect((await home.acts()).map(({ act, details }) => [act, details['epoch']])).toEqual([
+      ['fleet.shards.map', 1],
+      ['fleet.shards.map', 2],
+    ]);
+    expect(await home.verdict()).toMatchObject({ ok: true });
+  });
+
+  it('hands shards over to a gateway that has reported ready for them', async () => {
+    const { keeper, lead } = openKeeper('a');
+    keeper.setMembers(['g1', 'g2']);
+    lead(1);
+    await mapThat((map) => expect(map.epoch).toBe(1));
+    keeper.setMembers(['g1', 'g2', 'g3']);
+    const asked = await mapThat((map) => expect(map.epoch).toBe(2));
+    const ready = asked.shards.flatMap(({ next }, shard) => (next === 'g3' ? [shard] : []));
+    await group.put(reportKey('g3'), 'no report');
+    await group.put(reportKey('g3'), JSON.stringify({ epoch: 1, ready }));
+    await group.put(reportKey('g3'), JSON.stringify({ epoch: 2, ready }));
+    await mapThat((map) => expect(owners(map)).toEqual(['g1', 'g2', 'g3']));
+  });
+
+  it('takes the shards of the dead away at once', async () => {
+    const { keeper, suspicions, lead } = openKeeper('a');
+    keeper.setMembers(['g1', 'g2', 'g3']);
+    lead(1);
+    const before = await mapThat((map) => expect(map.epoch).toBe(1));
+    suspicions.suspect('g2');
+    const after = await mapThat((map) => expect(owners(map)).toEqual(['g1', 'g3']));
+    after.shards.forEach(({ owner }, shard) => {
+      const was = before.shards[shard]!;
+      expect(owner).toBe(was.owner === 'g2' ? was.standBy : was.owner);
+    });
+    suspicions.suspect();
+    await mapThat((map) => expect(map.shards.some(({ next }) => next === 'g2')).toBe(true));
+  });
+
+  it('goes by the weights that are set, and by the load that is reported', async () => {
+    const { keeper, lead } = openKeeper('a');
+    keeper.setMembers(['g1', 'g2']);
+    lead(1);
+    await mapThat((map) => expect(map.weights).toEqual({}));
+    await group.put(weightKey('g2'), '0.5');
+    await group.put(weightKey('g1'), 'much');
+    await mapThat((map) => expect(map.weights).toEqual({ g2: { set: 0.5, factor: 1 } }));
+    const load = { readingsPerS: 1, bufferBytes: 0, bufferBytesMax: 1, loopLagMs: 1 };
+    await group.put(reportKey('g1'), JSON.stringify({ epoch: 1, ready: [], load: { ...load, loopLagMs: 900 } }));
+    await group.put(reportKey('g2'), JSON.stringify({ epoch: 1, ready: [], load }));
+    await mapThat((map) => expect(map.weights['g1']?.factor).toBeLessThan(1));
+  });
+
+  it('goes on from what an earlier version wrote, which knew of members only', async () => {
+    await group.put(SHARDS_KEY, JSON.stringify({ epoch: 7, members: ['g1'], term: 2 }));
+    const { keeper, lead } = openKeeper('a');
+    keeper.setMembers(['g1']);
+    lead(5);
+    await mapThat((map) => expect([map.epoch, map.shards.length]).toEqual([8, 64]));
+  });
+
+  it('lets no old leader slip in between the claim and the write', async () => {
+    const delayed: Coordinator = Object.assign(Object.create(group), {
+      transaction: async (...args: Parameters<Coordinator['transaction']>) => {
+        const isWrite = args[0].success.some((one) => one.op === 'put' && one.key === SHARDS_KEY);
+        if (isWrite) await claimFence(group, { scope: SCOPE, token: 9 });
+        return group.transaction(...args);
+      },
+    });
+    for (const name of ['get', 'range', 'watch'] as const) {
+      Object.assign(delayed, { [name]: (group[name] as (...args: unknown[]) => unknown).bind(group) });
+    }
+    const { keeper, lead } = openKeeper('slow', delayed);
+    keeper.setMembers(['g1']);
+    lead(8);
+    await eventually(async () => expect((await group.get('lattice/fences/home%2Fleader'))?.value).toMatch(/9$/));
+    await keeper.stop();
+    expect(await currentMap(group)).toBeUndefined();
+    expect(await home.acts()).toEqual([]);
+  });
+});

@@ -1,0 +1,113 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { pino } from 'pino';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { ShardMap } from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { currentMap, LoadMeter, MapKeeper, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
+import { TestSuspicions } from './support.ts';
+
+/*
+ * A site in virtual time, one of whose gateways is too weak for an equal part of the shards. The gateways answer each map as real
+ * ones do: who is to have a shard says that it gets the readings, and its load follows what it owns.
+ */
+const GATEWAYS = ['g1', 'g2', 'g3'];
+/** What the weak gateway can do. */
+const WEAK = { name: 'g1', shardsMax: 16 };
+const BALANCE_MS = 10_000;
+
+let store: MemoryStore;
+let keeper: MapKeeper;
+let clock: VirtualClock;
+const group = (): MemoryCoordinator => new MemoryCoordinator(store);
+
+beforeEach(async () => {
+  store = new MemoryStore(systemClock);
+  clock = new VirtualClock();
+  await openSite('home', group());
+  keeper = new MapKeeper({
+    ...{ group: group(), scope: SCOPE, author: ROOT, suspicions: new TestSuspicions(), clock },
+    ...{ random: seededRandom('overload'), log: pino({ level: 'silent' }), balanceMs: BALANCE_MS },
+    onLeadership: (listener) => {
+      listener(1);
+      return () => {};
+    },
+  });
+  keeper.start();
+  keeper.setMembers(GATEWAYS);
+});
+afterEach(async () => {
+  await keeper.stop();
+  store.stop();
+});
+
+const ownedBy = ({ shards }: ShardMap, name: string): number => shards.filter(({ owner }) => owner === name).length;
+
+/** The map that stands once all gateways have answered the ones before. */
+async function settled(): Promise<ShardMap> {
+  for (let epoch = -1; ; ) {
+    for (let turns = 0; turns < 12; turns++) await nextTurn();
+    const map = (await currentMap(group())) as ShardMap;
+    if (map.epoch === epoch) return map;
+    epoch = map.epoch;
+    for (const name of GATEWAYS) await report(name, map);
+  }
+}
+
+async function report(name: string, map: ShardMap): Promise<void> {
+  const owned = ownedBy(map, name);
+  const isTooMuch = name === WEAK.name && owned > WEAK.shardsMax;
+  const load = { readingsPerS: owned * 5, bufferBytes: 0, bufferBytesMax: 1, loopLagMs: isTooMuch ? 400 : 5 };
+  const ready = map.shards.flatMap(({ next }, shard) => (next === name ? [shard] : []));
+  await group().put(reportKey(name), JSON.stringify({ epoch: map.epoch, ready, load }));
+}
+
+it('a gateway with too much to do gives weight away until it can cope', async () => {
+  const before = await settled();
+  expect(ownedBy(before, WEAK.name)).toBeGreaterThan(WEAK.shardsMax);
+  let map = before;
+  let looks = 0;
+  for (; ownedBy(map, WEAK.name) > WEAK.shardsMax && looks < 30; looks++) {
+    clock.advance(BALANCE_MS);
+    map = await settled();
+  }
+  // Three looks for each tenth.
+  expect(looks).toBeGreaterThanOrEqual(3);
+  expect(looks).toBeLessThan(30);
+  expect(Object.keys(map.weights)).toEqual([WEAK.name]);
+  expect(map.weights[WEAK.name]?.factor).toBeLessThan(1);
+  // What it gave away went to the others, and nothing else moved.
+  map.shards.forEach(({ owner }, shard) => {
+    if (owner !== before.shards[shard]?.owner) expect(before.shards[shard]?.owner).toBe(WEAK.name);
+  });
+});
+
+it('a gateway measures how late its event loop is, and how much comes in', async () => {
+  let messages = 0;
+  const meter = new LoadMeter({
+    ...{ messages: () => messages, bufferBytes: () => 7, bufferBytesMax: 70 },
+    monotonicMs: () => clock.monotonicMs(),
+  });
+  meter.start();
+  try {
+    messages = 500;
+    clock.advance(10_000);
+    expect(meter.report()).toMatchObject({ readingsPerS: 50, bufferBytes: 7, bufferBytesMax: 70 });
+    // On a busy machine the measurement itself may begin late.
+    await eventually(async () => {
+      blockFor(250);
+      await new Promise((resolve) => setTimeout(resolve, 50));
+      expect(meter.report().loopLagMs).toBeGreaterThan(150);
+    });
+  } finally {
+    meter.stop();
+  }
+});
+
+function blockFor(ms: number): void {
+  const endMs = performance.now() + ms;
+  while (performance.now() < endMs);
+}

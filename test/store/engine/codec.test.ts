@@ -1,0 +1,80 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { seededRandom } from '../../../core/random/index.ts';
+import { Chunk, writeChunk } from '../../../store/engine/codec/chunk.ts';
+import { readNumbers, writeNumbers } from '../../../store/engine/codec/numbers.ts';
+import { packIntegers, unpackIntegers } from '../../../store/engine/codec/packed-integers.ts';
+import { SectionReader, SectionWriter } from '../../../store/engine/codec/words.ts';
+
+type Write = (into: SectionWriter, values: Float64Array, count: number) => void;
+type Read = (from: SectionReader, into: Float64Array, count: number) => void;
+
+/** Writes, reads back, and says how many bytes it took. */
+function thereAndBack(write: Write, read: Read, values: readonly number[]): { values: number[]; bytes: number } {
+  const writer = new SectionWriter();
+  write(writer, Float64Array.from(values), values.length);
+  const back = new Float64Array(values.length);
+  read(new SectionReader(new Uint8Array(writer.bytes)), back, values.length);
+  return { values: [...back], bytes: writer.length };
+}
+
+/** Runs of one value, small steps and leaps, so that blocks differ in their widths. */
+const whole = fc.oneof(
+  fc.integer({ min: -100, max: 100 }),
+  fc.integer(),
+  fc.integer({ min: -(2 ** 51), max: 2 ** 51 }),
+);
+const finite = fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => (value === 0 ? 0 : value));
+const decimal = fc.tuple(fc.integer(), fc.integer({ min: 0, max: 9 })).map(([value, digits]) => value / 10 ** digits);
+
+test('a full chunk of what does not pack comes back, however large it is', () => {
+  const random = seededRandom('chunk');
+  const rows = 8_192;
+  const column = () => ({ values: Float64Array.from({ length: rows }, () => random.next()) });
+  const texts = Array.from({ length: rows }, () => `${random.next()} ${random.next()}`);
+  const columns = [column(), column(), undefined, { values: Float64Array.from(texts.keys()), texts }, column()];
+  const timesNs = Float64Array.from({ length: rows }, (_, at) => at * 1_000_000 + random.below(1_000_000));
+  const writer = new SectionWriter();
+  // The second one begins with the room that the first one needed.
+  for (let time = 0; time < 2; time++) {
+    writer.reset();
+    writeChunk(writer, { rows, series: [3, 9], counts: [8_000, 192], timesNs, columns });
+    const chunk = new Chunk(0, new Uint8Array(writer.bytes));
+    expect(chunk.timesNs).toEqual(timesNs);
+    for (const [place, written] of columns.entries()) {
+      expect(chunk.column(place)?.values).toEqual(written?.values);
+      expect(chunk.column(place)?.texts).toEqual(written && 'texts' in written ? written.texts : undefined);
+    }
+  }
+  expect(writer.length).toBeGreaterThan(200_000);
+});
+
+describe('packed numbers', () => {
+  test('whole ones come back', () => {
+    fc.assert(
+      fc.property(fc.array(whole, { minLength: 1, maxLength: 700 }), (values) => {
+        expect(thereAndBack(packIntegers, unpackIntegers, values).values).toEqual(values);
+      }),
+    );
+  });
+
+  test('all others too, decimal or not', () => {
+    const some = fc.oneof(
+      fc.array(decimal, { minLength: 1, maxLength: 700 }),
+      fc.array(finite, { minLength: 1, maxLength: 700 }),
+      fc.array(fc.oneof(decimal, finite, whole), { minLength: 1, maxLength: 700 }),
+    );
+    fc.assert(
+      fc.property(some, (values) => {
+        expect(thereAndBack(writeNumbers, readNumbers, values).values).toEqual(values);
+      }),
+    );
+  });
+
+  test('what sensors send takes a byte, and what counts up a bit', () => {
+    const temperatures = Array.from({ length: 8_192 }, (_, at) => Math.round(2_150 + 100 * Math.sin(at / 50)) / 100);
+    expect(thereAndBack(writeNumbers, readNumbers, temperatures).bytes).toBeLessThan(8_192);
+    const counter = Array.from({ length: 8_192 }, (_, at) => 1_000_000 + at * 5);
+    expect(thereAndBack(writeNumbers, readNumbers, counter).bytes).toBeLessThan(1_024);
+  });
+});

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import type { WriteRequest } from '../../../store/engine/index.ts';
+import { MissedWrites } from '../../../store/group/missed-writes.ts';
+
+test('what another owner took in the name of an earlier leader is not refused to the one that missed it', async () => {
+  const missed = new MissedWrites();
+  const request = { database: 'db', body: Buffer.from('m v=1 1'), stampUnitNs: 1n, fence: { scope: 'site', token: 3 } };
+  missed.keep(1, request);
+  const taken: WriteRequest[] = [];
+  await missed.deliver(1, {
+    write: async (write) => {
+      taken.push(write);
+      return { stored: 1, malformed: [], dropped: 0 };
+    },
+  });
+  expect(taken).toEqual([{ ...request, fence: undefined }]);
+  expect(missed.has(1)).toBe(false);
+});

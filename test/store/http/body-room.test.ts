@@ -1,0 +1,56 @@
+import { type ClientRequest, request } from 'node:http';
+import { gzipSync } from 'node:zlib';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { eventually } from '../../support/eventually.ts';
+import { ask, PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
+
+const QUEUE_BYTES_MAX = 100_000;
+
+let server: TestServer;
+const begun: ClientRequest[] = [];
+
+beforeEach(async () => {
+  server = await startEmbedded({ limits: { writeQueueBytesMax: QUEUE_BYTES_MAX } });
+  await ask(server.url, { q: 'CREATE DATABASE db' });
+});
+afterEach(async () => {
+  for (const one of begun.splice(0)) one.destroy();
+  await server.stop();
+});
+
+const credentials = { authorization: `Basic ${Buffer.from(`${USERNAME}:${PASSWORD}`).toString('base64')}` };
+
+/** Sends the head of a request, and keeps its body back. */
+function begin(path: string, headers: Record<string, string | number>): void {
+  const one = request(`${server.url}${path}`, { method: 'POST', headers });
+  one.on('error', () => {}).flushHeaders();
+  begun.push(one);
+}
+
+const writePacked = async (): Promise<number> => {
+  const headers = { ...credentials, 'content-encoding': 'gzip' };
+  const body = gzipSync('m v=1 1');
+  return (await fetch(`${server.url}/write?db=db`, { method: 'POST', headers, body })).status;
+};
+
+test.each(['gzip', 'identity'])(
+  'bodies that come slowly (%s) have a bound together, of any way in',
+  async (encoding) => {
+    begin('/write?db=db', { ...credentials, 'content-length': QUEUE_BYTES_MAX, 'content-encoding': encoding });
+    await eventually(async () => expect(await writePacked()).toBe(503));
+    begun.pop()?.destroy();
+    await eventually(async () => expect(await writePacked()).toBe(204));
+    expect((await sendLines(server.url, 'db', 'm v=1 1')).status).toBe(204);
+  },
+);
+
+test('strangers cannot fill the memory with queries', async () => {
+  const headers = { 'content-length': 1024 * 1024 };
+  const body = new URLSearchParams({ q: 'SHOW DATABASES', u: USERNAME, p: PASSWORD });
+  const post = async () => (await fetch(`${server.url}/query`, { method: 'POST', body })).status;
+  for (let n = 0; n < 16; n++) begin('/query', headers);
+  await eventually(async () => expect(await post()).toBe(503));
+  expect((await ask(server.url, { q: 'SHOW DATABASES' }, 'GET')).status).toBe(200);
+  for (const one of begun.splice(0)) one.destroy();
+  await eventually(async () => expect(await post()).toBe(200));
+});

@@ -1,0 +1,37 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { zoneOffsetNs } from '../../../store/influxql/time-zone.ts';
+
+const NS_PER_HOUR = 3_600_000_000_000n;
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+});
+
+/** Which no other test has asked for, since what was found is kept. */
+const ZONE = 'Europe/Sofia';
+
+test('a zone is looked up by the day, and not for each hour of a year', () => {
+  let made = 0;
+  let asked = 0;
+  class Counting extends Intl.DateTimeFormat {
+    constructor(...options: ConstructorParameters<typeof Intl.DateTimeFormat>) {
+      super(...options);
+      made++;
+    }
+
+    override formatToParts(date?: Date | number): Intl.DateTimeFormatPart[] {
+      asked++;
+      return super.formatToParts(date);
+    }
+  }
+  vi.stubGlobal('Intl', { DateTimeFormat: Counting });
+  const start = BigInt(Date.UTC(2026, 0)) * 1_000_000n;
+  const offsets = Array.from({ length: 8_760 }, (_, hour) => zoneOffsetNs(ZONE, start + BigInt(hour) * NS_PER_HOUR));
+  const changes = offsets.flatMap((offset, hour) => (hour > 0 && offset !== offsets[hour - 1] ? [hour] : []));
+  // On the last Sundays of March and October, at one o'clock UTC.
+  expect(changes).toEqual(
+    [Date.UTC(2026, 2, 29, 1), Date.UTC(2026, 9, 25, 1)].map((ms) => (ms - Date.UTC(2026, 0)) / 3_600_000),
+  );
+  expect(asked).toBeLessThan(500);
+  expect(made).toBe(1);
+});
