@@ -9,7 +9,7 @@ import { encodeApplied, InterestAnnouncer } from './interest-announcer.ts';
 import { InterestFollower } from './interest-follower.ts';
 import type { LinkLimits } from './limits.ts';
 import type { Neighbour, NeighbourEvents } from './neighbour.ts';
-import { OwnLife } from './own-life.ts';
+import { OwnLife } from './own-incarnation.ts';
 import type { FederationPort } from './port.ts';
 import { RetainedSync } from './retained-sync.ts';
 import { Streams } from './streams.ts';

@@ -3,7 +3,6 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 import type { MovedDelivery, SessionImage } from '../persistence/state/index.ts';
-import { Giver, type GiverOptions } from './giver.ts';
 import {
   decodeMoveAnswer,
   decodeMoveRequest,
@@ -12,7 +11,8 @@ import {
   MOVE,
   MOVE_ANSWER,
 } from './move-protocol.ts';
-import { Taker } from './taker.ts';
+import { Giver, type GiverOptions } from './session-exporter.ts';
+import { Taker } from './session-importer.ts';
 
 /** Kept sessions where they are stored. Every promise resolves once the change is durable. */
 export interface MoveStore extends Pick<GiverOptions, 'sessionOf' | 'forget' | 'end'> {

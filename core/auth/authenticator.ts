@@ -3,12 +3,12 @@ import type { Clock } from '../time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
 import type { Account, Identity } from './accounts.ts';
+import { WorkLine } from './bounded-semaphore.ts';
 import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
-import { WorkLine } from './work-line.ts';
 
 /** What a client gave, and the address that it comes from. */
 export interface Login {

@@ -1,2 +1,2 @@
-export { answerOf, lost } from './answers.ts';
 export { gatewayRequest } from './request.ts';
+export { answerOf, lost } from './responses.ts';

@@ -1,7 +1,7 @@
 import { type ErrorCode, LatticeError } from '../errors/index.ts';
 import { type Clock, delay } from '../time/index.ts';
-import { Company } from './company.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
+import { Company } from './group-commit-delay.ts';
 import type { AppendWaiter } from './types.ts';
 
 /** One append that waits: the record, and who is told. */

@@ -4,7 +4,7 @@ import { hostOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
-import { Lane, type Line } from './lane.ts';
+import { Lane, type Line } from './delay-queue.ts';
 
 /** Bytes that one connection may have under way; beyond it its sender waits, as it would for a full pipe. */
 const HELD_BYTES_MAX = 256 * 1024;

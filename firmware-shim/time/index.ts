@@ -1,3 +1,3 @@
 export { openShimTime } from './open.ts';
 export { encodeRecord } from './record.ts';
-export { Stamps } from './stamps.ts';
+export { Stamps } from './timestamps.ts';

@@ -11,8 +11,8 @@ import type { ShimConfig } from '../config.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 import { readLives, writeLives } from './lives-file.ts';
 import { lastRecordOf } from './record.ts';
-import { Stamps } from './stamps.ts';
 import { type LastRecord, withPresent } from './time-lines.ts';
+import { Stamps } from './timestamps.ts';
 
 export interface ShimTime {
   readonly stamps: Stamps;

@@ -1,6 +1,6 @@
 import type { Answer } from '../../core/store-client/index.ts';
-import { querySeries } from './answers.ts';
 import type { ExactSeries } from './repair/side.ts';
+import { querySeries } from './responses.ts';
 
 /** More digits than a double is sure to hold. */
 const LONG_NUMBER = /[[,]-?\d{16,}[\],]/;

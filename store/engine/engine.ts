@@ -3,11 +3,12 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import { compareBytes } from '../line-protocol/index.ts';
+import type { Keeper } from './compactor.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/index.ts';
-import type { Keeper } from './keeper.ts';
+import type { JobResult } from './maintenance/index.ts';
 import type { StoreState } from './state.ts';
 import type {
   Database,
@@ -19,7 +20,6 @@ import type {
   WriteOutcome,
   WriteRequest,
 } from './types.ts';
-import type { JobResult } from './upkeep/index.ts';
 import { databaseView, type ViewContext } from './views.ts';
 
 export interface EngineParts {

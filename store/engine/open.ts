@@ -4,16 +4,16 @@ import type { Clock } from '../../core/time/index.ts';
 import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
 import { changeCatalogue, checkCatalogueFormat, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
 import { checkChunkFormat } from './chunks/index.ts';
+import { Keeper } from './compactor.ts';
 import { ColumnarEngine } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
 import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
-import { Keeper } from './keeper.ts';
+import { chunkFileId, chunkPath, type Helper, HelperThread, type Places } from './maintenance/index.ts';
 import { openFile } from './points.ts';
 import { StoreState } from './state.ts';
 import { takeOverRows } from './takeover.ts';
 import type { Engine } from './types.ts';
-import { chunkFileId, chunkPath, type Helper, HelperThread, type Places } from './upkeep/index.ts';
 
 export interface EngineLimits extends IngestLimits, SeriesLimits {
   writeQueueBytesMax: number;

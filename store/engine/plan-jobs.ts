@@ -1,7 +1,7 @@
 import type { PolicyRecord } from './catalogue/index.ts';
 import { type EraTime, toEraTime } from './era.ts';
+import type { CompactJob, SealJob } from './maintenance/index.ts';
 import type { Batch, StoredFile } from './points.ts';
-import type { CompactJob, SealJob } from './upkeep/index.ts';
 
 /** The files that a batch becomes, one for each policy. */
 export function filesOf(batch: Batch, { newId, nowNs }: { newId: () => number; nowNs: bigint }): SealJob['files'] {

@@ -11,7 +11,6 @@ import {
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint } from '../influxql/index.ts';
-import { decodeEnds, decodeFolds, decodePoints } from './answers.ts';
 import type {
   ColumnsRequest,
   EndsRequest,
@@ -25,6 +24,7 @@ import type {
   SeriesPoints,
 } from './member.ts';
 import { outcomeSchema, schemaSchema, seriesSchema, toJson } from './requests.ts';
+import { decodeEnds, decodeFolds, decodePoints } from './responses.ts';
 
 /** A store that answers at all mostly says at once what it has. */
 const QUICK_TIMEOUT_MS = 2_000;

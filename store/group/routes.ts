@@ -1,9 +1,9 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
-import { encodeEnds, encodeFolds, encodePoints } from './answers.ts';
 import type { SharedStore } from './open.ts';
 import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';
+import { encodeEnds, encodeFolds, encodePoints } from './responses.ts';
 
 /** Answers nobody but machines of the site; undefined when the reply is on its way already. */
 export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<boolean>;

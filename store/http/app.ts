@@ -6,10 +6,10 @@ import { authenticate } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
-import { WriteLane } from './lane/index.ts';
+import { WriteLane } from './fast-path/index.ts';
+import { upkeepRoutes } from './maintenance.ts';
 import { parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
-import { upkeepRoutes } from './upkeep.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { writeRoutes } from './write.ts';
 

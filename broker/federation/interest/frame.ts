@@ -4,7 +4,7 @@ import { z } from 'zod';
 export const FILTERS_MAX = 1_000_000;
 const FRAME_TEXT_BYTES_MAX = 256 * 1024;
 
-/** A client's filter has 1,024 at most; that of a share whose members are away has a mark on top (shares/advertised.ts). */
+/** A client's filter has 1,024 at most; that of a share whose members are away has a mark on top (shared-subscriptions/advertised.ts). */
 const FILTER_CHARS_MAX = 1_025;
 
 const filters = z.array(z.string().min(1).max(FILTER_CHARS_MAX));

@@ -1,3 +1,3 @@
-export { connackCodeOf, Gatekeeper, type Login } from './gatekeeper.ts';
+export { mayPublish, maySubscribe, TOPIC_BYTES_MAX, topicFault } from './acl.ts';
+export { connackCodeOf, Gatekeeper, type Login } from './client-authenticator.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';
-export { mayPublish, maySubscribe, TOPIC_BYTES_MAX, topicFault } from './rights.ts';

@@ -1,1 +1,1 @@
-export { HotPath } from './hot-path.ts';
+export { HotPath } from './fast-path.ts';

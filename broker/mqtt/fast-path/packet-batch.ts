@@ -6,7 +6,7 @@ import {
   PACKETS_HEADER_BYTES,
   writePacketsHeader,
 } from '../../persistence/state/index.ts';
-import type { Lane } from './lane.ts';
+import type { Lane } from './fast-path-connection.ts';
 import type { Route } from './route-table.ts';
 
 /**

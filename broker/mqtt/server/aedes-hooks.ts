@@ -4,12 +4,12 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { StoredSubscription } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
+import type { Doorman } from './connect-handler.ts';
 import type { Connections } from './connection.ts';
-import type { Doorman } from './doorman.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
+import type { Switchboard } from './message-router.ts';
 import { type Presence, startCourier } from './presence.ts';
 import type { Granted, Subscriptions } from './subscriptions.ts';
-import type { Switchboard } from './switchboard.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface AedesHooks {

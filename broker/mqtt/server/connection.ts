@@ -2,7 +2,7 @@ import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
-import type { Courier } from './courier.ts';
+import type { Courier } from './session-sender.ts';
 
 /** What the broker knows of one connected client, beside what Aedes does. */
 export interface Connection {

@@ -19,7 +19,7 @@ import { mayPublish, topicFault } from '../auth/index.ts';
 import type { Crowding } from '../backpressure.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
-import type { Switchboard } from './switchboard.ts';
+import type { Switchboard } from './message-router.ts';
 
 /** A PUBLISH or a last will as Aedes hands it over. */
 export interface IncomingPacket {

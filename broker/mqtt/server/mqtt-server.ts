@@ -9,14 +9,14 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
+import { Doorman } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
-import { Doorman } from './doorman.ts';
 import type { Ingress } from './ingress.ts';
 import { LivePersistence } from './live-persistence.ts';
+import type { Switchboard } from './message-router.ts';
 import { Presence } from './presence.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
-import type { Switchboard } from './switchboard.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
 /** Takes packets of a connection before Aedes does. It is told when Aedes has finished with one of those that it left. */
@@ -49,7 +49,7 @@ export interface MqttServerOptions {
  * - authorizePublish, which it calls before PUBACK, makes the message durable and routes it (ingress.ts).
  * - publish, subscribe and unsubscribe of the broker do nothing more than `$SYS`, so that its emitter, its duplicate filter
  *   and its control topics (`$SYS/+/new/clients`) are out of reach of clients.
- * - couriers deliver (courier.ts), each at the pace of its client.
+ * - couriers deliver (session-sender.ts), each at the pace of its client.
  */
 export class MqttServer {
   readonly #options: MqttServerOptions;

@@ -6,9 +6,9 @@ import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { Connection, Connections } from './connection.ts';
-import { Courier } from './courier.ts';
+import type { Switchboard } from './message-router.ts';
 import type { Roaming } from './roaming.ts';
-import type { Switchboard } from './switchboard.ts';
+import { Courier } from './session-sender.ts';
 
 export interface PresenceOptions {
   config: BrokerConfig;

@@ -4,8 +4,8 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type ClaimRequest, Claims, Mover } from '../../session-migration/index.ts';
+import type { Switchboard } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
-import type { Switchboard } from './switchboard.ts';
 
 export interface RoamingOptions {
   cluster: Cluster;

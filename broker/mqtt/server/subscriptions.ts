@@ -5,7 +5,7 @@ import type { Session, StoredSubscription } from '../../persistence/state/index.
 import { maySubscribe, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import { SESSION_MARKER } from './live-persistence.ts';
-import type { Switchboard } from './switchboard.ts';
+import type { Switchboard } from './message-router.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface SubscriptionsOptions {

@@ -1,8 +1,8 @@
 import { Duplex } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
-import type { PacketLane } from './lane.ts';
 import { Outbox, TurnEnd } from './outbox.ts';
+import type { PacketLane } from './packet-interceptor.ts';
 import { type PacketLimits, PacketScanner } from './scanner.ts';
 import type { Violation } from './violation.ts';
 

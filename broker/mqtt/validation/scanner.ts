@@ -1,5 +1,5 @@
 import { type ConnectSummary, checkConnect } from './connect.ts';
-import type { PacketLane } from './lane.ts';
+import type { PacketLane } from './packet-interceptor.ts';
 import { CONNECT, checkBody, checkFirstByte, DISCONNECT } from './packets.ts';
 import { malformed, tooLarge, type Violation } from './violation.ts';
 

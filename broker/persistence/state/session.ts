@@ -14,7 +14,7 @@ export interface SessionMove {
 
 /** What a broker keeps for a client: across connections when it came with clean=0, else for one connection. */
 export class Session {
-  /** The client id scoped to its account (sessions/session-key.ts). */
+  /** The client id scoped to its account (session-migration/session-key.ts). */
   clientId: string;
   readonly queue: OutboundQueue;
   readonly subscriptions = new Map<string, StoredSubscription>();

@@ -1,1 +1,1 @@
-export { Strangers } from './strangers.ts';
+export { Strangers } from './pre-auth-connections.ts';

@@ -4,6 +4,7 @@ import { type StampedReading, shardOf } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { encodeChanges } from './changes.ts';
+import { tidyCells } from './compact-cells.ts';
 import { type Counted, decodeCounted, encodeCounted, nothingCounted } from './counted.ts';
 import { DeviceChanges } from './device-changes.ts';
 import { type Doubt, DoubtfulReadings } from './doubtful.ts';
@@ -20,9 +21,8 @@ import {
   windowCells,
 } from './places.ts';
 import { PendingSeries } from './series.ts';
-import { Standstill } from './standstill.ts';
+import { Standstill } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
-import { tidyCells } from './tidy.ts';
 import { windowOf } from './windows.ts';
 
 /** Between two versions of the cells; a gateway that dies leaves so much to others to count. */

@@ -1,2 +1,2 @@
-export { answerErrors, checked } from './answers.ts';
+export { answerErrors, checked } from './responses.ts';
 export { coordinationRoutes } from './routes.ts';

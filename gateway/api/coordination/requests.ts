@@ -6,7 +6,7 @@ import { REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../cluster/c
 import type { CallOptions, KeyRange, ReadOptions } from '../../cluster/coordination/index.ts';
 import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from '../../cluster/coordination/state/index.ts';
 import { addressSchema } from '../../cluster/transport/index.ts';
-import { checked } from './answers.ts';
+import { checked } from './responses.ts';
 
 const whole = z.coerce.number().int().min(0);
 const rangeFields = {

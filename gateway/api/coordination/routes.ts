@@ -14,7 +14,6 @@ import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import { ENTRY_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
 import type { CallOptions, Coordinator } from '../../cluster/coordination/index.ts';
 import { transactionSchema } from '../../cluster/coordination/state/index.ts';
-import { answerErrors, checked } from './answers.ts';
 import {
   callHeaders,
   compactBody,
@@ -25,6 +24,7 @@ import {
   watchRequest,
 } from './requests.ts';
 import { checkNotReserved } from './reserved.ts';
+import { answerErrors, checked } from './responses.ts';
 import { ndjson, watchLines } from './streams.ts';
 
 /** Many times a key-value of the largest kind; a transaction of more is refused. */

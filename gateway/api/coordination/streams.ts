@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { HEARTBEAT_MS, type WatchLine } from '../../cluster/coordination/drivers/http/index.ts';
 import type { Coordinator, KeyRange } from '../../cluster/coordination/index.ts';
-import { describeError } from './answers.ts';
+import { describeError } from './responses.ts';
 
 /** Values as NDJSON. What is not read is not asked for. */
 export function ndjson(values: AsyncIterable<unknown>): Readable {

@@ -9,9 +9,9 @@ import {
   STRATUM_KISS,
   STRATUM_UNSYNCHRONISED,
 } from './packet.ts';
-import { Questions } from './questions.ts';
+import { Questions } from './pending-requests.ts';
 import { refidText } from './refid.ts';
-import { NO_STAMP, stampToMs } from './stamp.ts';
+import { NO_STAMP, stampToMs } from './timestamp.ts';
 
 /** The slowest that kisses of RATE make us: 2^10 s, RFC 5905's usual maximum. */
 const POLL_MS_MAX = 1_024_000;

@@ -1,4 +1,4 @@
-import { shortOfMs, shortToMs } from './stamp.ts';
+import { shortOfMs, shortToMs } from './timestamp.ts';
 
 /** Without extension fields and without a MAC (RFC 5905, section 7.3). */
 export const PACKET_BYTES = 48;

@@ -10,7 +10,7 @@ import {
 } from './packet.ts';
 import { RATE_LIMITS, RateLimit, type RateLimits } from './rate-limit.ts';
 import { refidOfText } from './refid.ts';
-import { stampOfMs } from './stamp.ts';
+import { stampOfMs } from './timestamp.ts';
 
 /** What the mesh's clock said at some moment, and what it hangs on. */
 export type MeshReading =

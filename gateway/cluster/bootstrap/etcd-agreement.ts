@@ -3,9 +3,9 @@ import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
+import { ToldAddresses } from './advertised-addresses.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
-import { ToldAddresses } from './told-addresses.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
 
 const ELECTION = 'site-leader';

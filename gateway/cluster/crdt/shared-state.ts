@@ -3,6 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
+import { Keeper } from './checkpointer.ts';
 import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
 import {
   type Delta,
@@ -14,7 +15,6 @@ import {
   type StateValue,
   type VersionVector,
 } from './core/index.ts';
-import { Keeper } from './keeper.ts';
 import type { SharedStateCounters, SharedStateOptions } from './options.ts';
 import { StateStore } from './storage/index.ts';
 import {

@@ -6,9 +6,9 @@ import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
 import { type Artifact, Catalogue } from './catalogue.ts';
 import { ChunkFiles } from './chunk-files.ts';
+import { Keeper, type KeeperOptions } from './chunk-reconciler.ts';
 import type { ArtifactsConfig } from './config.ts';
 import { ChunkExchange, type ExchangeOptions } from './exchange.ts';
-import { Keeper, type KeeperOptions } from './keeper.ts';
 import { fillArtifactMetrics } from './metrics.ts';
 
 export interface ArtifactsOptions

@@ -7,7 +7,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import { ARTIFACT_CHANNELS, type PeerId, type Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';
-import { Lanes } from './lanes.ts';
+import { Lanes } from './peer-queues.ts';
 
 /* How gateways hand each other chunks. Questions are calls; the bytes come as streams, which leave room for the frames between them. */
 

@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
 import { addCounter, addGauge } from '../../../core/net/http/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';
-import type { Keeper } from './keeper.ts';
+import type { Keeper } from './chunk-reconciler.ts';
 
 /** Puts what this gateway holds of artifacts into a registry. */
 export function fillArtifactMetrics(

@@ -19,7 +19,7 @@ import {
   succession,
   unchanged,
 } from '../desired-config/index.ts';
-import { leaveNote } from './ledger-notes.ts';
+import { leaveNote } from './audit-notes.ts';
 
 export interface RolledOut {
   /** Of the transaction over several sites. */
@@ -58,7 +58,7 @@ const RETRY_WITHIN_MS = 3_000;
  *
  * At the own site alone, change and entry of the ledger are one transaction. Over several the entry is made first, once all sites were heard: as a
  * part of the change it would hold the ledger until the other sites have voted, and with it all that is entered there, such as shards that move.
- * What was made each site enters itself, afterwards (see ledger-notes.ts).
+ * What was made each site enters itself, afterwards (see audit-notes.ts).
  */
 export async function rollOut(options: RollOutOptions, changes: readonly DeviceChange[]): Promise<RolledOut> {
   const { ownSite, sites } = options;

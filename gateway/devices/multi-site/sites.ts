@@ -14,8 +14,8 @@ import {
 import type { PeerId, Transport } from '../../cluster/transport/index.ts';
 import { Rpc } from '../../cluster/transport/rpc/index.ts';
 import { type Desired, type DeviceChange, desiredIn, desiredKey, Fleet } from '../desired-config/index.ts';
+import { LedgerNotes } from './audit-notes.ts';
 import { type SitesStatus, sitesStatus } from './fleet-status.ts';
-import { LedgerNotes } from './ledger-notes.ts';
 import { RemoteSite } from './remote-site.ts';
 import { type RolledOut, rollOut } from './roll-out.ts';
 import { serveSite } from './site-server.ts';

@@ -5,10 +5,10 @@ import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
 import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { Fleet } from '../desired-config/index.ts';
+import { Teller } from './delta-publisher.ts';
 import { ShadowRequests } from './requests.ts';
-import { Settler } from './settler.ts';
+import { Settler } from './shadow-reconciler.ts';
 import { Shadows } from './shadows.ts';
-import { Teller } from './teller.ts';
 
 export interface ShadowServiceOptions {
   site: string;

@@ -45,7 +45,7 @@ export const isApart = (error: unknown): boolean => APART.has(codeOf(error));
 
 /**
  * The shadows of the fleet's devices, at one gateway. It answers from the shared state, so for every device of every site, and at any time.
- * What is desired is agreed on by the gateways of the device's site; while that cannot be, it waits in the shared state (see settler.ts).
+ * What is desired is agreed on by the gateways of the device's site; while that cannot be, it waits in the shared state (see shadow-reconciler.ts).
  */
 export class Shadows {
   readonly records: ShadowRecords;

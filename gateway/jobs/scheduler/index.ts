@@ -1,5 +1,5 @@
+export { ledgerVerifyJob } from './audit-verify.ts';
 export { jobsConfigSchema } from './config.ts';
-export { ledgerVerifyJob } from './ledger-verify.ts';
 export { fillJobMetrics } from './metrics.ts';
 export { type JobRecord, readJobRecords } from './record.ts';
 export { JobRunner } from './runner.ts';

@@ -2,11 +2,11 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import { HttpClient, quoteIdentifier, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { querySeries, startedMsIn, usageIn, writeVerdict } from '../answers.ts';
 import { exactSeries } from '../exact-series.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
 import type { ExactSeries, RepairSide, RepairWriteOptions } from '../repair/index.ts';
+import { querySeries, startedMsIn, usageIn, writeVerdict } from '../responses.ts';
 import type { FencedStore, FencedWriteOptions, QuerySeries, Rewrites, StoreUsage, WriteResult } from '../types.ts';
 
 /**

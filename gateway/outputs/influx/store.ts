@@ -1,11 +1,11 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
-import { querySeries, writeVerdict } from '../answers.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
+import { querySeries, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
-import { Lane } from './lane.ts';
+import { Lane } from './connection.ts';
 
 /** The driver of an InfluxDB 1.x, on npm `influx`. */
 export class InfluxStore implements TimeSeriesStore {

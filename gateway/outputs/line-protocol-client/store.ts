@@ -3,9 +3,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { writeVerdict } from '../answers.ts';
 import { Lines, writeInBatches } from '../line-protocol/index.ts';
 import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
+import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** VictoriaMetrics shows what it was sent once it has written it out of memory, every second. */

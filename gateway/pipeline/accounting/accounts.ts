@@ -1,5 +1,5 @@
 import { type ReadingAccount, SHARD_COUNT, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
-import type { Ledger } from './ledger.ts';
+import type { Ledger } from './dedup-index.ts';
 import type { Tally } from './tally.ts';
 import { type LedgerTotals, lostIn, missingIn } from './totals.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { BootCount } from './boot-ledger.ts';
+import type { BootCount } from './boot-dedup-index.ts';
 
 const count = z.int().default(0);
 

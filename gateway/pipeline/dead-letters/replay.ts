@@ -1,6 +1,6 @@
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type Readable, recordPoint } from '../buffer/index.ts';
-import type { KeptLetter, KeptLetters } from './kept.ts';
+import type { KeptLetter, KeptLetters } from './dead-letter-store.ts';
 
 export interface ReplayOptions {
   letters: Pick<KeptLetters, 'list' | 'letGo'>;

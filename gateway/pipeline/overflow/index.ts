@@ -1,1 +1,1 @@
-export { BufferBounds, type BufferBoundsOptions } from './buffer-bounds.ts';
+export { BufferBounds, type BufferBoundsOptions } from './buffer-limits.ts';

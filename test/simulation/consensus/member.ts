@@ -23,7 +23,7 @@ import { encodeRequest } from '../../../gateway/cluster/coordination/state/index
 import type { Boot, DiskContents, Machine, ProcessEvent, Program } from '../world/index.ts';
 import { LEADER_CLIENT } from './lease-watch.ts';
 import { CHECKPOINT_TIMER, MemberDisk, type MemberDiskOptions, RETRY_TIMER } from './member-disk.ts';
-import { MemberMail } from './member-mail.ts';
+import { MemberMail } from './member-transport.ts';
 import type { Observer } from './observer.ts';
 import { type Ask, addressOf, nameOf, type Stored, type Wire } from './types.ts';
 import { WatchedMachine } from './watched-machine.ts';
@@ -274,7 +274,7 @@ export class RunningMember implements Program<Wire> {
         break;
       }
       case 'members': {
-        // It may have been on its way while that member was taken out. How a process begins anew then is gateway/cluster/consensus/node/member-life.ts,
+        // It may have been on its way while that member was taken out. How a process begins anew then is gateway/cluster/consensus/node/member-incarnation.ts,
         // which has no part here.
         if (ask.changes.some(({ change, name }) => change === 'add' && this.#options.observer.isGone(name))) return;
         const id = `members-${this.#machine.random.next()}`;

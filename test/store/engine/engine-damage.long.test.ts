@@ -7,7 +7,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
-import { type Job, perform } from '../../../store/engine/upkeep/index.ts';
+import { type Job, perform } from '../../../store/engine/maintenance/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { tempFolder } from '../servers.ts';

@@ -6,7 +6,7 @@ import {
   type FieldValue,
   openEngine,
 } from '../../../store/engine/index.ts';
-import { perform } from '../../../store/engine/upkeep/index.ts';
+import { perform } from '../../../store/engine/maintenance/index.ts';
 
 export const LIMITS: EngineLimits = {
   seriesMax: 1_000,

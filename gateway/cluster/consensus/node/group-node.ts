@@ -7,8 +7,8 @@ import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
 import { forgetRaftStorage } from '../storage/index.ts';
 import { Calls } from './calls.ts';
-import { Mail } from './mail.ts';
-import { MemberLife, type ToldEffect } from './member-life.ts';
+import { MemberLife, type ToldEffect } from './member-incarnation.ts';
+import { Mail } from './raft-transport.ts';
 import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
 /** What is proposed together, so that a message that hands it to the leader stays small. */

@@ -11,6 +11,7 @@ import {
   type Role,
 } from '../raft/index.ts';
 import { Attendance } from './attendance.ts';
+import { VotePatience } from './election-backoff.ts';
 import { GroupState } from './group-state.ts';
 import { HeldChanges } from './held-changes.ts';
 import { LeasePromise } from './lease-promise.ts';
@@ -28,7 +29,6 @@ import type {
   ReplicaStatus,
   StateMachine,
 } from './types.ts';
-import { VotePatience } from './vote-patience.ts';
 
 const MIB = 1024 * 1024;
 const SIZE_PER_MESSAGE_MAX = MIB;

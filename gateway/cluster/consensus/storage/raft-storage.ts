@@ -4,11 +4,11 @@ import type { Clock } from '../../../../core/time/index.ts';
 import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
 import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';
 import type { PersistBatch, Recovered } from '../replica/index.ts';
+import { WaryFs } from './fail-stop-fs.ts';
 import { finishForgetting, LOG_FOLDER, readFormerId } from './forget.ts';
 import { damaged, decodeRecord, encodeRecord, type LogRecord } from './records.ts';
 import { Replay } from './replay.ts';
 import { readSnapshotFile, writeSnapshotFile } from './snapshot-file.ts';
-import { WaryFs } from './wary-fs.ts';
 
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 4 * MIB;

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
-import { Answers } from './answers.ts';
 import type { RpcCounters } from './counters.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Method } from './method.ts';
+import { Answers } from './response-cache.ts';
 import { type AnswerFrame, encodeRpc, errorFrame, type RequestFrame, type RpcFrame } from './wire.ts';
 
 export interface CallContext {

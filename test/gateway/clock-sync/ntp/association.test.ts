@@ -8,7 +8,7 @@ import {
 } from '../../../../gateway/clock-sync/ntp/association.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText } from '../../../../gateway/clock-sync/ntp/refid.ts';
-import { stampOfMs } from '../../../../gateway/clock-sync/ntp/stamp.ts';
+import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
 /** UTC minus monotonic, in truth. */
 const TRUE_OFFSET_MS = 1_790_000_000_000;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodePacket, encodePacket, type NtpPacket, PACKET_BYTES } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
-import { shortToMs } from '../../../../gateway/clock-sync/ntp/stamp.ts';
+import { shortToMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });

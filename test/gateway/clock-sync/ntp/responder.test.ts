@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { type MeshReading, Responder } from '../../../../gateway/clock-sync/ntp/responder.ts';
-import { stampOfMs } from '../../../../gateway/clock-sync/ntp/stamp.ts';
+import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
 const MESH_MS = 1_790_000_000_000;
 const RELATIVE = (ms: number): MeshReading => ({ kind: 'relative', ms: MESH_MS + ms, uncertaintyMs: 2 });

@@ -2,7 +2,7 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { systemClock } from '../../../../core/time/index.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
-import { stampOfMs } from '../../../../gateway/clock-sync/ntp/stamp.ts';
+import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
 /** UTC minus monotonic, in truth: for tests in one process any number will do. */
 export const TRUE_OFFSET_MS = 1_790_000_000_000;

@@ -10,7 +10,7 @@ import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/i
 import { wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
 import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
-import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-bounds.ts';
+import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { BufferBounds } from '../../../../gateway/pipeline/overflow/index.ts';
 import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
 

@@ -1,5 +1,5 @@
 import { Raft } from '../../../../gateway/cluster/consensus/raft/raft.ts';
-import { VotePatience } from '../../../../gateway/cluster/consensus/replica/vote-patience.ts';
+import { VotePatience } from '../../../../gateway/cluster/consensus/replica/election-backoff.ts';
 import { PLAIN } from './aim.ts';
 import { type PlantedBug, replace } from './plant.ts';
 

@@ -2,7 +2,7 @@ import { decodeTimeQuestion, encodeTimeAnswer } from '../../../core/clock-sync/m
 import { meshTopic, parseMeshTopic, parseShardTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
-import { SeenQuestions } from './seen-questions.ts';
+import { SeenQuestions } from './seen-requests.ts';
 
 export interface MqttAnswersOptions {
   /** Name of this gateway. */

@@ -2,7 +2,10 @@ import { hostname } from 'node:os';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { ToldAddresses, type ToldAddressesOptions } from '../../../../gateway/cluster/bootstrap/told-addresses.ts';
+import {
+  ToldAddresses,
+  type ToldAddressesOptions,
+} from '../../../../gateway/cluster/bootstrap/advertised-addresses.ts';
 
 const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await Promise.resolve();

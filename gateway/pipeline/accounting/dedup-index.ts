@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
-import { BootLedger, bootFatesSchema, bootSnapshotSchema } from './boot-ledger.ts';
+import { BootLedger, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
 import { addTo, type LedgerTotals, missingIn, noTotals, totalsSchema } from './totals.ts';
 
 /** A device that restarts all the time must not fill the ledger; only its newest lives can still send duplicates. */

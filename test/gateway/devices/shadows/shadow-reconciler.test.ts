@@ -8,7 +8,7 @@ import { createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts
 import { DocRef } from '../../../../gateway/cluster/crdt/index.ts';
 import { type Change, succession } from '../../../../gateway/devices/desired-config/index.ts';
 import { ShadowRecords } from '../../../../gateway/devices/shadows/records.ts';
-import { Settler } from '../../../../gateway/devices/shadows/settler.ts';
+import { Settler } from '../../../../gateway/devices/shadows/shadow-reconciler.ts';
 import { replicaNamed } from '../../cluster/crdt/replicas.ts';
 
 test('what waits is agreed on once a change over several sites that held the device was given up', async () => {

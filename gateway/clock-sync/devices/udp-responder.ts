@@ -7,7 +7,7 @@ import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { DeviceKeys } from './device-keys.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
-import { SeenQuestions } from './seen-questions.ts';
+import { SeenQuestions } from './seen-requests.ts';
 
 export interface UdpAnswersOptions {
   /** Name of this gateway. */

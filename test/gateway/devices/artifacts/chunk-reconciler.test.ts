@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { chunkHash } from '../../../../core/device/artifacts/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { ChunkFiles } from '../../../../gateway/devices/artifacts/chunk-files.ts';
-import { Keeper } from '../../../../gateway/devices/artifacts/keeper.ts';
+import { Keeper } from '../../../../gateway/devices/artifacts/chunk-reconciler.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-bounds.ts';
+import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { PointStore, startBuffered } from './buffered-gateway.ts';
 

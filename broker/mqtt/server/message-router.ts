@@ -14,7 +14,7 @@ import {
   shardedTopic,
 } from '../../persistence/state/index.ts';
 import { AdvertisedShares } from '../shared-subscriptions/index.ts';
-import type { Courier } from './courier.ts';
+import type { Courier } from './session-sender.ts';
 
 /** Who brings a session its messages: the courier of its connected client, or a bridge. */
 export interface Attendant {

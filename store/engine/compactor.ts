@@ -4,10 +4,10 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
 import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
+import { chunkPath, type Helper, type JobResult, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
 import type { StoreState } from './state.ts';
-import { chunkPath, type Helper, type JobResult, type Places } from './upkeep/index.ts';
 
 export interface KeeperOptions {
   places: Places;

@@ -7,7 +7,7 @@ import type { Crowding } from '../backpressure.ts';
 import type { CleanReceiver, Connection, Switchboard } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
-import { Lane } from './lane.ts';
+import { Lane } from './fast-path-connection.ts';
 import { PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WorkLine } from '../../../core/auth/work-line.ts';
+import { WorkLine } from '../../../core/auth/bounded-semaphore.ts';
 
 /** Tasks that end when told to, in the order in which they began. */
 function tasks() {

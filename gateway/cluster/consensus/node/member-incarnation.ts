@@ -6,8 +6,8 @@ import { type Member, Replica, type ReplicaEffect, type ReplicaEvent, type Repli
 import { openRaftStorage, type RaftStorage } from '../storage/index.ts';
 import { Boot } from './boot.ts';
 import { DiskQueue } from './disk-queue.ts';
-import type { Mail } from './mail.ts';
 import { Pace } from './pace.ts';
+import type { Mail } from './raft-transport.ts';
 import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
 const TICK_MS = 15;

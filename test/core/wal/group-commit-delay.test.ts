@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Company } from '../../../core/wal/company.ts';
+import { Company } from '../../../core/wal/group-commit-delay.ts';
 
 it('waits for as many as there were, for a part of the time that a sync takes', () => {
   const company = new Company();

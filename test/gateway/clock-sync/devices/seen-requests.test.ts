@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SeenQuestions } from '../../../../gateway/clock-sync/devices/seen-questions.ts';
+import { SeenQuestions } from '../../../../gateway/clock-sync/devices/seen-requests.ts';
 
 it('SeenQuestions knows the latest, and forgets the oldest at its bound', () => {
   const seen = new SeenQuestions();

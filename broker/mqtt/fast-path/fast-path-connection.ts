@@ -3,7 +3,7 @@ import type { Timer } from '../../../core/time/index.ts';
 import { mayPublish, TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastLane } from '../server/index.ts';
 import { type PacketLane, type StrictStream, topicNameFault } from '../validation/index.ts';
-import type { HotPath } from './hot-path.ts';
+import type { HotPath } from './fast-path.ts';
 import type { Route } from './route-table.ts';
 
 const PUBLISH_QOS_0 = 0x30;

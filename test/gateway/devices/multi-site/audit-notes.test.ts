@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { beginLedger, createSigningKey, HEAD_KEY } from '../../../../gateway/cluster/audit-log/index.ts';
 import { NOTES_PREFIX } from '../../../../gateway/devices/desired-config/index.ts';
-import { LedgerNotes } from '../../../../gateway/devices/multi-site/ledger-notes.ts';
+import { LedgerNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
 test('a note of another site that no entry takes does not keep the others waiting', async () => {

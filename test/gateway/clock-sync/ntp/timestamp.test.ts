@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { NO_STAMP, shortOfMs, shortToMs, stampOfMs, stampToMs } from '../../../../gateway/clock-sync/ntp/stamp.ts';
+import { NO_STAMP, shortOfMs, shortToMs, stampOfMs, stampToMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
 const msFrom = (iso: string): number => Date.parse(iso);
 

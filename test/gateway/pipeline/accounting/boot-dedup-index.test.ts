@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BootLedger } from '../../../../gateway/pipeline/accounting/boot-ledger.ts';
+import { BootLedger } from '../../../../gateway/pipeline/accounting/boot-dedup-index.ts';
 
 describe('BootLedger', () => {
   it('stays bounded when a device skips numbers, and its counts stay right', () => {

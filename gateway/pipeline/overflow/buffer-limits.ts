@@ -5,7 +5,7 @@ import type { Ledger, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, encodeRecord } from '../buffer/index.ts';
 import type { Intake } from '../ingest/index.ts';
 import type { Replicator } from '../replication/index.ts';
-import { GivenUp, type GivenUpReading } from './given-up.ts';
+import { GivenUp, type GivenUpReading } from './dropped-readings.ts';
 import { Thinning } from './thinning.ts';
 
 /*

@@ -1,6 +1,6 @@
 import pino from 'pino';
 import { expect, test } from 'vitest';
-import { Keeper } from '../../../../gateway/cluster/crdt/keeper.ts';
+import { Keeper } from '../../../../gateway/cluster/crdt/checkpointer.ts';
 import type { StateStore } from '../../../../gateway/cluster/crdt/storage/index.ts';
 
 test('a new name comes to the disk also when a checkpoint in the old one was under way', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
-import { Mail } from '../../../../../gateway/cluster/consensus/node/mail.ts';
+import { Mail } from '../../../../../gateway/cluster/consensus/node/raft-transport.ts';
 import type { Peer, Transport } from '../../../../../gateway/cluster/transport/index.ts';
 
 it('members are reached where they are by now, and else where the group has agreed on', () => {

@@ -3,8 +3,8 @@ import { FollowedClock } from '../../../core/clock-sync/mesh-clock/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { encodeRecord } from '../../../firmware-shim/time/record.ts';
-import { Stamps } from '../../../firmware-shim/time/stamps.ts';
 import { type LastRecord, withPresent } from '../../../firmware-shim/time/time-lines.ts';
+import { Stamps } from '../../../firmware-shim/time/timestamps.ts';
 
 const T = 1_763_800_000_000;
 const LIFE = 'a1b2c3d4e5f6';

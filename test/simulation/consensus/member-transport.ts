@@ -19,7 +19,7 @@ export interface MemberMailOptions {
   tell: (event: ReplicaEvent) => void;
 }
 
-/** Raft's messages over the simulated network, as gateway/cluster/consensus/node/mail.ts has them go over the transport. */
+/** Raft's messages over the simulated network, as gateway/cluster/consensus/node/raft-transport.ts has them go over the transport. */
 export class MemberMail {
   readonly #options: MemberMailOptions;
   readonly #streams = new Map<number, NodeId>();

@@ -1,0 +1,1 @@
+export { WriteLane } from './write-fast-path.ts';

@@ -1,1 +1,0 @@
-export { WriteLane } from './lane.ts';
