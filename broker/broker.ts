@@ -13,17 +13,17 @@ import { LossLog } from './monitoring/loss-log.ts';
 import { MetricsServer } from './monitoring/metrics/index.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
 import { followRetainedAccounts } from './mqtt/auth/index.ts';
-import { Crowding } from './mqtt/backpressure.ts';
-import { HotPath } from './mqtt/fast-path/index.ts';
+import { Backpressure } from './mqtt/backpressure.ts';
+import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
   Ingress,
   type Listeners,
+  MessageRouter,
   MqttServer,
   openListeners,
   Roaming,
   ShareDispatch,
-  Switchboard,
 } from './mqtt/server/index.ts';
 import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
 import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
@@ -80,7 +80,7 @@ class RunningBroker implements Broker {
   readonly #server: MqttServer;
   readonly #roaming: Roaming;
   readonly #federation: LinkFederation;
-  readonly #crowding: Crowding;
+  readonly #backpressure: Backpressure;
   readonly #bridges: Bridges;
   readonly #healthSources: HealthSources;
   readonly #balancer: Balancer;
@@ -98,14 +98,14 @@ class RunningBroker implements Broker {
     this.#deps = deps;
     this.#store = store;
     store.queue.onCommit = (tookMs) => this.#counters.committed(tookMs);
-    const switchboard = new Switchboard(store);
+    const messageRouter = new MessageRouter(store);
     this.#lossLog = new LossLog({ journal: store.log, clock, log });
-    switchboard.onDropped = (session, dropped) => this.#lossLog.dropped(session, dropped);
+    messageRouter.onDropped = (session, dropped) => this.#lossLog.dropped(session, dropped);
     const shares = new ShareRouter<Session>({
       brokerId: config.id,
       groups: store.state.shares,
       clientIdOf: ({ clientId }) => clientId,
-      isConnected: (session) => switchboard.isConnected(session),
+      isConnected: (session) => messageRouter.isConnected(session),
       loadOf: ({ queue }) => queue.size,
       shareNodes: (topic) => this.#federation.shareNodes(topic),
     });
@@ -118,21 +118,21 @@ class RunningBroker implements Broker {
       },
     });
     const { sessionQueueMessagesMax: messagesMax, sessionQueueBytesMax: bytesMax } = config.limits;
-    this.#crowding = new Crowding({
+    this.#backpressure = new Backpressure({
       clock,
       bounds: { messagesMax, bytesMax },
-      isConnected: (session) => switchboard.isConnected(session),
+      isConnected: (session) => messageRouter.isConnected(session),
     });
-    switchboard.onQueued = (sessions) => this.#crowding.look(sessions);
+    messageRouter.onQueued = (sessions) => this.#backpressure.look(sessions);
     const { siteKey, links } = config;
     const port = new BrokerFederationPort({
       brokerId: config.id,
       incarnation,
       renewIncarnation: () => renewIncarnation(config.dataDir, deps.random),
       store,
-      switchboard,
+      messageRouter,
       shares,
-      crowding: this.#crowding,
+      backpressure: this.#backpressure,
       noteGap: (to, cause, count) => this.#linkGaps.note(to, cause, count),
     });
     const federate = deps.federate ?? createFederation;
@@ -146,19 +146,19 @@ class RunningBroker implements Broker {
       limits: { backlogAgeMsMax: links.backlogAgeMsMax },
     });
     const dispatch = new ShareDispatch({ store, router: shares, counters: this.#counters, log });
-    switchboard.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
-    switchboard.onDetached = (session, isKept) => dispatch.memberGone(session, isKept);
+    messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
+    messageRouter.onDetached = (session, isKept) => dispatch.memberGone(session, isKept);
     const volatile = {
       onVolatile: (topic: string, payload: Buffer, targets?: readonly ShareTarget[]) =>
         port.tellVolatile(topic, payload, targets),
       mustFollow: (topic: string) => this.#federation.mustFollow(topic),
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
-    const shared = { site: config.site, store, switchboard, counters: this.#counters, clock, ...volatile };
+    const shared = { site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
     const { inflightInboundMax } = config.limits;
     const ingress = new Ingress({
       ...shared,
-      crowding: this.#crowding,
+      backpressure: this.#backpressure,
       brokerId: config.id,
       log,
       inflightInboundMax,
@@ -176,11 +176,11 @@ class RunningBroker implements Broker {
     const onWanted = (position: number): void => port.noteWanted(position);
     const onRefused = (error: unknown): void => ingress.noteRefusal(error);
     const commandTopic = meshTopic(config.site, config.id, 'cmd');
-    const own = { crowding: this.#crowding, commandTopic, onWanted, onRefused, holdMs: HOLD_MS };
-    const hotPath = config.hotPath ? new HotPath({ ...shared, shares, ...own }) : undefined;
+    const own = { backpressure: this.#backpressure, commandTopic, onWanted, onRefused, holdMs: HOLD_MS };
+    const hotPath = config.hotPath ? new FastPath({ ...shared, shares, ...own }) : undefined;
     const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
     const incarnationNow = (): string => port.incarnation;
-    const moving = { incarnation: incarnationNow, store, switchboard, clock, log, claimTimeoutMs, transferTimeoutMs };
+    const moving = { incarnation: incarnationNow, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs };
     this.#roaming = new Roaming({ ...moving, cluster: this.#federation });
     const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
     followRetainedAccounts(store.state.retained, {
@@ -193,7 +193,7 @@ class RunningBroker implements Broker {
       authenticator,
       config,
       store,
-      switchboard,
+      messageRouter,
       ingress,
       roaming: this.#roaming,
       counters: this.#counters,
@@ -201,14 +201,14 @@ class RunningBroker implements Broker {
       log,
       interestSettled: () => this.#federation.interestSettled(config.links.interestWaitMsMax),
       isDraining: () => this.#balancer.isDraining,
-      ...(hotPath && { openLane: (connection, stream) => hotPath.openLane(connection, stream) }),
+      ...(hotPath && { openFastPath: (connection, stream) => hotPath.openFastPath(connection, stream) }),
     });
     const bridgePort = new BrokerBridgePort({
       brokerId: config.id,
       siteKey,
       packetBytesMax: config.limits.packetBytesMax,
       store,
-      switchboard,
+      messageRouter,
       ingress: this.#ingress,
     });
     this.#bridges = new Bridges({ configs: config.bridges, port: bridgePort, clock, random: deps.random, log });
@@ -219,7 +219,7 @@ class RunningBroker implements Broker {
       counters: this.#counters,
       server: this.#server,
       store,
-      switchboard,
+      messageRouter,
       links: () => this.#federation.states(),
       streams: () => this.#federation.streams(),
       bridges: () => this.#bridges.states(),
@@ -229,7 +229,7 @@ class RunningBroker implements Broker {
       urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise }),
       limits: config.limits,
     };
-    const publishSystem = (topic: string, payload: Buffer): void => switchboard.publishSystem(topic, payload);
+    const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
     this.#systemTopics = new SystemTopics(publishSystem);
     this.#balancer = new Balancer({
       brokerId: config.id,
@@ -323,7 +323,7 @@ class RunningBroker implements Broker {
     this.#listeners?.refuse();
     this.#roaming.stop();
     await this.#metrics?.stop();
-    this.#crowding.stop();
+    this.#backpressure.stop();
     await this.#federation.stop();
     this.#linkGaps.tell();
     await this.#bridges.stop();

@@ -1,4 +1,4 @@
-import { builtInMethods, CallDesk, MemoryCallRecords } from '../core/device/calls/index.ts';
+import { builtInMethods, CallServer, MemoryCallRecords } from '../core/device/calls/index.ts';
 import type { Link } from '../core/device/link/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import type { DevicePlan } from './plan.ts';
@@ -10,8 +10,8 @@ export function answerCalls(
   simulated: Pick<SimDevice, 'values'>,
   link: Pick<Link, 'publish'>,
   clock: Clock,
-): CallDesk {
-  return new CallDesk({
+): CallServer {
+  return new CallServer({
     methods: builtInMethods({ identify: () => ({ device, ...meta }), read: () => simulated.values }),
     records: new MemoryCallRecords(),
     clock,

@@ -5,7 +5,7 @@ import { errnoOf, LatticeError } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../core/time/index.ts';
 import { messageFor } from './packs.ts';
-import type { Stamps } from './time/index.ts';
+import type { Timestamps } from './time/index.ts';
 
 export interface LiveReadingsOptions {
   link: Pick<Link, 'isUp' | 'publish'>;
@@ -13,7 +13,7 @@ export interface LiveReadingsOptions {
   /** Names this run of the shim; no other has the same. */
   boot: string;
   windowMax: number;
-  stamps: Pick<Stamps, 'published' | 'changed' | 'nowMs'>;
+  timestamps: Pick<Timestamps, 'published' | 'changed' | 'nowMs'>;
   /** Whose readings they are. */
   source: { site: string; device: string };
   /** Puts records on the disk, to be published from there. */
@@ -118,11 +118,11 @@ export class LiveReadings {
   }
 
   #pump(): void {
-    const { link, windowMax, boot, stamps, source } = this.#options;
+    const { link, windowMax, boot, timestamps, source } = this.#options;
     if (!link.isUp) return;
     while (this.#waiting.length > 0 && this.#sent.length < windowMax) {
       const record = this.#waiting[0] as string;
-      const stamped = stamps.published(record);
+      const stamped = timestamps.published(record);
       if (stamped === undefined) break;
       this.#waiting.shift();
       this.#waitingBytes -= record.length;
@@ -131,7 +131,7 @@ export class LiveReadings {
     for (const each of this.#sent) {
       if (each.isUnderWay) continue;
       each.isUnderWay = true;
-      const { kind, payload } = messageFor(each.payload, source, stamps.nowMs());
+      const { kind, payload } = messageFor(each.payload, source, timestamps.nowMs());
       link.publish(kind, payload, { qos: 1 }, () => this.#acknowledge(each));
     }
   }
@@ -147,7 +147,7 @@ export class LiveReadings {
   async #followStamps(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await this.#options.stamps.changed(signal);
+      await this.#options.timestamps.changed(signal);
       this.#pump();
     }
   }

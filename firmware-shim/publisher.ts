@@ -7,7 +7,7 @@ import type { Boots } from './boots.ts';
 import { type Item, Packer } from './packs.ts';
 import type { Published } from './published.ts';
 import { type BackfillOrder, type Span, Spans } from './spans.ts';
-import type { Stamps } from './time/index.ts';
+import type { Timestamps } from './time/index.ts';
 
 /**
  * Publishes the log's records at QoS 1: in order, or the newest first, so that a dashboard shows the present at once after an outage and
@@ -25,7 +25,7 @@ export interface PublisherOptions {
   cursor: LogCursor;
   published: Published;
   boots: Boots;
-  stamps: Stamps;
+  timestamps: Timestamps;
   link: Link;
   clock: Clock;
   windowMax: number;
@@ -135,8 +135,8 @@ export class Publisher {
 
   /** Reads the beginning of the span, as much as one read gives. */
   async #take({ from, to }: Span): Promise<void> {
-    const { log, stamps } = this.#options;
-    if (from < this.#readTo) stamps.beginAnew();
+    const { log, timestamps } = this.#options;
+    if (from < this.#readTo) timestamps.beginAnew();
     const records = await log.read(from, READ_BYTES);
     let position = from;
     for (const record of records) {
@@ -145,7 +145,7 @@ export class Publisher {
       const stamped = await this.#stamped(Buffer.from(record.payload).toString('utf8'));
       if (stamped === undefined) return;
       position = record.position + 1;
-      this.#packer.add(this.#numbered(stamped, record.position), record.position, stamps.nowMs());
+      this.#packer.add(this.#numbered(stamped, record.position), record.position, timestamps.nowMs());
     }
     this.#packer.flush();
     // Nothing is there up to the next record, or up to the end.
@@ -222,15 +222,15 @@ export class Publisher {
 
   /** The record with its stamp, which may have to be waited for; undefined when it stops. */
   async #stamped(record: string): Promise<string | undefined> {
-    const { stamps } = this.#options;
+    const { timestamps } = this.#options;
     const { signal } = this.#stopping;
     for (;;) {
       if (signal.aborted) return undefined;
-      const stamped = stamps.published(record);
+      const stamped = timestamps.published(record);
       if (stamped !== undefined) return stamped;
       this.#packer.flush();
       this.#pump();
-      await stamps.changed(signal);
+      await timestamps.changed(signal);
     }
   }
 

@@ -89,7 +89,7 @@ export async function startShim(
     config.buffer.wear === 'normal'
       ? undefined
       : await LiveReadings.open({
-          ...{ clock, stamps: time.stamps, boot: newBootId(random), windowMax: config.windowMax },
+          ...{ clock, timestamps: time.timestamps, boot: newBootId(random), windowMax: config.windowMax },
           source: { site: config.site, device: config.device },
           link: {
             get isUp() {
@@ -103,7 +103,7 @@ export async function startShim(
           onFault: (error) => logger.error({ code: codeOf(error), err: messageOf(error) }, 'readings are not on disk'),
           path: join(config.dataDir, 'under-way.json'),
         });
-  const recorder = new Recorder({ append }, time.stamps, live);
+  const recorder = new Recorder({ append }, time.timestamps, live);
   const settings = await SettingsFile.open(join(config.dataDir, 'settings.json'), (reason) =>
     logger.warn({ reason }, 'what the shadow has set cannot be read; it is asked for again'),
   );
@@ -143,7 +143,7 @@ export async function startShim(
   };
   const calls = await openShimCalls(config, {
     ...{ clock, log: logger, fs, meta, recentLog },
-    nowMs: () => time.stamps.nowMs(),
+    nowMs: () => time.timestamps.nowMs(),
     read: () => sampling.readNow(),
     answer: (reply) =>
       new Promise((resolve) => {
@@ -187,7 +187,7 @@ export async function startShim(
     cursor,
     published,
     boots,
-    stamps: time.stamps,
+    timestamps: time.timestamps,
     link,
     clock,
     windowMax: config.windowMax,
@@ -204,7 +204,7 @@ export async function startShim(
           path: config.socketPath,
           isForGroup: config.socketGroup,
           accept: async (line) => {
-            const { values, tsMs } = parseInput(line, time.stamps.latestMs());
+            const { values, tsMs } = parseInput(line, time.timestamps.latestMs());
             await recorder.record(values, tsMs);
           },
         });

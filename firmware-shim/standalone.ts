@@ -3,14 +3,14 @@ import { errorLine, exitCodeOf } from '../core/errors/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { runShim } from './main.ts';
 
-const TIDY_MS = 10_000;
+const GC_DELAY_MS = 10_000;
 /** Code that has not run in so many collections is let go of. */
-const TIDY_TIMES = 12;
+const GC_RUNS = 12;
 
 /* The shim as a program of its own: `lattice flash` makes one file of it for devices that have nothing else of Lattice. */
 // Much that the start needed is not needed any more. The service runs it with --expose-gc.
-systemClock.setTimer(TIDY_MS, () => {
-  for (let time = 0; time < TIDY_TIMES; time++) globalThis.gc?.();
+systemClock.setTimer(GC_DELAY_MS, () => {
+  for (let time = 0; time < GC_RUNS; time++) globalThis.gc?.();
 });
 try {
   const { values } = parseArgs({

@@ -27,7 +27,7 @@ import { gatewayHealth } from './health.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
-import { KeptLetters } from './pipeline/dead-letters/index.ts';
+import { DeadLetterStore } from './pipeline/dead-letters/index.ts';
 import { MeshClient } from './pipeline/ingest/index.ts';
 import {
   bufferDirectoryOf,
@@ -54,7 +54,7 @@ export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Pr
   try {
     for (const gap of buffer.gaps) deps.log.error({ code: 'BUFFER_DAMAGED', ...gap }, ERROR_CODES.BUFFER_DAMAGED.what);
     const recovered = await recover(progressFileOf(config), buffer, deps.log);
-    const letters = await KeptLetters.open({ directory: join(config.dataDir, 'dead-letters'), clock: deps.clock });
+    const letters = await DeadLetterStore.open({ directory: join(config.dataDir, 'dead-letters'), clock: deps.clock });
     return await new Gateway(config, deps, buffer, recovered, letters).start();
   } catch (error) {
     await buffer.close();
@@ -90,7 +90,7 @@ class Gateway {
     deps: GatewayDeps,
     buffer: DurableLog,
     recovered: Recovered,
-    letters: KeptLetters,
+    letters: DeadLetterStore,
   ) {
     const { clock, random, log } = deps;
     this.#config = config;

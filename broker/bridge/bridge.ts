@@ -170,12 +170,12 @@ export class Bridge {
       subscriptions: this.#routes.remoteSubscriptions,
       isSubscribed: this.#wasSubscribed,
       take: (message, echoes) => this.#inbox.take(message, echoes),
-      onUp: (lane, subscribe) => {
+      onUp: (channel, subscribe) => {
         onUp();
         this.#state = 'up';
         this.#reason = undefined;
         this.#log.info('the bridge is up');
-        this.#outbox?.open(lane);
+        this.#outbox?.open(channel);
         this.#sendRetained();
         // The other broker answers with what it retains. Were that older than what waits here, each end would get the other's value.
         this.#outbox?.afterBacklog(subscribe);

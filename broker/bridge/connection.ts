@@ -6,7 +6,7 @@ import type { StoredSubscription } from '../persistence/state/index.ts';
 import { connectFault } from './faults.ts';
 import type { InMessage } from './inbox.ts';
 import type { EchoMemory } from './loop-guard.ts';
-import type { Lane, OutMessage } from './outbox.ts';
+import type { Channel, OutMessage } from './outbox.ts';
 import { formatPath, parsePath } from './path.ts';
 import type { BridgeSecrets } from './secrets.ts';
 
@@ -25,7 +25,7 @@ export interface ConnectionOptions {
   isSubscribed: boolean;
   take: (message: InMessage, echoes: EchoMemory | undefined) => Promise<void>;
   /** `subscribe` is to be called once. */
-  onUp: (lane: Lane, subscribe: () => void) => void;
+  onUp: (channel: Channel, subscribe: () => void) => void;
   onSubscribed: () => void;
   /** The other broker does not grant some of the subscriptions; the others work. */
   onWithheld: (error: LatticeError) => void;
@@ -94,7 +94,7 @@ export class BridgeConnection {
     const { isSubscribed, subscriptions, onUp, onRoom } = this.#options;
     this.#hasAsked = (connack.sessionPresent && isSubscribed) || subscriptions.length === 0;
     this.#client.stream.on('drain', onRoom);
-    onUp(this.#laneOf(connack), () => {
+    onUp(this.#channelOf(connack), () => {
       if (!this.#hasAsked) this.#subscribe();
     });
   }
@@ -117,7 +117,7 @@ export class BridgeConnection {
     });
   }
 
-  #laneOf({ properties, sessionPresent }: IConnackPacket): Lane {
+  #channelOf({ properties, sessionPresent }: IConnackPacket): Channel {
     const { config, saysBridge, echoes } = this.#options;
     const client = this.#client;
     const isV5 = config.protocolVersion === 5;

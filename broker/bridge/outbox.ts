@@ -1,4 +1,4 @@
-import type { Attendant } from '../mqtt/server/index.ts';
+import type { SessionConsumer } from '../mqtt/server/index.ts';
 import {
   createDelivery,
   type Delivery,
@@ -14,7 +14,7 @@ import type { BridgeCounters, BridgePort } from './port.ts';
 import type { Routes } from './routes.ts';
 
 /** A connection to the other broker, as far as the outbox needs it. */
-export interface Lane {
+export interface Channel {
   /** Messages that it may have unacknowledged. */
   readonly inflightMax: number;
   /** The largest payload, with its topic, that the other broker takes. */
@@ -53,11 +53,11 @@ export interface OutboxOptions {
  * Brings what waits in the bridge's session to the other broker, in order: first what was in flight when the last connection
  * ended, then the queue. A message leaves the session once the other broker has acknowledged it.
  */
-export class Outbox implements Attendant {
+export class Outbox implements SessionConsumer {
   readonly session: Session;
   readonly isKept = true;
   readonly #options: OutboxOptions;
-  #lane: Lane | undefined;
+  #channel: Channel | undefined;
   #isHeld = false;
   #isSending = false;
   /** Messages that were sent over the lane and are not acknowledged. */
@@ -71,8 +71,8 @@ export class Outbox implements Attendant {
     this.session = options.session;
   }
 
-  open(lane: Lane): void {
-    this.#lane = lane;
+  open(channel: Channel): void {
+    this.#channel = channel;
     this.#outstanding = 0;
     this.#again = [...this.session.queue.inflight];
     this.wake();
@@ -86,7 +86,7 @@ export class Outbox implements Attendant {
 
   /** Ends with the connection. What is in flight and queued stays in the session; QoS 0 is not kept. */
   close(): void {
-    this.#lane = undefined;
+    this.#channel = undefined;
     this.#again = [];
     this.#backlog = undefined;
     this.#shed();
@@ -110,8 +110,8 @@ export class Outbox implements Attendant {
 
   /** Sends as much as may be sent now. */
   wake(): void {
-    const lane = this.#lane;
-    if (lane === undefined) {
+    const channel = this.#channel;
+    if (channel === undefined) {
       this.#shed();
       return;
     }
@@ -119,7 +119,7 @@ export class Outbox implements Attendant {
     if (this.#isSending) return;
     this.#isSending = true;
     try {
-      while (this.#lane === lane && !this.#isHeld && !lane.isFull() && this.#sendNext(lane));
+      while (this.#channel === channel && !this.#isHeld && !channel.isFull() && this.#sendNext(channel));
     } finally {
       this.#isSending = false;
     }
@@ -136,18 +136,18 @@ export class Outbox implements Attendant {
   }
 
   /** False when there is nothing to be sent now. */
-  #sendNext(lane: Lane): boolean {
+  #sendNext(channel: Channel): boolean {
     const { queue } = this.session;
     const next = this.#again[0] ?? queue.peek();
-    if (next === undefined || (next.qos > 0 && this.#outstanding >= lane.inflightMax)) return false;
+    if (next === undefined || (next.qos > 0 && this.#outstanding >= channel.inflightMax)) return false;
     const isAgain = this.#again.shift() !== undefined;
     if (!isAgain) queue.take(next.qos > 0 ? this.session.takeMessageId() : undefined);
     if (this.#backlog !== undefined) this.#backlog.left -= 1;
-    this.#send(lane, next, isAgain);
+    this.#send(channel, next, isAgain);
     return true;
   }
 
-  #send(lane: Lane, delivery: Delivery, dup: boolean): void {
+  #send(channel: Channel, delivery: Delivery, dup: boolean): void {
     const { routes, breaker, counters, monotonicMs, onDropped } = this.#options;
     const { message, topic } = delivery;
     const { payload, marks } = message;
@@ -160,24 +160,24 @@ export class Outbox implements Attendant {
     }
     const path = this.#pathOf(delivery);
     const retain = message.retain || marks?.retained === true;
-    const mayFlood = lane.carriesPath || marks?.origin === undefined;
+    const mayFlood = channel.carriesPath || marks?.origin === undefined;
     if (path.length > HOPS_MAX || (!dup && !breaker.mayLeave({ topic, payload, retain, mayFlood }, monotonicMs()))) {
       counters.loop += 1;
       onDropped('loop', topic, `"${topic}" goes round in a circle`);
       this.#settle(delivery);
       return;
     }
-    if (Buffer.byteLength(remoteTopic) + payload.length > lane.bytesMax) {
+    if (Buffer.byteLength(remoteTopic) + payload.length > channel.bytesMax) {
       counters.refused += 1;
-      onDropped('refused', topic, `it takes packets of up to ${lane.bytesMax} bytes`);
+      onDropped('refused', topic, `it takes packets of up to ${channel.bytesMax} bytes`);
       this.#settle(delivery);
       return;
     }
-    if (routes.comesIn(remoteTopic)) lane.echoesOf(retain)?.sent(remoteTopic, payload, monotonicMs());
+    if (routes.comesIn(remoteTopic)) channel.echoesOf(retain)?.sent(remoteTopic, payload, monotonicMs());
     const qos = delivery.qos === 0 ? 0 : 1;
     this.#outstanding += qos;
-    lane.publish({ topic: remoteTopic, payload, qos, retain, dup, path }, (refusal) => {
-      if (this.#lane !== lane) return;
+    channel.publish({ topic: remoteTopic, payload, qos, retain, dup, path }, (refusal) => {
+      if (this.#channel !== channel) return;
       this.#outstanding -= qos;
       if (refusal === undefined) {
         counters.sent += 1;

@@ -1,4 +1,4 @@
-import type { Attendant, BridgedMessage } from '../mqtt/server/index.ts';
+import type { BridgedMessage, SessionConsumer } from '../mqtt/server/index.ts';
 import type { DeliveryId, Session, StoredSubscription } from '../persistence/state/index.ts';
 
 /** What a broker offers to its bridges. They know nothing else of it. */
@@ -12,10 +12,10 @@ export interface BridgePort {
   openSession(clientId: string, subscriptions: readonly StoredSubscription[]): Promise<Session>;
   /** Ends the sessions of bridges that are configured no more. */
   endSessionsExcept(clientIds: readonly string[]): Promise<void>;
-  attach(attendant: Attendant): void;
-  detach(attendant: Attendant): void;
+  attach(consumer: SessionConsumer): void;
+  detach(consumer: SessionConsumer): void;
   /** Has the attendant sent the retained messages that no kept session holds: those of QoS 0. */
-  sendRetained(attendant: Attendant, subscription: StoredSubscription): void;
+  sendRetained(consumer: SessionConsumer, subscription: StoredSubscription): void;
 
   /** Takes a message from the other broker. Resolves once it is durable and routed; a rejection leaves it to be sent again. */
   publish(clientId: string, message: BridgedMessage): Promise<void>;

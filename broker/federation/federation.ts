@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
-import { Strangers } from '../../core/net/connections/index.ts';
+import { PreAuthConnections } from '../../core/net/connections/index.ts';
 import type { LinkState, StreamState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -50,7 +50,7 @@ export interface LinkFederation extends Federation {
 }
 
 /** Connections that have not proven themselves; one more takes the place of an older one. */
-const STRANGERS_MAX = 64;
+const PRE_AUTH_MAX = 64;
 const LEAVES_MAX = 256;
 const STRANGE_LOGS_MAX = 100;
 
@@ -71,7 +71,7 @@ class LinkedFederation implements LinkFederation {
   readonly #key: Buffer;
   readonly #node: FederationNode;
   readonly #links = new Map<string, Link>();
-  readonly #strangers = new Strangers<Connection, Connection>(STRANGERS_MAX);
+  readonly #preAuth = new PreAuthConnections<Connection, Connection>(PRE_AUTH_MAX);
   readonly #strangeLogged = new Set<string>();
   #listener: LinkListener | undefined;
   #isStopped = false;
@@ -108,7 +108,7 @@ class LinkedFederation implements LinkFederation {
     if (config.listen !== undefined) {
       const onRefused = (error: LatticeError, address: string): void => this.#noteRefused(address, error, undefined);
       const { handshakeMsMax } = this.#limits;
-      const options = { clock, tls: config.tls, strangersMax: STRANGERS_MAX, handshakeMsMax, onRefused };
+      const options = { clock, tls: config.tls, strangersMax: PRE_AUTH_MAX, handshakeMsMax, onRefused };
       this.#listener = await listen(config.listen, options, (connection) => this.#welcome(connection));
     }
     for (const link of this.#links.values()) link.start();
@@ -117,7 +117,7 @@ class LinkedFederation implements LinkFederation {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#listener?.close();
-    for (const stranger of this.#strangers.all()) stranger.close();
+    for (const unauthenticated of this.#preAuth.all()) unauthenticated.close();
     for (const link of this.#links.values()) link.stop();
     await this.#node.stop();
   }
@@ -201,18 +201,18 @@ class LinkedFederation implements LinkFederation {
       connection.close();
       return;
     }
-    this.#strangers.add(connection, connection, connection.remoteAddress)?.close();
+    this.#preAuth.add(connection, connection, connection.remoteAddress)?.close();
     this.#shakeHands(
       'listener',
       connection,
       (peer) => this.#objectionTo(peer),
       (peer) => {
-        this.#strangers.delete(connection);
+        this.#preAuth.delete(connection);
         const link = this.#links.get(peer.node) ?? this.#addLink({ id: peer.node }, false);
         link.attach(connection, peer);
       },
       (error, claimed) => {
-        this.#strangers.delete(connection);
+        this.#preAuth.delete(connection);
         this.#noteRefused(connection.remoteAddress, error, claimed);
       },
     );

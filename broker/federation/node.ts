@@ -9,7 +9,7 @@ import { encodeApplied, InterestAnnouncer } from './interest-announcer.ts';
 import { InterestFollower } from './interest-follower.ts';
 import type { LinkLimits } from './limits.ts';
 import type { Neighbour, NeighbourEvents } from './neighbour.ts';
-import { OwnLife } from './own-incarnation.ts';
+import { OwnIncarnation } from './own-incarnation.ts';
 import type { FederationPort } from './port.ts';
 import { RetainedSync } from './retained-sync.ts';
 import { Streams } from './streams.ts';
@@ -51,7 +51,7 @@ export class FederationNode {
   readonly #retained: RetainedSync;
   readonly #catchUp: CatchUp;
   readonly #streams: Streams;
-  readonly #life: OwnLife;
+  readonly #life: OwnIncarnation;
   readonly #gossip: Gossip;
   readonly #datagramHandlers = new Map<string, (from: string, body: Buffer) => void>();
   readonly #reachableCallbacks = new Set<ReachableCallback>();
@@ -67,7 +67,7 @@ export class FederationNode {
     this.#database = new LinkStateDatabase({ node: brokerId, incarnation, boot, isLeaf });
     this.#interest = new InterestTable((node) => this.#database.of(node)?.boot);
     const routes = (): Routes => this.#database.routes();
-    this.#life = new OwnLife({
+    this.#life = new OwnIncarnation({
       port,
       clock,
       log,
@@ -264,7 +264,7 @@ export class FederationNode {
   }
 
   isWanted(topic: string): boolean {
-    if (this.#streams.outflow.hasStrangers) return true;
+    if (this.#streams.outflow.hasUnknownPeers) return true;
     const { nodes, shares } = this.#interest.routeOf(topic);
     return nodes.size > 0 || shares.size > 0;
   }

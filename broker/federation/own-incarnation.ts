@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { FederationPort } from './port.ts';
 
-export interface OwnLifeOptions {
+export interface OwnIncarnationOptions {
   port: FederationPort;
   clock: Clock;
   log: Logger;
@@ -16,12 +16,12 @@ const OUTBIDS_AT_ONCE = 20;
 const OUTBID_PAUSE_MS = 5_000;
 
 /** Defends what this broker says of itself against what others have heard of earlier lives of it. */
-export class OwnLife {
-  readonly #options: OwnLifeOptions;
+export class OwnIncarnation {
+  readonly #options: OwnIncarnationOptions;
   #outbidTimer: Timer | undefined;
   #renewal: Promise<void> | undefined;
 
-  constructor(options: OwnLifeOptions) {
+  constructor(options: OwnIncarnationOptions) {
     this.#options = options;
   }
 

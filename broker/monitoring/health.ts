@@ -9,7 +9,7 @@ import type { Clock } from '../../core/time/index.ts';
 import type { BrokerLimits } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
 import { weightOf } from '../load-balancing/index.ts';
-import type { MqttServer, Switchboard } from '../mqtt/server/index.ts';
+import type { MessageRouter, MqttServer } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 
 export interface HealthSources {
@@ -19,7 +19,7 @@ export interface HealthSources {
   counters: Counters;
   server: MqttServer;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   links: () => LinkState[];
   streams: () => StreamState[];
   bridges: () => BridgeState[];
@@ -39,7 +39,7 @@ const MS_PER_S = 1_000;
 
 /** What the broker says of itself, now. */
 export function measureHealth(sources: HealthSources): BrokerHealth {
-  const { clock, counters, server, store, switchboard, limits } = sources;
+  const { clock, counters, server, store, messageRouter, limits } = sources;
   let queued = 0;
   for (const { queue } of store.state.sessions.values()) queued += queue.size;
   const isDraining = sources.isDraining();
@@ -65,7 +65,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     publishedTotal: counters.published,
     deliveredTotal: counters.delivered,
     refusedTotal: counters.refused,
-    droppedTotal: counters.dropped + switchboard.dropped + store.state.retained.refused,
+    droppedTotal: counters.dropped + messageRouter.dropped + store.state.retained.refused,
     queued,
     journalBytes: store.log.bytes,
     commitP99Ms,

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { QueueBounds, Session } from '../persistence/state/index.ts';
 
-export interface CrowdingOptions {
+export interface BackpressureOptions {
   clock: Clock;
   /** Of a session's queue. */
   bounds: QueueBounds;
@@ -9,7 +9,7 @@ export interface CrowdingOptions {
 }
 
 /** Of the bounds of a queue: where others begin to wait, and where they go on. The rest is for what was read before. */
-const CROWDED = 1 / 4;
+const HIGH_WATERMARK = 1 / 4;
 const EASED = 1 / 5;
 const LOOK_MS = 20;
 /**
@@ -24,8 +24,8 @@ const ADMITTED_FIRST = 64;
  * Whether a gateway that is connected, and works, has so much waiting for it that publishers and the links had better wait too. What is beyond the bound
  * of its queue was acknowledged and would be lost; what a publisher has no acknowledgement for it keeps, and another broker has it in its journal.
  */
-export class Crowding {
-  readonly #options: CrowdingOptions;
+export class Backpressure {
+  readonly #options: BackpressureOptions;
   /** Whom the others wait for. */
   #session: Session | undefined;
   #landed = 0;
@@ -38,7 +38,7 @@ export class Crowding {
   readonly #passedOver = new WeakMap<Session, number>();
   #isStopped = false;
 
-  constructor(options: CrowdingOptions) {
+  constructor(options: BackpressureOptions) {
     this.#options = options;
   }
 
@@ -55,7 +55,7 @@ export class Crowding {
     for (const session of sessions) {
       if (session === last) continue;
       last = session;
-      if (!this.#fills(session, CROWDED) || !session.isGateway || !this.#options.isConnected(session)) continue;
+      if (!this.#fills(session, HIGH_WATERMARK) || !session.isGateway || !this.#options.isConnected(session)) continue;
       const { landed } = session.queue;
       if (this.#passedOver.get(session) === landed) continue;
       this.#session = session;

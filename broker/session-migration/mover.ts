@@ -11,11 +11,11 @@ import {
   MOVE,
   MOVE_ANSWER,
 } from './move-protocol.ts';
-import { Giver, type GiverOptions } from './session-exporter.ts';
-import { Taker } from './session-importer.ts';
+import { SessionExporter, type SessionExporterOptions } from './session-exporter.ts';
+import { SessionImporter } from './session-importer.ts';
 
 /** Kept sessions where they are stored. Every promise resolves once the change is durable. */
-export interface MoveStore extends Pick<GiverOptions, 'sessionOf' | 'forget' | 'end'> {
+export interface MoveStore extends Pick<SessionExporterOptions, 'sessionOf' | 'forget' | 'end'> {
   /** Whether a client is connected with the session. */
   isConnected: (clientId: string) => boolean;
   /** Makes the session if there is none, and adds what the image has to it. Deliveries are told apart from now on. */
@@ -31,7 +31,7 @@ export interface MoverOptions {
   clock: Clock;
   log: Logger;
   store: MoveStore;
-  isCurrent: GiverOptions['isCurrent'];
+  isCurrent: SessionExporterOptions['isCurrent'];
   /** How long a client waits for its messages, in ms; then it gets what is here, and the rest when it comes. */
   timeoutMs: number;
   /** How long to wait for the other brokers to know the subscriptions, and then for what they sent before, in ms each. */
@@ -51,7 +51,7 @@ const ALONE: Others = { arrived: Promise.resolve() };
 export class Mover {
   readonly #options: MoverOptions;
   /** By client id and broker. */
-  readonly #takers = new Map<string, Map<string, Taker>>();
+  readonly #importers = new Map<string, Map<string, SessionImporter>>();
   readonly #stops: (() => void)[] = [];
   #isStopped = false;
 
@@ -62,28 +62,28 @@ export class Mover {
     const makeStill = (clientId: string): boolean => {
       // It is for the asker, whose claim is the greater, to take over what is still on its way here.
       this.abort(clientId);
-      return !this.#takers.has(clientId) && !options.store.isConnected(clientId);
+      return !this.#importers.has(clientId) && !options.store.isConnected(clientId);
     };
-    const giver = new Giver({ sessionOf, forget, end, isCurrent, makeStill });
+    const exporter = new SessionExporter({ sessionOf, forget, end, isCurrent, makeStill });
     this.#stops.push(
       cluster.onDatagram(MOVE, (from, body) => {
         const request = decodeMoveRequest(body);
         if (request === undefined) return;
-        giver.answer(from, request).then(
+        exporter.answer(from, request).then(
           (answer) => cluster.send(from, MOVE_ANSWER, encodeMoveAnswer(answer)),
           (error: unknown) => this.#warn(error, request.clientId, from, 'a session that has moved could not be ended'),
         );
       }),
       cluster.onDatagram(MOVE_ANSWER, (from, body) => {
         const answer = decodeMoveAnswer(body);
-        if (answer !== undefined) this.#takers.get(answer.clientId)?.get(from)?.answered(answer);
+        if (answer !== undefined) this.#importers.get(answer.clientId)?.get(from)?.answered(answer);
       }),
     );
   }
 
   /** Clients whose sessions are on their way here. */
   get taking(): number {
-    return this.#takers.size;
+    return this.#importers.size;
   }
 
   /**
@@ -105,27 +105,27 @@ export class Mover {
 
   /** Takes one from a broker that was found late to keep one. */
   fetch(clientId: string, stampMs: number, from: string): void {
-    if (this.#takers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, ALONE);
+    if (this.#importers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, ALONE);
   }
 
   /** The client has gone to another broker, or begun anew: what is here stays, and nothing more is taken. */
   abort(clientId: string): void {
-    for (const taker of this.#takers.get(clientId)?.values() ?? []) taker.abort();
+    for (const importer of this.#importers.get(clientId)?.values() ?? []) importer.abort();
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const clientId of this.#takers.keys()) this.abort(clientId);
+    for (const clientId of this.#importers.keys()) this.abort(clientId);
     for (const stop of this.#stops.splice(0)) stop();
   }
 
   #takeFrom(clientId: string, stampMs: number, from: string, others: Others): Promise<void> {
-    const takers = this.#takers.get(clientId) ?? new Map<string, Taker>();
-    this.#takers.set(clientId, takers);
-    takers.get(from)?.abort();
+    const importers = this.#importers.get(clientId) ?? new Map<string, SessionImporter>();
+    this.#importers.set(clientId, importers);
+    importers.get(from)?.abort();
     const { cluster, clock, store, settleTimeoutMs } = this.#options;
     return new Promise((onReady) => {
-      const taker = new Taker({
+      const importer = new SessionImporter({
         clientId,
         stampMs,
         clock,
@@ -134,7 +134,7 @@ export class Mover {
           const owner = image.username && store.sessionOf(clientId)?.image.username;
           // Two accounts have got the client id on both sides of a partition: each keeps its own.
           if (owner === undefined || owner === image.username) await store.install(clientId, from, image);
-          else taker.abort();
+          else importer.abort();
           others.onImage?.();
         },
         settle: async () => {
@@ -156,29 +156,29 @@ export class Mover {
           onReady();
         },
       });
-      takers.set(from, taker);
-      void this.#run(taker, clientId, from, () => this.#takeFrom(clientId, stampMs, from, ALONE));
+      importers.set(from, importer);
+      void this.#run(importer, clientId, from, () => this.#takeFrom(clientId, stampMs, from, ALONE));
     });
   }
 
-  async #run(taker: Taker, clientId: string, from: string, again: () => Promise<void>): Promise<void> {
+  async #run(importer: SessionImporter, clientId: string, from: string, again: () => Promise<void>): Promise<void> {
     try {
-      await taker.run();
-      if (!taker.isAborted) this.#options.log.info({ clientId, broker: from }, 'a kept session has moved here');
-      this.#forget(taker, clientId, from);
+      await importer.run();
+      if (!importer.isAborted) this.#options.log.info({ clientId, broker: from }, 'a kept session has moved here');
+      this.#forget(importer, clientId, from);
     } catch (error) {
       this.#warn(error, clientId, from, 'a session could not be taken; trying again');
       await delay(this.#options.clock, RETRY_DELAY_MS);
-      if (this.#forget(taker, clientId, from) && !this.#isStopped && !taker.isAborted) await again();
+      if (this.#forget(importer, clientId, from) && !this.#isStopped && !importer.isAborted) await again();
     }
   }
 
   /** False when another one has taken its place. */
-  #forget(taker: Taker, clientId: string, from: string): boolean {
-    const takers = this.#takers.get(clientId);
-    if (takers?.get(from) !== taker) return false;
-    takers.delete(from);
-    if (takers.size === 0) this.#takers.delete(clientId);
+  #forget(importer: SessionImporter, clientId: string, from: string): boolean {
+    const importers = this.#importers.get(clientId);
+    if (importers?.get(from) !== importer) return false;
+    importers.delete(from);
+    if (importers.size === 0) this.#importers.delete(clientId);
     return true;
   }
 

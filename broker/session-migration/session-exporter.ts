@@ -9,7 +9,7 @@ export interface GivenSession {
   deliveries: () => MovedDelivery[];
 }
 
-export interface GiverOptions {
+export interface SessionExporterOptions {
   sessionOf: (clientId: string) => GivenSession | undefined;
   /** Sees to it that what the session holds changes no more but by new messages; false while that is not so yet. */
   makeStill: (clientId: string) => boolean;
@@ -40,12 +40,12 @@ const TRANSFERS_MAX = 1_024;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 /** Hands kept sessions out, page by page. What was handed out stays until the asker says that it has all of it. */
-export class Giver {
-  readonly #options: GiverOptions;
+export class SessionExporter {
+  readonly #options: SessionExporterOptions;
   /** By client id: only the greatest claim may take a session, and what was made for a lesser one is of no use. */
   readonly #transfers = new Map<string, Transfer>();
 
-  constructor(options: GiverOptions) {
+  constructor(options: SessionExporterOptions) {
     this.#options = options;
   }
 

@@ -5,7 +5,7 @@ import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema 
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
 import { clientIdOf } from './session-key.ts';
 
-export interface TakerOptions {
+export interface SessionImporterOptions {
   clientId: string;
   /** Of the claim under which the session is taken. */
   stampMs: number;
@@ -42,14 +42,14 @@ interface Expected {
 class Ended extends Error {}
 
 /** Takes one kept session from one broker (move-protocol.ts). What is taken is durable here before it ends there. */
-export class Taker {
-  readonly #options: TakerOptions;
+export class SessionImporter {
+  readonly #options: SessionImporterOptions;
   readonly #aborted = new AbortController();
   #expected: Expected | undefined;
   #run = 0;
   #isReady = false;
 
-  constructor(options: TakerOptions) {
+  constructor(options: SessionImporterOptions) {
     this.#options = options;
   }
 

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { BRIDGE_SESSION_PREFIX, type BridgePort } from '../bridge/index.ts';
-import type { Attendant, BridgedMessage, Ingress, Switchboard } from '../mqtt/server/index.ts';
+import type { BridgedMessage, Ingress, MessageRouter, SessionConsumer } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { DeliveryId, Session, StoredSubscription } from '../persistence/state/index.ts';
 
@@ -9,7 +9,7 @@ export interface BrokerBridgePortOptions {
   siteKey: string;
   packetBytesMax: number;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   ingress: Ingress;
 }
 
@@ -54,16 +54,16 @@ export class BrokerBridgePort implements BridgePort {
     }
   }
 
-  attach(attendant: Attendant): void {
-    this.#options.switchboard.attach(attendant);
+  attach(consumer: SessionConsumer): void {
+    this.#options.messageRouter.attach(consumer);
   }
 
-  detach(attendant: Attendant): void {
-    this.#options.switchboard.detach(attendant);
+  detach(consumer: SessionConsumer): void {
+    this.#options.messageRouter.detach(consumer);
   }
 
-  sendRetained(attendant: Attendant, { topic, qos }: StoredSubscription): void {
-    this.#options.switchboard.sendRetained(attendant, topic, qos);
+  sendRetained(consumer: SessionConsumer, { topic, qos }: StoredSubscription): void {
+    this.#options.messageRouter.sendRetained(consumer, topic, qos);
   }
 
   publish(clientId: string, message: BridgedMessage): Promise<void> {

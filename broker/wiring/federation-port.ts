@@ -1,8 +1,8 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../federation/port.ts';
-import type { Crowding } from '../mqtt/backpressure.ts';
-import type { Switchboard } from '../mqtt/server/index.ts';
+import type { Backpressure } from '../mqtt/backpressure.ts';
+import type { MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
 import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
 import {
@@ -20,10 +20,10 @@ export interface BrokerFederationPortOptions {
   /** Makes another one, on disk. */
   renewIncarnation: () => Promise<string>;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   /** Chooses members here for what comes for a share. */
   shares: ShareRouter<Session>;
-  crowding: Crowding;
+  backpressure: Backpressure;
   noteGap: (to: string, cause: string, count: number) => void;
 }
 
@@ -43,9 +43,9 @@ export class BrokerFederationPort implements FederationPort {
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;
-  readonly #switchboard: Switchboard;
+  readonly #messageRouter: MessageRouter;
   readonly #shares: ShareRouter<Session>;
-  readonly #crowding: Crowding;
+  readonly #backpressure: Backpressure;
   readonly #filterCallbacks = new Set<(filter: string, isWanted: boolean) => void>();
   readonly #volatileCallbacks = new Set<(message: FederatedMessage) => void>();
   readonly #journalledVolatileCallbacks = new Set<(topic: string, position: number) => void>();
@@ -53,22 +53,22 @@ export class BrokerFederationPort implements FederationPort {
   #unwantedFrom: number;
 
   constructor(options: BrokerFederationPortOptions) {
-    const { brokerId, incarnation, renewIncarnation, store, switchboard, shares } = options;
+    const { brokerId, incarnation, renewIncarnation, store, messageRouter, shares } = options;
     this.brokerId = brokerId;
     this.noteGap = options.noteGap;
     this.#incarnation = incarnation;
     this.#renewIncarnation = renewIncarnation;
     this.#store = store;
-    this.#switchboard = switchboard;
+    this.#messageRouter = messageRouter;
     this.#shares = shares;
-    this.#crowding = options.crowding;
+    this.#backpressure = options.backpressure;
     // What stood in the journal before was not looked at.
     this.#unwantedFrom = store.log.nextPosition;
     // A filter that both kept and clean sessions have is told by whichever index had it first or loses it last.
-    const [kept, clean] = [store.state.index, switchboard.clean];
+    const [kept, clean] = [store.state.index, messageRouter.clean];
     kept.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, clean.has(filter));
     clean.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, kept.has(filter));
-    switchboard.advertised.onChanged = (filter, isAdvertised) => this.#tellFilter(filter, isAdvertised, false);
+    messageRouter.advertised.onChanged = (filter, isAdvertised) => this.#tellFilter(filter, isAdvertised, false);
   }
 
   get incarnation(): string {
@@ -84,7 +84,7 @@ export class BrokerFederationPort implements FederationPort {
   }
 
   localFilters(): string[] {
-    const { clean, advertised } = this.#switchboard;
+    const { clean, advertised } = this.#messageRouter;
     const filters = new Set([...this.#store.state.index.filters(), ...clean.filters(), ...advertised.filters()]);
     return [...filters].filter((filter) => !filter.startsWith('$SYS/'));
   }
@@ -143,8 +143,8 @@ export class BrokerFederationPort implements FederationPort {
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void {
     for (const { topic, payload, shares = [], isForShareOnly } of messages) {
       const bytes = Buffer.from(payload);
-      if (isForShareOnly !== true) this.#switchboard.routeVolatile(topic, bytes, { origin });
-      for (const share of shares) this.#switchboard.shareVolatile(topic, bytes, this.#memberFor(share));
+      if (isForShareOnly !== true) this.#messageRouter.routeVolatile(topic, bytes, { origin });
+      for (const share of shares) this.#messageRouter.shareVolatile(topic, bytes, this.#memberFor(share));
     }
   }
 
@@ -215,7 +215,7 @@ export class BrokerFederationPort implements FederationPort {
     let failure: unknown;
     try {
       // What is not accepted stays in its origin's journal.
-      await this.#crowding.room();
+      await this.#backpressure.room();
       committed = await this.#store.commit(record);
     } catch (error) {
       failure = error;

@@ -7,11 +7,11 @@ import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import {
   type Act,
+  type AuditLogOptions,
+  auditedTransaction,
   enrolAuthor,
-  type LedgerOptions,
-  ledgeredTransaction,
   loadOrCreateSigningKey,
-  revokeLedgerAuthor,
+  revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
 import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
 import { openSite, type Site } from './site.ts';
@@ -90,9 +90,9 @@ async function enter(site: Site, act: Act): Promise<number> {
 
 /** Resolves with the number of the entry. */
 async function append(site: Site, act: Act): Promise<number> {
-  const options = await ledgerOf(site);
+  const options = await auditLogOf(site);
   await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
-  const standing = await ledgeredTransaction(options, act);
+  const standing = await auditedTransaction(options, act);
   return standing.succeeded ? standing.entry.sequence : 0;
 }
 
@@ -102,21 +102,21 @@ async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entr
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
     // What went wrong is what the operator has to hear of, also when it cannot be entered.
-    await ledgeredTransaction(await ledgerOf(site), { act: `${act.act}.failed`, details }).catch(() => {});
+    await auditedTransaction(await auditLogOf(site), { act: `${act.act}.failed`, details }).catch(() => {});
     throw error;
   }
 }
 
 /** Takes the right to sign from somebody, a gateway or an operator. Throws COORDINATION_REJECTED when nobody of that name has it. */
 export async function revokeAuthor(site: Site, name: string): Promise<number> {
-  const options = await ledgerOf(site);
+  const options = await auditLogOf(site);
   await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
-  const revoked = await revokeLedgerAuthor(options, name);
+  const revoked = await revokeAuditAuthor(options, name);
   if (revoked.succeeded) return revoked.entry.sequence;
   throw new LatticeError('COORDINATION_REJECTED', `${name} is no author of this ledger.`);
 }
 
-async function ledgerOf({ caller, coordinator, operator, dataDir }: Site): Promise<LedgerOptions> {
+async function auditLogOf({ caller, coordinator, operator, dataDir }: Site): Promise<AuditLogOptions> {
   return {
     clock: systemClock,
     author: { name: operator, key: await loadOrCreateSigningKey(join(dataDir, 'operator.key')) },

@@ -3,7 +3,7 @@ import type { Clock } from '../time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
 import type { Account, Identity } from './accounts.ts';
-import { WorkLine } from './bounded-semaphore.ts';
+import { BoundedSemaphore } from './bounded-semaphore.ts';
 import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
@@ -37,7 +37,7 @@ const UNDER_WAY_PER_NETWORK_MAX = 8;
 const RETRY_MS_WHEN_FULL = 1_000;
 
 /** Every scrypt of the process goes through here: it runs on the same few threads of libuv that sync the disk. */
-const scryptLine = new WorkLine({ atOnceMax: 1, waitingMax: 16 });
+const scryptLine = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
 
 /**
  * Checks user names and passwords of people (scrypt) and of machines (derived from the site key).

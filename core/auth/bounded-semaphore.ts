@@ -1,5 +1,5 @@
 /** Costly tasks, a few at once and the others in a line of bounded length. Whoever finds it full has to come again. */
-export class WorkLine {
+export class BoundedSemaphore {
   readonly #atOnceMax: number;
   readonly #waitingMax: number;
   readonly #waiting: (() => void)[] = [];

@@ -12,7 +12,7 @@ const SKIPS_MAX = 64;
  * the first of them leaves the others to the next sync, so that each waits for two; waiting a moment for as many as there were makes it one (Helland et
  * al. 1988, "Group Commit Timers and High Volume Transaction Systems"). Where they do not come back, it is tried ever more seldom.
  */
-export class Company {
+export class GroupCommitDelay {
   #expected = 0;
   #untilMs = Number.NEGATIVE_INFINITY;
   #misses = 0;

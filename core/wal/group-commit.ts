@@ -1,7 +1,7 @@
 import { type ErrorCode, LatticeError } from '../errors/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
-import { Company } from './group-commit-delay.ts';
+import { GroupCommitDelay } from './group-commit-delay.ts';
 import type { AppendWaiter } from './types.ts';
 
 /** One append that waits: the record, and who is told. */
@@ -23,7 +23,7 @@ export interface GroupOptions {
   groupDelayMs: number;
   groupDelayBytesMax: number;
   pendingBytesMax: number;
-  awaitsCompany: boolean;
+  adaptiveGroupDelay: boolean;
 }
 
 export interface GroupCounters {
@@ -51,7 +51,7 @@ export class GroupCommit {
   #head = 0;
   #pendingBytes = 0;
   #running: Promise<void> | undefined;
-  readonly #company: Company | undefined;
+  readonly #commitDelay: GroupCommitDelay | undefined;
   #gathering: { ended: AbortController; recordsMax: number } | undefined;
   #isClosed = false;
 
@@ -59,7 +59,7 @@ export class GroupCommit {
     this.#sink = sink;
     this.#options = options;
     this.#clock = clock;
-    this.#company = options.awaitsCompany ? new Company() : undefined;
+    this.#commitDelay = options.adaptiveGroupDelay ? new GroupCommitDelay() : undefined;
   }
 
   /** Records that are not synced yet. */
@@ -99,14 +99,14 @@ export class GroupCommit {
 
   async #run(): Promise<void> {
     // Lets what is appended in this turn of the event loop into the first group, and what other connections have sent by now.
-    await (this.#company === undefined ? Promise.resolve() : new Promise(setImmediate));
+    await (this.#commitDelay === undefined ? Promise.resolve() : new Promise(setImmediate));
     while (this.pendingRecords > 0) {
       const { groupDelayMs } = this.#options;
       if (groupDelayMs > 0) await this.#gather(groupDelayMs, Number.POSITIVE_INFINITY);
-      const company = this.#company?.wanted(this.pendingRecords, this.#clock.monotonicMs());
-      if (company !== undefined) {
-        await this.#gather(company.waitMs, company.records);
-        this.#company?.came(this.pendingRecords);
+      const commitDelay = this.#commitDelay?.wanted(this.pendingRecords, this.#clock.monotonicMs());
+      if (commitDelay !== undefined) {
+        await this.#gather(commitDelay.waitMs, commitDelay.records);
+        this.#commitDelay?.came(this.pendingRecords);
       }
       await this.#commitOne();
     }
@@ -140,7 +140,7 @@ export class GroupCommit {
       this.#drop(taken.length, bytes);
       const endMs = this.#clock.monotonicMs();
       const group = { records: taken.length, tookMs: endMs - startMs, waiting: this.pendingRecords };
-      this.#company?.groupEnded(group, endMs);
+      this.#commitDelay?.groupEnded(group, endMs);
       this.counters.groups++;
     } catch (error) {
       if (taken.length === 0) taken = this.#peek(isRefusal(error, 'LOG_FULL') ? 0 : this.#options.groupBytesMax);

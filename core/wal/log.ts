@@ -117,7 +117,7 @@ export class SegmentedLog implements DurableLog {
     this.#release = release;
     this.#recordBytesMax = options.recordBytesMax ?? MIB;
     const { groupDelayMs = 0, groupDelayBytesMax = GROUP_BYTES_MAX, pendingBytesMax = 32 * MIB } = options;
-    const { awaitsCompany = false } = options;
+    const { adaptiveGroupDelay = false } = options;
     const commit = async (records: Uint8Array[], bytes: number): Promise<number> => {
       const startMs = clock.monotonicMs();
       const first = await store.commit(records, bytes);
@@ -128,7 +128,13 @@ export class SegmentedLog implements DurableLog {
       return first;
     };
     const sink = { room: (frameBytes: number) => store.room(frameBytes), commit };
-    const bounds = { groupBytesMax: GROUP_BYTES_MAX, groupDelayMs, groupDelayBytesMax, pendingBytesMax, awaitsCompany };
+    const bounds = {
+      groupBytesMax: GROUP_BYTES_MAX,
+      groupDelayMs,
+      groupDelayBytesMax,
+      pendingBytesMax,
+      adaptiveGroupDelay,
+    };
     this.#groups = new GroupCommit(sink, bounds, clock);
     cursors.watch(() => store.end);
   }

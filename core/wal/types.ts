@@ -132,7 +132,7 @@ export interface LogOptions {
    * Whether a group may wait a moment for those who have just been answered to come back, on a disk whose syncs take several times as long: for callers that
    * write one record after the other. Default false.
    */
-  awaitsCompany?: boolean;
+  adaptiveGroupDelay?: boolean;
   /** A group that has so many bytes does not wait any longer. Default 1 MiB. */
   groupDelayBytesMax?: number;
   /**

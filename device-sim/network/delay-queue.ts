@@ -15,7 +15,7 @@ interface Held {
 }
 
 /** One direction of one connection: gives bytes on when they are due, in order. */
-export class Lane {
+export class DelayQueue {
   readonly #line: Line;
   readonly #clock: Clock;
   readonly #random: Random;

@@ -1,3 +1,3 @@
 export { networkSchema } from './conditions.ts';
-export { Lane, type Line } from './delay-queue.ts';
+export { DelayQueue, type Line } from './delay-queue.ts';
 export { Network } from './network.ts';

@@ -4,7 +4,7 @@ import { hostOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
-import { Lane, type Line } from './delay-queue.ts';
+import { DelayQueue, type Line } from './delay-queue.ts';
 
 /** Bytes that one connection may have under way; beyond it its sender waits, as it would for a full pipe. */
 const HELD_BYTES_MAX = 256 * 1024;
@@ -75,8 +75,8 @@ function addressOf(broker: string): string {
 /** A connection of a device, both of its directions through lanes. */
 class Connection extends Duplex {
   readonly #socket: Socket;
-  readonly #up: Lane;
-  readonly #down: Lane;
+  readonly #up: DelayQueue;
+  readonly #down: DelayQueue;
   /** Waits for room in the lane. */
   #onRoom: (() => void) | undefined;
   #onEmpty: (() => void) | undefined;
@@ -84,8 +84,8 @@ class Connection extends Duplex {
   constructor(socket: Socket, way: Way, deps: { clock: Clock; random: Random }) {
     super();
     this.#socket = socket;
-    this.#up = new Lane(way.up, { ...deps, deliver: (chunk) => this.#send(chunk) });
-    this.#down = new Lane(way.down, { ...deps, deliver: (chunk) => this.push(chunk) });
+    this.#up = new DelayQueue(way.up, { ...deps, deliver: (chunk) => this.#send(chunk) });
+    this.#down = new DelayQueue(way.down, { ...deps, deliver: (chunk) => this.push(chunk) });
     socket.on('data', (chunk) => this.#down.push(chunk as Buffer));
     socket.on('error', (error) => this.destroy(error));
     socket.on('close', () => this.destroy());

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Logger } from 'pino';
-import { builtInMethods, CallDesk } from '../../core/device/calls/index.ts';
+import { builtInMethods, CallServer } from '../../core/device/calls/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -17,7 +17,7 @@ export interface ShimCallsDeps {
   log: Logger;
   fs: SensorFs;
   meta: DeviceMeta;
-  /** See CallDeskOptions. */
+  /** See CallServerOptions. */
   nowMs: () => number | undefined;
   /** Reads the sensors; their values are published too. */
   read: () => Promise<Values>;
@@ -45,12 +45,12 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
       : { setGpio: (output, value, pulseMs) => outputs.set(output, value, pulseMs) }),
     ...(rebootCommand === undefined ? {} : { reboot: () => reboot(rebootCommand, log) }),
   });
-  const desk = new CallDesk({ methods, records, clock, nowMs, answer });
+  const callServer = new CallServer({ methods, records, clock, nowMs, answer });
   return {
-    take: (payload) => void desk.take(payload),
+    take: (payload) => void callServer.take(payload),
     async stop() {
       await outputs.stop();
-      await desk.stop();
+      await callServer.stop();
       await records.close();
     },
   };

@@ -75,11 +75,11 @@ export class GpioOutputs {
       () => complaint.trim() || 'gpioset ended',
       (error: unknown) => messageOf(error),
     );
-    const patience = new AbortController();
+    const timeout = new AbortController();
     const set =
-      version === 1 ? delay(clock, SET_WITHIN_MS, patience.signal) : once(holder.stdout, 'data').then(() => {});
+      version === 1 ? delay(clock, SET_WITHIN_MS, timeout.signal) : once(holder.stdout, 'data').then(() => {});
     const reason = await Promise.race([failed, set]);
-    patience.abort();
+    timeout.abort();
     if (reason !== undefined) throw new LatticeError('DEVICE_CALL_FAILED', `${reason.replace(/\.$/, '')}.`);
     this.#holders.set(name, holder);
   }

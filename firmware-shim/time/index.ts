@@ -1,3 +1,3 @@
 export { openShimTime } from './open.ts';
 export { encodeRecord } from './record.ts';
-export { Stamps } from './timestamps.ts';
+export { Timestamps } from './timestamps.ts';

@@ -12,10 +12,10 @@ import type { SensorFs } from '../sensor-fs.ts';
 import { readLives, writeLives } from './lives-file.ts';
 import { lastRecordOf } from './record.ts';
 import { type LastRecord, withPresent } from './time-lines.ts';
-import { Stamps } from './timestamps.ts';
+import { Timestamps } from './timestamps.ts';
 
 export interface ShimTime {
-  readonly stamps: Stamps;
+  readonly timestamps: Timestamps;
   /** Kinds of the device's topics that have to be subscribed to. */
   readonly hears: readonly TopicKind[];
   /** There is a connection to a broker: the time is asked for, and what waits for it waits no longer than `waitMsMax`. */
@@ -65,7 +65,7 @@ export async function openShimTime(
   );
   let isStopped = false;
   let writing: Promise<void> = Promise.resolve();
-  let patience: Timer | undefined;
+  let timeout: Timer | undefined;
 
   const onNote = (note: FollowerNote): void => {
     logNote(log, note);
@@ -73,32 +73,32 @@ export async function openShimTime(
   };
   const way = wayOf(config, deps, onNote);
   const lastStampMs = last?.kind === 'stamped' ? last.stampMs : undefined;
-  const stamps = new Stamps({ clock, mesh: way?.clock, life, lives, lastStampMs });
+  const timestamps = new Timestamps({ clock, mesh: way?.clock, life, lives, lastStampMs });
 
   const learn = async (): Promise<void> => {
     if (way === undefined) return;
-    const known = stamps.withFirstLine(way.clock);
+    const known = timestamps.withFirstLine(way.clock);
     try {
       await writeLives(path, known);
     } catch (error) {
       // What is published twice may have two stamps then, by a little; better than none.
       log.error({ code: codeOf(error), err: messageOf(error) }, 'what was learnt of the time could not be put on disk');
     }
-    stamps.adopt(known);
+    timestamps.adopt(known);
   };
 
   return {
-    stamps,
+    timestamps,
     hears: config.time.mode === 'mqtt' ? ['now'] : [],
     linkUp() {
       if (way === undefined || isStopped) return;
-      patience ??= clock.setTimer(config.time.waitMsMax, () => stamps.giveUp());
+      timeout ??= clock.setTimer(config.time.waitMsMax, () => timestamps.giveUp());
       way.clock.start();
     },
     heard: (payload) => way?.heard(payload),
     async stop() {
       isStopped = true;
-      patience?.cancel();
+      timeout?.cancel();
       way?.stop();
       await writing;
     },

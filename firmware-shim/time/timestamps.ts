@@ -4,7 +4,7 @@ import type { Clock } from '../../core/time/index.ts';
 import { asItStands, type Moment, meshStampOf, momentOf, restamped, type Stamp } from './record.ts';
 import { type Life, momentIn, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 
-export interface StampsOptions {
+export interface TimestampsOptions {
   /** The machine's. */
   clock: Clock;
   /** What follows the mesh; undefined when the system's clock is taken as it is. */
@@ -26,8 +26,8 @@ const ORDER_MS_MAX = 1_000;
  * The stamps of readings: by mesh time when they are taken, if it is known then. If not they are stored with the moment in the life of
  * the machine, and stamped when they are published: that waits until mesh time is known, or until `giveUp`.
  */
-export class Stamps {
-  readonly #options: StampsOptions;
+export class Timestamps {
+  readonly #options: TimestampsOptions;
   #lives: Life[];
   #isWaiting = true;
   /** No stamp by mesh time lies before these: of what is recorded, and of what is published. */
@@ -35,7 +35,7 @@ export class Stamps {
   #publishedMs: number;
   #changed = Promise.withResolvers<void>();
 
-  constructor(options: StampsOptions) {
+  constructor(options: TimestampsOptions) {
     this.#options = options;
     this.#lives = options.lives;
     this.#recordedMs = options.lastStampMs ?? Number.NEGATIVE_INFINITY;

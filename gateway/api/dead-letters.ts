@@ -1,13 +1,13 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { recordPoint, recordText } from '../pipeline/buffer/index.ts';
-import type { Choice, KeptLetter, ReplayResult } from '../pipeline/dead-letters/index.ts';
+import type { Choice, ReplayResult, StoredDeadLetter } from '../pipeline/dead-letters/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 
 /** What the routes need of a gateway's dead letters. */
 export interface DeadLettersApi {
-  letters: { list(fromId: number, most: number): Promise<KeptLetter[]>; size: number };
+  letters: { list(fromId: number, most: number): Promise<StoredDeadLetter[]>; size: number };
   replayLetters(choice: Choice): Promise<ReplayResult>;
   discardLetters(choice: Choice): Promise<number>;
 }
@@ -43,7 +43,7 @@ export function deadLetterRoutes(dead: DeadLettersApi): FastifyPluginAsync {
   };
 }
 
-function shown({ id, atMs, store, reason, record }: KeptLetter) {
+function shown({ id, atMs, store, reason, record }: StoredDeadLetter) {
   const { measurement, tags } = recordPoint(record);
   const payload: unknown = JSON.parse(recordText(record));
   return { id, atMs, store, reason, measurement, tags, record: payload };

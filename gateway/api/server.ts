@@ -4,7 +4,7 @@ import type { Authenticator } from '../../core/auth/index.ts';
 import { letReadersIn, metricsPage } from '../../core/net/http/index.ts';
 import type { AgreementStatus, GatewayStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { LedgerAuthor } from '../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
 import type { Artifacts } from '../devices/artifacts/index.ts';
@@ -37,7 +37,7 @@ export interface ApiOptions {
   /** How this gateway agrees with the others; undefined when it takes no part. */
   agreement: Agreement | undefined;
   /** In whose name this gateway enters in the ledger what programs have it do. */
-  author?: LedgerAuthor | undefined;
+  author?: AuditAuthor | undefined;
   /** Adds to how the gateways agree who of them seems to be there. */
   seen?: (status: AgreementStatus) => AgreementStatus;
   clock: Clock;

@@ -9,7 +9,7 @@ import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayIdentity } from '../cluster/transport/index.ts';
 import type { ClockConfig } from './config.ts';
 import { CLOCK_NODE_DEFAULTS, type ClockEffect, type ClockEvent, ClockNode, type SavedClock } from './core/index.ts';
-import { MqttAnswers, noDeviceTimeCounts, UdpAnswers } from './devices/index.ts';
+import { MqttResponder, noDeviceTimeCounts, UdpResponder } from './devices/index.ts';
 import { type ClockCarrier, clockCarrier, type TimeTopics } from './messages/index.ts';
 import { ClockNotes } from './notes.ts';
 import { NtpServer } from './ntp/index.ts';
@@ -58,8 +58,8 @@ export class ClockService {
   readonly #probes: GatewayProbes;
   readonly #reference: TimeReference | undefined;
   readonly #ntp: NtpServer | undefined;
-  readonly #deviceAnswers: UdpAnswers | undefined;
-  readonly #questions: MqttAnswers;
+  readonly #deviceAnswers: UdpResponder | undefined;
+  readonly #requests: MqttResponder;
   readonly #role: RoleWatch;
   readonly #notes: ClockNotes;
   readonly #sleep: SleepWatch;
@@ -84,8 +84,8 @@ export class ClockService {
       new NtpServer({ ...config.ntp, clock, log, meshAt: (monotonicMs) => this.#ntpReading(monotonicMs) });
     const answers = { name: own.name, clock, meshAt: (monotonicMs: number) => this.meshAt(monotonicMs) };
     const { listen } = config.devices;
-    this.#deviceAnswers = listen && new UdpAnswers({ ...answers, siteKey, listen });
-    this.#questions = new MqttAnswers({ ...answers, gateways: options.gateways });
+    this.#deviceAnswers = listen && new UdpResponder({ ...answers, siteKey, listen });
+    this.#requests = new MqttResponder({ ...answers, gateways: options.gateways });
     this.#sleep = new SleepWatch({ clock, uptimeMs: options.uptimeMs, onSlept: (forMs) => this.#onSlept(forMs) });
     this.#role = new RoleWatch(agreement, own.name, clock, (role) => this.#onRole(role));
   }
@@ -145,7 +145,7 @@ export class ClockService {
 
   /** The answer to a device's question for the time that came by MQTT; undefined when it was none. */
   answer(topic: string, payload: Uint8Array): { topic: string; payload: string } | undefined {
-    return this.#questions.answer(topic, payload, this.#options.clock.monotonicMs());
+    return this.#requests.answer(topic, payload, this.#options.clock.monotonicMs());
   }
 
   meshAt(monotonicMs: number): MeshReading {
@@ -219,7 +219,7 @@ export class ClockService {
   /** What was refused, by reason, of messages and probes of gateways and of questions of devices. */
   #refusals(messages: Record<string, number>): Record<string, number> {
     const probes = this.#probes.counters();
-    const devices = [this.#questions.counts, this.#deviceAnswers?.counts ?? noDeviceTimeCounts()];
+    const devices = [this.#requests.counts, this.#deviceAnswers?.counts ?? noDeviceTimeCounts()];
     const all: Record<string, number>[] = [
       messages,
       probes.refused,

@@ -6,13 +6,13 @@ import { repeat, type Timer } from '../../core/time/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
-import { BufferBounds, type BufferBoundsOptions } from '../pipeline/overflow/index.ts';
+import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/index.ts';
 
 const LOOK_MS = 1_000;
 
 export const bufferDirectoryOf = ({ dataDir }: Pick<GatewayConfig, 'dataDir'>): string => join(dataDir, 'buffer');
 
-export interface BufferCareOptions extends Omit<BufferBoundsOptions, 'gateway' | 'bounds' | 'freeBytes' | 'onGivenUp'> {
+export interface BufferCareOptions extends Omit<BufferLimitsOptions, 'gateway' | 'bounds' | 'freeBytes' | 'onGivenUp'> {
   config: Pick<GatewayConfig, 'id' | 'dataDir' | 'buffer'>;
   log: DurableLog;
   logger: Logger;
@@ -20,7 +20,7 @@ export interface BufferCareOptions extends Omit<BufferBoundsOptions, 'gateway' |
 
 /** What a gateway does for its buffer: keeps it within its bounds, and reads it again to find damage. */
 export class BufferCare {
-  readonly bounds: BufferBounds;
+  readonly bounds: BufferLimits;
   readonly #options: BufferCareOptions;
   readonly #scrubber: Scrubber;
   #timer: Timer | undefined;
@@ -32,7 +32,7 @@ export class BufferCare {
     const { config, log, logger, clock } = options;
     const { code, what } = { code: 'BUFFER_BOUND' as const, ...ERROR_CODES.BUFFER_BOUND };
     this.#options = options;
-    this.bounds = new BufferBounds({
+    this.bounds = new BufferLimits({
       ...options,
       gateway: config.id,
       bounds: { ...config.buffer, segmentBytes: segmentBytesOf(config.buffer) },

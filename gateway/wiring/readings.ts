@@ -15,9 +15,9 @@ import { type BufferRecord, isCounted, type Readable, RecentRecords } from '../p
 import { type GatewayProgress, ProgressSaver, type Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type Choice,
+  type DeadLetterStore,
   DeadLetters,
   discard,
-  type KeptLetters,
   type ReplayResult,
   replay,
 } from '../pipeline/dead-letters/index.ts';
@@ -57,7 +57,7 @@ export interface ReadingsOptions {
   asked?: number;
   /** These as one, when they are a group. */
   group?: BehindNoticesOptions['group'] | undefined;
-  letters: KeptLetters;
+  letters: DeadLetterStore;
   /** QoS 1; rejects while the broker is away. */
   publish: (topic: string, payload: string, retain: boolean) => Promise<void>;
   /** Told what devices say that this gateway owns. */
@@ -87,7 +87,7 @@ export class Readings {
     const { config, deps, meshClock, knowsTime, buffer, recovered, stores, asked = 1, publish, devices } = options;
     const { group } = config.store;
     const { clock, random, log } = deps;
-    const { ledger, tally } = recovered;
+    const { dedupIndex, tally } = recovered;
     const recent = new RecentRecords();
     this.#options = options;
     this.#rewrites = new RewriteProbes(clock);
@@ -107,7 +107,7 @@ export class Readings {
     });
     this.intake = new Intake(
       {
-        ...{ clock: meshClock, knowsTime, log: buffer, recent, ledger, tally, registry: this.#notes() },
+        ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally, registry: this.#notes() },
         assertRoom: () => this.#care.bounds.assertRoom(),
         onRefused: (refused) => this.#deadLetters.refused(refused),
         onTaken: (reading, keptMs) => {
@@ -142,7 +142,7 @@ export class Readings {
       current: () => this.#currentProgress(),
     });
     this.#care = new BufferCare({
-      ...{ config, log: buffer, logger: log, clock: meshClock, knowsTime, ledger, tally },
+      ...{ config, log: buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
       ...{ intake: this.intake, replicator: this.replicator, save: () => this.#progress.save() },
     });
   }
@@ -218,14 +218,14 @@ export class Readings {
 
   /** The buffer has nothing more to give: what should still be in it was damaged. To be called before the account is told. */
   noteDrained(): void {
-    const { ledger, tally } = this.recovered;
+    const { dedupIndex, tally } = this.recovered;
     if (this.replicator.position < this.buffer.nextPosition) return;
-    ledger.noteDrained();
+    dedupIndex.noteDrained();
     tally.noteDrained();
   }
 
   /** What stores refused; see gateway/pipeline/dead-letters. */
-  get letters(): Pick<KeptLetters, 'list' | 'size'> {
+  get letters(): Pick<DeadLetterStore, 'list' | 'size'> {
     return this.#options.letters;
   }
 
@@ -237,7 +237,7 @@ export class Readings {
       this.#noteTouched(record);
       const key = keyOf(record.reading);
       recovered.tally.storeRejected(key !== undefined);
-      if (key !== undefined) recovered.ledger.settle(key, 'stored');
+      if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };
     return replay({ letters, stores, onStored }, choice);
   }
@@ -249,8 +249,8 @@ export class Readings {
 
   /** Of all that this gateway has ever taken. */
   account(): ReadingAccount {
-    const { ledger, tally } = this.recovered;
-    return wholeAccount(ledger, tally, this.intake.counters);
+    const { dedupIndex, tally } = this.recovered;
+    return wholeAccount(dedupIndex, tally, this.intake.counters);
   }
 
   /** What devices say goes to those who announce them, and to the state that all gateways share. */
@@ -281,12 +281,12 @@ export class Readings {
   }
 
   #settle(record: Readable, fate: 'stored' | 'rejected'): void {
-    const { ledger, tally } = this.recovered;
+    const { dedupIndex, tally } = this.recovered;
     if (record.type === 'health') return;
     const key = isCounted(record) ? keyOf(record.reading) : undefined;
     if (isCounted(record)) tally.settle(fate, key !== undefined);
-    if (key === undefined) ledger.touch(shardOfRecord(record));
-    else ledger.settle(key, fate);
+    if (key === undefined) dedupIndex.touch(shardOfRecord(record));
+    else dedupIndex.settle(key, fate);
   }
 
   #noteTouched(record: BufferRecord): void {
@@ -294,12 +294,12 @@ export class Readings {
   }
 
   #currentProgress(): GatewayProgress {
-    const { ledger, tally, touched } = this.recovered;
+    const { dedupIndex, tally, touched } = this.recovered;
     return {
       version: 3,
       takenPosition: this.intake.takenPosition,
       replication: this.replicator.progress(),
-      ledger: ledger.snapshot(),
+      ledger: dedupIndex.snapshot(),
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),

@@ -84,7 +84,7 @@ export class ShardParts {
     let watermarks: TransportWatermarks | undefined;
     this.service = new ShardService({
       ...{ ...deps, random: deps.random.fork('shards'), meshClock, mapFile, savedMap, standBy },
-      ...{ ledger: recovered.ledger, tally: recovered.tally, gateway: config.id, members: config.members },
+      ...{ dedupIndex: recovered.dedupIndex, tally: recovered.tally, gateway: config.id, members: config.members },
       group: coordinator,
       watermarks: (recipients) => {
         watermarks = new TransportWatermarks({ transport, clock, recipients });

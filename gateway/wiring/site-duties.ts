@@ -2,23 +2,23 @@ import type { Registry } from 'prom-client';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { enrolAuthor, type LedgerAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, enrolAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { keepMsOf, retentionJob, rollupJob, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
+  auditVerifyJob,
   fillJobMetrics,
   type Job,
   JobRunner,
   type JobsView,
   jobsView,
-  ledgerVerifyJob,
   readJobRecords,
   StoreRepairs,
   storeUsageJob,
 } from '../jobs/scheduler/index.ts';
 import { asFencedStore, type RepairSide, repairPairs, type TimeSeriesStore } from '../outputs/index.ts';
-import { MapKeeper, type Suspicions } from '../pipeline/shards/index.ts';
+import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 
 const ENROL_AGAIN_MS = 1_000;
@@ -27,7 +27,7 @@ export interface SiteDutiesOptions extends GatewayDeps {
   config: GatewayConfig;
   agreement: Agreement;
   /** In whose name this gateway stands in the ledger. */
-  author: LedgerAuthor;
+  author: AuditAuthor;
   store: TimeSeriesStore;
   /** Who of the site's gateways is thought to be dead. */
   suspicions: Suspicions;
@@ -46,7 +46,7 @@ export class SiteDuties {
   /** Undefined where there is one store, or none that can be compared. */
   readonly #repairs: StoreRepairs | undefined;
   readonly #repairSides: readonly RepairSide[];
-  readonly #shards: MapKeeper;
+  readonly #shards: MapReconciler;
   readonly #reporter: TouchReporter | undefined;
   readonly #stopped = new AbortController();
   #stopListening: () => void = () => {};
@@ -78,7 +78,7 @@ export class SiteDuties {
     this.#reporter = this.#rollsUp
       ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
       : undefined;
-    this.#shards = new MapKeeper({
+    this.#shards = new MapReconciler({
       ...{ ...shared, group: coordinator, author, suspicions },
       random: random.fork('shards'),
     });
@@ -125,7 +125,7 @@ export class SiteDuties {
     const { jobs, siteKey } = config;
     const group = agreement.coordinator;
     const all = [
-      ledgerVerifyJob({
+      auditVerifyJob({
         schedule: jobs['ledger-verify'],
         group,
         trust: () => ({ rootKey: siteRootKey(siteKey).publicKey }),

@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import type { Clock } from '../../core/time/index.ts';
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
 import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
-import { type LedgerAuthor, loadOrCreateSigningKey } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, loadOrCreateSigningKey } from '../cluster/audit-log/index.ts';
 import { type Agreement, openAgreement } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -23,7 +23,7 @@ export class SiteParts {
   /** Mesh time for stamps; the machine's own for all else. */
   readonly meshClock: Clock;
   #agreement: Agreement | undefined;
-  #author: LedgerAuthor | undefined;
+  #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
   #duties: SiteDuties | undefined;
   #time: ClockService | undefined;
@@ -58,7 +58,7 @@ export class SiteParts {
   }
 
   /** In whose name this gateway stands in the ledger. */
-  get author(): LedgerAuthor | undefined {
+  get author(): AuditAuthor | undefined {
     return this.#author;
   }
 

@@ -9,7 +9,7 @@ import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
 import type { StoreState } from './state.ts';
 
-export interface KeeperOptions {
+export interface CompactorOptions {
   places: Places;
   clock: Clock;
   expiry: ExpiryClock;
@@ -27,9 +27,9 @@ export interface KeeperOptions {
 const RETRY_MS = 5_000;
 
 /** Moves points from memory to chunk files, merges files, and removes what nobody needs any more; all beside the requests. */
-export class Keeper {
+export class Compactor {
   readonly #state: StoreState;
-  readonly #options: KeeperOptions;
+  readonly #options: CompactorOptions;
   readonly #closing = new AbortController();
   #sealing: Promise<void> | undefined;
   /** Points below it are in chunk files. */
@@ -42,7 +42,7 @@ export class Keeper {
   seals = 0;
   compactions = 0;
 
-  constructor(state: StoreState, options: KeeperOptions) {
+  constructor(state: StoreState, options: CompactorOptions) {
     this.#state = state;
     this.#options = options;
   }

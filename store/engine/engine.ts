@@ -3,7 +3,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import { compareBytes } from '../line-protocol/index.ts';
-import type { Keeper } from './compactor.ts';
+import type { Compactor } from './compactor.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
@@ -14,9 +14,9 @@ import type {
   Database,
   Engine,
   EngineStats,
+  Maintenance,
   PolicyChange,
   Series,
-  Upkeep,
   WriteOutcome,
   WriteRequest,
 } from './types.ts';
@@ -25,7 +25,7 @@ import { databaseView, type ViewContext } from './views.ts';
 export interface EngineParts {
   state: StoreState;
   log: SegmentedLog;
-  keeper: Keeper;
+  compactor: Compactor;
   clock: Clock;
   expiry: ExpiryClock;
   catalogueFile: string;
@@ -43,7 +43,7 @@ export interface EngineParts {
 export class ColumnarEngine implements Engine {
   readonly #state: StoreState;
   readonly #log: SegmentedLog;
-  readonly #keeper: Keeper;
+  readonly #compactor: Compactor;
   readonly #clock: Clock;
   readonly #expiry: ExpiryClock;
   readonly #catalogueFile: string;
@@ -57,10 +57,10 @@ export class ColumnarEngine implements Engine {
   #fenced = 0;
 
   /** Use openEngine. */
-  constructor({ state, log, keeper, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
+  constructor({ state, log, compactor, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
     this.#state = state;
     this.#log = log;
-    this.#keeper = keeper;
+    this.#compactor = compactor;
     this.#clock = clock;
     this.#expiry = expiry;
     this.#catalogueFile = catalogueFile;
@@ -86,7 +86,7 @@ export class ColumnarEngine implements Engine {
   async dropDatabase(name: string): Promise<void> {
     if (!this.#state.catalogue.databases.has(name)) return;
     await this.#change({ type: 'dropDatabase', name });
-    await this.#keeper.sweep();
+    await this.#compactor.sweep();
   }
 
   createPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
@@ -100,7 +100,7 @@ export class ColumnarEngine implements Engine {
   async dropPolicy(database: string, name: string): Promise<void> {
     this.#assertPolicy(database, name);
     await this.#change({ type: 'dropPolicy', database, name });
-    await this.#keeper.sweep();
+    await this.#compactor.sweep();
   }
 
   async dropMeasurement(database: string, name: string): Promise<void> {
@@ -141,7 +141,7 @@ export class ColumnarEngine implements Engine {
       let outcome: WriteOutcome | undefined;
       for (;;) {
         // Whoever waited beside this one may have filled it again.
-        while (this.#keeper.isFull) await this.#keeper.room();
+        while (this.#compactor.isFull) await this.#compactor.room();
         this.#assertOpen();
         const turn = await this.#commit({ ...request, body }, nowMs);
         outcome = outcome === undefined ? turn.outcome : joined(outcome, turn.outcome);
@@ -157,7 +157,7 @@ export class ColumnarEngine implements Engine {
 
   async expire(): Promise<number> {
     // First what makes room on the disk, which the log needs too.
-    const points = await this.#keeper.sweep();
+    const points = await this.#compactor.sweep();
     await dropExpiredSeries(this.#state, {
       nowNs: () => this.#expiry.nowNs(),
       isClosed: () => this.#closing !== undefined,
@@ -166,8 +166,8 @@ export class ColumnarEngine implements Engine {
     return points;
   }
 
-  async compact(): Promise<Upkeep> {
-    await this.#keeper.compact();
+  async compact(): Promise<Maintenance> {
+    await this.#compactor.compact();
     const { files, fileBytes, damagedChunks } = this.#state.points;
     return {
       files: files.length,
@@ -178,13 +178,13 @@ export class ColumnarEngine implements Engine {
     };
   }
 
-  async check(): Promise<Upkeep> {
-    return summaryOf(await this.#keeper.check());
+  async check(): Promise<Maintenance> {
+    return summaryOf(await this.#compactor.check());
   }
 
-  async backup(directory: string): Promise<Upkeep> {
+  async backup(directory: string): Promise<Maintenance> {
     if (existsSync(directory)) throw new LatticeError('CONFIG_INVALID', `${directory} is there already.`);
-    return summaryOf(await this.#keeper.backup(directory));
+    return summaryOf(await this.#compactor.backup(directory));
   }
 
   stats(): EngineStats {
@@ -213,7 +213,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async #close(): Promise<void> {
-    await this.#keeper.close();
+    await this.#compactor.close();
     await this.#log.close();
     for (const { file } of this.#state.points.files) file.close();
   }
@@ -230,7 +230,7 @@ export class ColumnarEngine implements Engine {
       }
     } finally {
       // Also when the log is full: this is what makes room in it.
-      this.#keeper.look();
+      this.#compactor.look();
     }
     return { outcome, taken };
   }
@@ -243,9 +243,9 @@ export class ColumnarEngine implements Engine {
       await this.#append(encodeChange(change, nowMs));
     } catch {
       // It is so by now, and what is written from here on builds on it: what the log has not, the files must have.
-      await this.#keeper.seal();
+      await this.#compactor.seal();
     }
-    this.#keeper.look();
+    this.#compactor.look();
   }
 
   /** To be called in the turn in which the state was changed, so that the log has the same order. */
@@ -320,6 +320,6 @@ function without(body: Uint8Array, ranges: readonly number[]): Uint8Array[] {
   return parts;
 }
 
-function summaryOf({ files, chunks, damaged, bytes }: JobResult): Upkeep {
+function summaryOf({ files, chunks, damaged, bytes }: JobResult): Maintenance {
   return { files: files.length, chunks, damaged, points: files.reduce((sum, { rows }) => sum + rows, 0), bytes };
 }

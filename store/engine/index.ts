@@ -11,6 +11,7 @@ export type {
   Field,
   FieldType,
   FieldValue,
+  Maintenance,
   Measurement,
   PolicyChange,
   RetentionPolicy,
@@ -18,7 +19,6 @@ export type {
   ScanRange,
   ScanRow,
   Series,
-  Upkeep,
   WriteOutcome,
   WriteRequest,
 } from './types.ts';

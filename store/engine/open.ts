@@ -4,7 +4,7 @@ import type { Clock } from '../../core/time/index.ts';
 import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
 import { changeCatalogue, checkCatalogueFormat, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
 import { checkChunkFormat } from './chunks/index.ts';
-import { Keeper } from './compactor.ts';
+import { Compactor } from './compactor.ts';
 import { ColumnarEngine } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
@@ -62,7 +62,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       bytesMax: logBytesMax,
       recordBytesMax: limits.bodyBytesMax + RECORD_HEAD_BYTES,
       pendingBytesMax: 2 * limits.writeQueueBytesMax,
-      awaitsCompany: true,
+      adaptiveGroupDelay: true,
       checkRecord: unknownRecordFormat,
     },
     { clock, ...(options.fs === undefined ? {} : { fs: options.fs }) },
@@ -71,7 +71,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const state = new StoreState(limits);
     const { position, seenMs } = load(state, places, log);
     const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });
-    const keeper = new Keeper(state, {
+    const compactor = new Compactor(state, {
       ...{ places, clock, expiry },
       headBytesMax: limits.headBytesMax,
       isLogLong: () => log.bytes >= logBytesMax * LOG_PART_PACKED,
@@ -79,10 +79,10 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       compactor: helper(),
       onSealed: (below) => log.trim(below).catch(() => {}),
     });
-    await replay(state, keeper, log, position);
+    await replay(state, compactor, log, position);
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
-    const engine = new ColumnarEngine({ state, log, keeper, clock, expiry, catalogueFile, writeQueueBytesMax });
+    const engine = new ColumnarEngine({ state, log, compactor, clock, expiry, catalogueFile, writeQueueBytesMax });
     await takeOverRows(dataDir, engine);
     return engine;
   } catch (error) {
@@ -131,7 +131,7 @@ function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
   return { position: from, seenMs };
 }
 
-async function replay(state: StoreState, keeper: Keeper, log: SegmentedLog, from: number): Promise<void> {
+async function replay(state: StoreState, compactor: Compactor, log: SegmentedLog, from: number): Promise<void> {
   state.points.active.nextPosition = from;
   let position = from;
   while (position < log.durablePosition) {
@@ -144,8 +144,8 @@ async function replay(state: StoreState, keeper: Keeper, log: SegmentedLog, from
       position = record.position + 1;
       state.points.active.nextPosition = position;
     }
-    keeper.look();
+    compactor.look();
     // With a full disk there is none, and queries are to be answered all the same: memory held as much before.
-    if (keeper.isFull) await keeper.room().catch(() => {});
+    if (compactor.isFull) await compactor.room().catch(() => {});
   }
 }

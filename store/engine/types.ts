@@ -155,7 +155,7 @@ export interface EngineStats {
   damaged: number;
 }
 
-export interface Upkeep {
+export interface Maintenance {
   files: number;
   chunks: number;
   damaged: number;
@@ -193,11 +193,11 @@ export interface Engine {
   /** Removes files of which nothing is within retention; says how many points went. Points are hidden once they are too old. */
   expire(): Promise<number>;
   /** Packs what is in memory and merges the files. */
-  compact(): Promise<Upkeep>;
+  compact(): Promise<Maintenance>;
   /** Reads every chunk, and says how many are damaged. */
-  check(): Promise<Upkeep>;
+  check(): Promise<Maintenance>;
   /** Copies the store as it is now into a new folder, which a store can be started on. Rejects when the folder is there. */
-  backup(directory: string): Promise<Upkeep>;
+  backup(directory: string): Promise<Maintenance>;
   stats(): EngineStats;
   close(): Promise<void>;
 }

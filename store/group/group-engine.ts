@@ -6,10 +6,10 @@ import {
   type EngineStats,
   type Field,
   type FieldType,
+  type Maintenance,
   type PolicyChange,
   type RetentionPolicy,
   type Series,
-  type Upkeep,
   type WriteOutcome,
   type WriteRequest,
 } from '../engine/index.ts';
@@ -107,15 +107,15 @@ export class GroupEngine implements Engine {
     return this.#own.expire();
   }
 
-  compact(): Promise<Upkeep> {
+  compact(): Promise<Maintenance> {
     return this.#own.compact();
   }
 
-  check(): Promise<Upkeep> {
+  check(): Promise<Maintenance> {
     return this.#own.check();
   }
 
-  backup(directory: string): Promise<Upkeep> {
+  backup(directory: string): Promise<Maintenance> {
     return this.#own.backup(directory);
   }
 

@@ -1,6 +1,6 @@
 import type { WriteRequest } from '../engine/index.ts';
 import type { Member } from './member.ts';
-import { MemberAway } from './remote-member.ts';
+import { MemberOffline } from './remote-member.ts';
 
 /** Of all members together. What is beyond is left to repair, as is all of it when this process ends. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -38,7 +38,7 @@ export class MissedWrites {
     for (let next = kept[0]; next !== undefined; next = kept[0]) {
       await member.write(next).catch((error: unknown) => {
         // What it refuses, for a policy that it has not got yet, is left to repair: it would refuse it for ever.
-        if (error instanceof MemberAway) throw error;
+        if (error instanceof MemberOffline) throw error;
       });
       kept.shift();
       this.#bytes -= next.body.byteLength;

@@ -27,7 +27,7 @@ import type {
   SeriesList,
   SeriesPoints,
 } from './member.ts';
-import { MemberAway } from './remote-member.ts';
+import { MemberOffline } from './remote-member.ts';
 
 /** Rows that are copied before other requests get their turn. */
 const TURN_ROWS = 65_536;
@@ -186,7 +186,7 @@ export class OwnMember implements Member {
       if (policy === undefined || this.#has(database, policy)) return await this.#engine.write(request);
     } catch (error) {
       // With a full disk, say: another owner may take it, and this one has missed it then as one that is far would.
-      throw new MemberAway(this.name, error);
+      throw new MemberOffline(this.name, error);
     }
     throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${policy}`);
   }

@@ -33,7 +33,7 @@ const PATIENT_TIMEOUT_MS = 10_000;
 const LOOK_INTERVAL_MS = 1_000;
 
 /** A member that does not answer; the query is tried again without it. */
-export class MemberAway extends LatticeError {
+export class MemberOffline extends LatticeError {
   readonly member: string;
 
   constructor(member: string, cause: unknown) {
@@ -134,18 +134,18 @@ export class RemoteMember implements Member {
 
   async #send<T>(http: HttpClient, request: HttpRequest, read: (bytes: Buffer) => T): Promise<T> {
     const { status, bytes } = await this.#watched(http, request).catch((error: unknown) => {
-      throw new MemberAway(this.name, error);
+      throw new MemberOffline(this.name, error);
     });
     if (status === 200) {
       try {
         return read(bytes);
       } catch (cause) {
-        throw new MemberAway(this.name, new Error(`answers in another form: ${messageOf(cause)}`, { cause }));
+        throw new MemberOffline(this.name, new Error(`answers in another form: ${messageOf(cause)}`, { cause }));
       }
     }
     const { error, code } = refusalIn(bytes);
     // Its own fault is a reason to ask another; what is wrong with the question is not.
-    if (code === undefined || status >= 500) throw new MemberAway(this.name, new Error(error));
+    if (code === undefined || status >= 500) throw new MemberOffline(this.name, new Error(error));
     throw new LatticeError(code, error);
   }
 }

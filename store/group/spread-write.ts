@@ -1,7 +1,7 @@
 import type { Placement } from '../../core/store-client/index.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { Member } from './member.ts';
-import { MemberAway } from './remote-member.ts';
+import { MemberOffline } from './remote-member.ts';
 import type { LineSplitter } from './split-lines.ts';
 
 export interface SpreadOptions {
@@ -11,7 +11,7 @@ export interface SpreadOptions {
   /** For lines without a stamp. */
   wallMs: number;
   isAway(member: number): boolean;
-  onAway(error: MemberAway): void;
+  onAway(error: MemberOffline): void;
   /** Told of what another owner has taken, before the sender is. */
   onMissed(member: number, request: WriteRequest): void;
 }
@@ -48,7 +48,7 @@ async function writeTo(
   const asked = there.length > 0 ? there : owners;
   const results = await Promise.allSettled(asked.map((owner) => (members[owner] as Member).write(request)));
   for (const result of results) {
-    if (result.status === 'rejected' && result.reason instanceof MemberAway) onAway(result.reason);
+    if (result.status === 'rejected' && result.reason instanceof MemberOffline) onAway(result.reason);
   }
   const outcomes = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   const [first] = outcomes;

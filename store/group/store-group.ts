@@ -8,7 +8,7 @@ import { sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
 import type { GroupChange, Member, Place, Schema } from './member.ts';
 import { MissedWrites } from './missed-writes.ts';
-import { MemberAway } from './remote-member.ts';
+import { MemberOffline } from './remote-member.ts';
 import type { PartSources } from './shared-measurement.ts';
 import { type SharedSeries, shareSeries } from './shared-series.ts';
 import { isWanted } from './sources.ts';
@@ -76,7 +76,7 @@ export class StoreGroup {
           messages: [...(result.messages ?? []), { level: 'warning', text: `partial answer: ${fault}` }],
         };
       } catch (error) {
-        if (!(error instanceof MemberAway) || attempt > this.#options.members.length) throw error;
+        if (!(error instanceof MemberOffline) || attempt > this.#options.members.length) throw error;
         this.#noteAway(error.member, error);
       }
     }
@@ -135,7 +135,7 @@ export class StoreGroup {
         try {
           return [[at, await this.#member(at).schema(isPatient)]];
         } catch (error) {
-          if (!(error instanceof MemberAway)) throw error;
+          if (!(error instanceof MemberOffline)) throw error;
           this.#noteAway(error.member, error);
           return [];
         }

@@ -6,8 +6,8 @@ import { authenticate } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
-import { WriteLane } from './fast-path/index.ts';
-import { upkeepRoutes } from './maintenance.ts';
+import { WriteFastPath } from './fast-path/index.ts';
+import { maintenanceRoutes } from './maintenance.ts';
 import { parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
@@ -51,10 +51,10 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   const room = new BodyRoom(deps.limits.writeQueueBytesMax);
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
-  upkeepRoutes(app, deps);
-  const lane = new WriteLane(deps, room);
-  lane.attach(app.server);
-  app.addHook('preClose', async () => lane.close());
+  maintenanceRoutes(app, deps);
+  const fastPath = new WriteFastPath(deps, room);
+  fastPath.attach(app.server);
+  app.addHook('preClose', async () => fastPath.close());
   const { shared } = deps;
   if (shared !== undefined) {
     const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {

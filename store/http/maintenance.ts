@@ -1,7 +1,7 @@
 import { isAbsolute } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { exportDatabase, type Upkeep } from '../engine/index.ts';
+import { exportDatabase, type Maintenance } from '../engine/index.ts';
 import { authenticate } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
@@ -11,7 +11,7 @@ import { parametersOf } from './parameters.ts';
  * What `lattice store` asks for, for operators alone: POST /store/compact, /store/check and /store/backup?dir=, and
  * GET /store/export?db=. The folder of a backup is one of the store's machine.
  */
-export function upkeepRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
+export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
   const asOperator =
     (answer: (parameters: URLSearchParams, reply: FastifyReply) => Promise<unknown>) =>
     async (request: FastifyRequest, reply: FastifyReply): Promise<unknown> => {
@@ -23,11 +23,11 @@ export function upkeepRoutes(app: FastifyInstance, { engine, authenticator, shar
     };
   app.post(
     '/store/compact',
-    asOperator((): Promise<Upkeep> => engine.compact()),
+    asOperator((): Promise<Maintenance> => engine.compact()),
   );
   app.post(
     '/store/check',
-    asOperator((): Promise<Upkeep> => engine.check()),
+    asOperator((): Promise<Maintenance> => engine.check()),
   );
   app.post(
     '/store/backup',

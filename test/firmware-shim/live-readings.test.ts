@@ -31,7 +31,7 @@ async function setUp(boot: string) {
   };
   const live = await LiveReadings.open({
     ...{ clock, boot, link, windowMax: 2, path: join(folder, 'under-way.json') },
-    stamps: { published: (record) => record, changed: () => new Promise(() => {}), nowMs: () => clock.wallMs() },
+    timestamps: { published: (record) => record, changed: () => new Promise(() => {}), nowMs: () => clock.wallMs() },
     source: { site: 'home', device: 'pi' },
     keep: async (records) => {
       if (disk.isFull) throw new Error('no room');

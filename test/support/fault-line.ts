@@ -51,7 +51,7 @@ const HELD_BYTES_MAX = 1024 * 1024;
 const SEGMENT_BYTES = 1_460;
 
 /** Carries one direction of one connection over a line. Jitter comes from the random stream, which is this lane's own. */
-export class FaultLane {
+export class FaultQueue {
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #line: Line;

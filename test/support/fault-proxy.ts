@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { type Random, seededRandom } from '../../core/random/index.ts';
 import { type Clock, systemClock, type Timer } from '../../core/time/index.ts';
-import { FaultLane, type Impairment, type Line, UNIMPAIRED } from './fault-line.ts';
+import { FaultQueue, type Impairment, type Line, UNIMPAIRED } from './fault-line.ts';
 import { resetSocket } from './reset-socket.ts';
 
 export type Direction = 'toTarget' | 'fromTarget';
@@ -159,9 +159,9 @@ export class FaultProxy {
     far.on('close', forget);
     const random = this.#random.fork(`connection ${this.connections}`);
     const allow = (bytes: number): number => this.#allow(bytes);
-    const lane = (direction: Direction) => ({ clock: this.#clock, random: random.fork(direction), allow });
-    new FaultLane([near, far], this.#lines.toTarget, lane('toTarget'));
-    new FaultLane([far, near], this.#lines.fromTarget, lane('fromTarget'));
+    const queue = (direction: Direction) => ({ clock: this.#clock, random: random.fork(direction), allow });
+    new FaultQueue([near, far], this.#lines.toTarget, queue('toTarget'));
+    new FaultQueue([far, near], this.#lines.fromTarget, queue('fromTarget'));
   }
 
   #allow(bytes: number): number {

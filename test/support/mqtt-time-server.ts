@@ -1,14 +1,14 @@
 import mqtt, { type MqttClient } from 'mqtt';
 import { meshFilter } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { type MeshAt, MqttAnswers } from '../../gateway/clock-sync/devices/index.ts';
+import { type MeshAt, MqttResponder } from '../../gateway/clock-sync/devices/index.ts';
 
 /** What a gateway does for devices over MQTT, by itself: a client of a broker that answers every question for the time. */
 export class MqttTimeServer {
-  readonly answers: MqttAnswers;
+  readonly answers: MqttResponder;
   readonly #client: MqttClient;
 
-  private constructor(answers: MqttAnswers, client: MqttClient) {
+  private constructor(answers: MqttResponder, client: MqttClient) {
     this.answers = answers;
     this.#client = client;
   }
@@ -21,7 +21,7 @@ export class MqttTimeServer {
   ): Promise<MqttTimeServer> {
     const { filter = meshFilter({ kind: 'time' }), ...credentials } = options;
     const client = await mqtt.connectAsync(brokerUrl, { protocolVersion: 4, ...credentials });
-    const answers = new MqttAnswers({ name: 'gateway-1', gateways: [], clock: systemClock, meshAt });
+    const answers = new MqttResponder({ name: 'gateway-1', gateways: [], clock: systemClock, meshAt });
     client.on('message', (topic, payload) => {
       const arrivedMs = systemClock.monotonicMs();
       const answer = answers.answer(topic, payload, arrivedMs);

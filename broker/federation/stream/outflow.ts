@@ -36,7 +36,7 @@ export class Outflow {
   #running: Promise<void> | undefined;
   /** Those for whom messages wait however long they are away. */
   #awaited: ReadonlySet<string> = new Set();
-  #hasStrangers: boolean | undefined;
+  #hasUnknownPeers: boolean | undefined;
   /** Where the journal ended when this process found it: nobody can have had more from those before. */
   readonly #foundUntil: number;
   /** Where the stream of a broker stood that was forgotten, and may come back: the furthest of all. */
@@ -81,7 +81,7 @@ export class Outflow {
 
   /** What is known of the destinations' filters has changed. */
   onInterest(): void {
-    this.#hasStrangers = undefined;
+    this.#hasUnknownPeers = undefined;
     this.wake();
   }
 
@@ -140,12 +140,12 @@ export class Outflow {
    * Whether it is uncertain what some destination will want when a message of now is sent to it: it is away, or its filters are not
    * up to date, or its cursor is being opened.
    */
-  get hasStrangers(): boolean {
-    this.#hasStrangers ??= this.#findStrangers();
-    return this.#hasStrangers;
+  get hasUnknownPeers(): boolean {
+    this.#hasUnknownPeers ??= this.#findUnknownPeers();
+    return this.#hasUnknownPeers;
   }
 
-  #findStrangers(): boolean {
+  #findUnknownPeers(): boolean {
     if (this.#running === undefined || this.#opening.size > 0) return true;
     for (const { node, path } of this.#destinations.values()) {
       if (path === '' || !this.#options.isCurrent(node)) return true;

@@ -11,7 +11,7 @@ import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { Strangers } from '../../../core/net/connections/index.ts';
+import { PreAuthConnections } from '../../../core/net/connections/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { LinkAddress } from './address.ts';
@@ -45,9 +45,9 @@ export async function listen(
   { clock, tls: files = {}, strangersMax = 64, handshakeMsMax = 5_000, onRefused = () => {} }: ListenOptions,
   onConnection: (connection: Connection) => void,
 ): Promise<LinkListener> {
-  const strangers = new Strangers<string, net.Socket>(strangersMax);
+  const preAuth = new PreAuthConnections<string, net.Socket>(strangersMax);
   const handOver = (stream: Duplex, socket: net.Socket): void => {
-    strangers.delete(keyOf(socket));
+    preAuth.delete(keyOf(socket));
     socket.setNoDelay(true);
     onConnection(new Connection(stream, clock, addressOf(socket)));
   };
@@ -56,8 +56,8 @@ export async function listen(
   server.prependListener('connection', (socket: net.Socket) => {
     socket.on('error', () => {});
     const [key, address] = [keyOf(socket), addressOf(socket)];
-    socket.once('close', () => strangers.delete(key));
-    const leaving = strangers.add(key, socket, address);
+    socket.once('close', () => preAuth.delete(key));
+    const leaving = preAuth.add(key, socket, address);
     if (leaving === undefined) return;
     const text = `It gave way to another, since ${strangersMax} have not proven who they are.`;
     onRefused(new LatticeError('LINK_REFUSED', text), addressOf(leaving));
@@ -78,7 +78,7 @@ export async function listen(
   const bound = server.address() as net.AddressInfo;
   const close = (): void => {
     server.close();
-    for (const socket of strangers.all()) socket.destroy();
+    for (const socket of preAuth.all()) socket.destroy();
   };
   return { host: bound.address, port: bound.port, close };
 }

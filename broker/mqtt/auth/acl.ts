@@ -37,7 +37,7 @@ const DEVICE_KINDS: readonly TopicKind[] = [
 ];
 
 /** What an account may do at a site, as filters; whatever one of them covers is allowed. */
-interface Rights {
+interface Acl {
   publish: readonly string[];
   subscribe: readonly string[];
   /**
@@ -50,18 +50,18 @@ interface Rights {
 }
 
 /** Rights are asked for with every message, so they are looked up once for each login and site. */
-const known = new WeakMap<Identity, { site: string; rights: Rights }>();
+const known = new WeakMap<Identity, { site: string; acl: Acl }>();
 
-function rightsOf(identity: Identity, site: string): Rights {
+function aclOf(identity: Identity, site: string): Acl {
   const cached = known.get(identity);
-  if (cached?.site === site) return cached.rights;
-  const rights = rightsByRole(identity, site);
-  known.set(identity, { site, rights });
-  return rights;
+  if (cached?.site === site) return cached.acl;
+  const acl = aclByRole(identity, site);
+  known.set(identity, { site, acl });
+  return acl;
 }
 
 /** The table of rights, one row for each role. */
-function rightsByRole({ username, role }: Identity, site: string): Rights {
+function aclByRole({ username, role }: Identity, site: string): Acl {
   const accounts = accountTopic(site, '+');
   switch (role) {
     case 'device': {
@@ -98,11 +98,11 @@ function rightsByRole({ username, role }: Identity, site: string): Rights {
 }
 
 export function mayPublish(identity: Identity, site: string, topic: string): boolean {
-  return rightsOf(identity, site).publish.some((allowed) => filterCovers(allowed, topic));
+  return aclOf(identity, site).publish.some((allowed) => filterCovers(allowed, topic));
 }
 
 export function maySubscribe(identity: Identity, site: string, filter: string): boolean {
-  const { subscribe, share, shards } = rightsOf(identity, site);
+  const { subscribe, share, shards } = aclOf(identity, site);
   if (filter.startsWith('$shard/')) {
     const sharded = parseShardFilter(filter);
     return shards && sharded !== undefined && subscribe.some((allowed) => filterCovers(allowed, sharded.filter));

@@ -26,7 +26,7 @@ export interface Login {
 }
 
 /** Finds out who a client is. Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
-export class Gatekeeper {
+export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
 
   constructor(authenticator: Authenticator) {

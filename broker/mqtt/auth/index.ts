@@ -1,3 +1,3 @@
 export { mayPublish, maySubscribe, TOPIC_BYTES_MAX, topicFault } from './acl.ts';
-export { connackCodeOf, Gatekeeper, type Login } from './client-authenticator.ts';
+export { ClientAuthenticator, connackCodeOf, type Login } from './client-authenticator.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';

@@ -1,9 +1,9 @@
 import { isKey } from '../../../core/bytes/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
 import { mayPublish, TOPIC_BYTES_MAX } from '../auth/index.ts';
-import type { Connection, FastLane } from '../server/index.ts';
-import { type PacketLane, type StrictStream, topicNameFault } from '../validation/index.ts';
-import type { HotPath } from './fast-path.ts';
+import type { Connection, FastPathHandler } from '../server/index.ts';
+import { type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
+import type { FastPath } from './fast-path.ts';
 import type { Route } from './route-table.ts';
 
 const PUBLISH_QOS_0 = 0x30;
@@ -23,10 +23,10 @@ const ALLOWED_MAX = 1_024;
  * more than a look, goes to Aedes; while Aedes is busy with something of this client, its publishes follow there, so that none
  * overtakes another.
  */
-export class Lane implements PacketLane, FastLane {
+export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   readonly connection: Connection;
   readonly stream: StrictStream;
-  readonly #hot: HotPath;
+  readonly #fastPath: FastPath;
   /** Packets that Aedes has and has not finished; CONNECT is the first. */
   #slow = 1;
   #lastRoute: Route | undefined;
@@ -43,8 +43,8 @@ export class Lane implements PacketLane, FastLane {
   /** Told when packets were taken, for the keep-alive. */
   onTaken: () => void = () => {};
 
-  constructor(hot: HotPath, connection: Connection, stream: StrictStream) {
-    this.#hot = hot;
+  constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {
+    this.#fastPath = fastPath;
     this.connection = connection;
     this.stream = stream;
   }
@@ -64,7 +64,7 @@ export class Lane implements PacketLane, FastLane {
   chunkDone(): boolean {
     if (this.#hasTaken) this.onTaken();
     this.#hasTaken = false;
-    const mayReadOn = this.#hot.mayReadOn(this);
+    const mayReadOn = this.#fastPath.mayReadOn(this);
     this.hasPublished = false;
     return mayReadOn;
   }
@@ -82,7 +82,7 @@ export class Lane implements PacketLane, FastLane {
           this.#acknowledge(((bytes[bodyStart] as number) << 8) | (bytes[bodyStart + 1] as number))
         );
       case PINGREQ:
-        if (end !== bodyStart || this.stream.outbox.isBlocked || this.connection.courier === undefined) return false;
+        if (end !== bodyStart || this.stream.outbox.isBlocked || this.connection.sender === undefined) return false;
         this.stream.outbox.write(PINGRESP);
         return true;
       default:
@@ -92,23 +92,23 @@ export class Lane implements PacketLane, FastLane {
 
   #publish(bytes: Uint8Array, start: number, bodyStart: number, end: number, isQos1: boolean): boolean {
     const topicStart = bodyStart + 2;
-    if (topicStart > end || this.connection.courier === undefined) return false;
+    if (topicStart > end || this.connection.sender === undefined) return false;
     const topicEnd = topicStart + (((bytes[bodyStart] as number) << 8) | (bytes[bodyStart + 1] as number));
     if (topicEnd + (isQos1 ? 2 : 0) > end) return false;
     if (isQos1 && bytes[topicEnd] === 0 && bytes[topicEnd + 1] === 0) return false;
     const route = this.#routeOf(bytes, topicStart, topicEnd);
-    if (route === undefined || this.#hot.isShared(route.topic)) return false;
+    if (route === undefined || this.#fastPath.isShared(route.topic)) return false;
     this.hasPublished = true;
-    if (isQos1) return this.#hot.takeDurable(this, route, bytes, start, end, topicEnd);
+    if (isQos1) return this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd);
     // It must not overtake what the same client published before it [MQTT-4.6.0-6].
     if (this.connection.pendingPublishes > 0) return false;
-    return this.#hot.routeVolatile(route, bytes, start, end, topicEnd);
+    return this.#fastPath.routeVolatile(route, bytes, start, end, topicEnd);
   }
 
   #acknowledge(packetId: number): boolean {
-    const { courier } = this.connection;
-    if (packetId === 0 || courier === undefined) return false;
-    courier.acknowledge(packetId);
+    const { sender } = this.connection;
+    if (packetId === 0 || sender === undefined) return false;
+    sender.acknowledge(packetId);
     return true;
   }
 
@@ -116,7 +116,7 @@ export class Lane implements PacketLane, FastLane {
   #routeOf(bytes: Uint8Array, start: number, end: number): Route | undefined {
     const last = this.#lastRoute;
     if (last !== undefined && isKey(last.bytes, bytes, start, end)) return last;
-    const route = this.#hot.routes.find(bytes, start, end) ?? this.#newRoute(bytes, start, end);
+    const route = this.#fastPath.routes.find(bytes, start, end) ?? this.#newRoute(bytes, start, end);
     if (route === undefined || !(this.#allowed.has(route) || this.#allows(route))) return undefined;
     this.#lastRoute = route;
     return route;
@@ -137,12 +137,12 @@ export class Lane implements PacketLane, FastLane {
     for (let at = start; at < end; at++) if (bytes[at] === SLASH) levels += 1;
     if (levels > TOPIC_LEVELS_MAX) return undefined;
     const topic = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('utf8');
-    return this.#mayPublish(topic) ? this.#hot.routes.add(topic, bytes, start, end) : undefined;
+    return this.#mayPublish(topic) ? this.#fastPath.routes.add(topic, bytes, start, end) : undefined;
   }
 
   #mayPublish(topic: string): boolean {
-    const { identity, courier } = this.connection;
-    if (identity === undefined || courier === undefined || topic === this.#hot.commandTopic) return false;
-    return mayPublish(identity, this.#hot.site, topic);
+    const { identity, sender } = this.connection;
+    if (identity === undefined || sender === undefined || topic === this.#fastPath.commandTopic) return false;
+    return mayPublish(identity, this.#fastPath.site, topic);
   }
 }

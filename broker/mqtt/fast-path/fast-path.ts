@@ -3,20 +3,20 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { lesserQos, type Message, type Qos, type Session } from '../../persistence/state/index.ts';
-import type { Crowding } from '../backpressure.ts';
-import type { CleanReceiver, Connection, Switchboard } from '../server/index.ts';
+import type { Backpressure } from '../backpressure.ts';
+import type { CleanReceiver, Connection, MessageRouter } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
-import { Lane } from './fast-path-connection.ts';
+import { FastPathConnection } from './fast-path-connection.ts';
 import { PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
 
-export interface HotPathOptions {
+export interface FastPathOptions {
   site: string;
   /** What is published to it is for this broker too, so it goes by Aedes. */
   commandTopic: string;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   counters: Counters;
   clock: Clock;
   shares: ShareRouter<Session>;
@@ -31,7 +31,7 @@ export interface HotPathOptions {
   onRefused: (error: unknown) => void;
   /** How long its publishers are held then, without an acknowledgement, before they are sent away. */
   holdMs: number;
-  crowding: Crowding;
+  backpressure: Backpressure;
 }
 
 /** Beyond so many bytes that wait for the disk, publishers are not read any more until half of them is synced. */
@@ -48,24 +48,24 @@ const PACKET_ID_BYTES = 2;
  * of all connections while the batch before is being synced; the batch is one record of the journal. Once that is durable, the
  * packets are copied to those who get them, and acknowledged. A connection is written to once in a turn of the event loop.
  */
-export class HotPath {
+export class FastPath {
   readonly site: string;
   readonly commandTopic: string;
   readonly routes: RouteTable;
-  readonly #options: HotPathOptions;
+  readonly #options: FastPathOptions;
   #batch = new PacketBatch();
   readonly #spare: PacketBatch[] = [];
   #isScheduled = false;
   #syncing = 0;
   /** Those that the disk is to catch up with. */
-  readonly #waiting = new Set<Lane>();
+  readonly #waiting = new Set<FastPathConnection>();
   #isInLine = false;
 
-  constructor(options: HotPathOptions) {
+  constructor(options: FastPathOptions) {
     this.#options = options;
     this.site = options.site;
     this.commandTopic = options.commandTopic;
-    this.routes = new RouteTable(options.switchboard);
+    this.routes = new RouteTable(options.messageRouter);
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -75,20 +75,27 @@ export class HotPath {
   }
 
   /** Puts a lane in front of a connection's stream. */
-  openLane(connection: Connection, stream: StrictStream): Lane {
-    const lane = new Lane(this, connection, stream);
-    stream.useLane(lane);
-    return lane;
+  openFastPath(connection: Connection, stream: StrictStream): FastPathConnection {
+    const handler = new FastPathConnection(this, connection, stream);
+    stream.useInterceptor(handler);
+    return handler;
   }
 
   /** Takes a PUBLISH packet of QoS 1 at [start, end), whose packet id stands at idAt. False when it is too large for a batch. */
-  takeDurable(lane: Lane, route: Route, bytes: Uint8Array, start: number, end: number, idAt: number): boolean {
+  takeDurable(
+    handler: FastPathConnection,
+    route: Route,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    idAt: number,
+  ): boolean {
     if (!this.#batch.hasRoomFor(end - start)) {
       this.#seal();
       if (!this.#batch.hasRoomFor(end - start)) return false;
     }
-    this.#batch.add(lane, route, bytes, start, end, idAt);
-    lane.connection.pendingPublishes += 1;
+    this.#batch.add(handler, route, bytes, start, end, idAt);
+    handler.connection.pendingPublishes += 1;
     if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
@@ -99,57 +106,57 @@ export class HotPath {
   /** Routes a PUBLISH packet of QoS 0 at [start, end), whose payload begins at payloadAt. False when it has to go the long way. */
   routeVolatile(route: Route, bytes: Uint8Array, start: number, end: number, payloadAt: number): boolean {
     if (this.#options.mustFollow(route.topic)) return false;
-    const { counters, switchboard, onVolatile, isWantedElsewhere } = this.#options;
+    const { counters, messageRouter, onVolatile, isWantedElsewhere } = this.#options;
     counters.published += 1;
     this.routes.refresh(route);
     const buffer = bytes as Buffer;
     for (const receiver of route.clean) {
-      if (!receiver.sharded && receiver.courier.sendPacket(buffer, start, end, 0)) continue;
+      if (!receiver.sharded && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
       this.#offer(receiver, messageAt(-1, 0, route.topic, buffer.subarray(payloadAt, end), 0));
     }
     const isWanted = isWantedElsewhere(route.topic);
     if (!route.hasKept && !isWanted) return true;
     const message = messageAt(-1, 0, route.topic, buffer.subarray(payloadAt, end), 0);
-    if (route.hasKept) switchboard.routeVolatileToKept(message);
+    if (route.hasKept) messageRouter.routeVolatileToKept(message);
     if (isWanted) onVolatile(route.topic, Buffer.from(message.payload as Buffer));
     return true;
   }
 
   /** Whether a connection may be read on; if not, it is told when it may. */
-  mayReadOn(lane: Lane): boolean {
-    if (lane.isHeld) return false;
-    if (lane.hasPublished && lane.connection.courier?.isBlocked() === true) {
-      lane.stream.outbox.onceDrained(() => lane.stream.readOn());
+  mayReadOn(handler: FastPathConnection): boolean {
+    if (handler.isHeld) return false;
+    if (handler.hasPublished && handler.connection.sender?.isBlocked() === true) {
+      handler.stream.outbox.onceDrained(() => handler.stream.readOn());
       return false;
     }
     const isSaturated = this.#options.store.queue.pendingBytes >= PENDING_BYTES_MAX;
-    if (isSaturated && lane.connection.pendingPublishes > 0) {
-      this.#waiting.add(lane);
+    if (isSaturated && handler.connection.pendingPublishes > 0) {
+      this.#waiting.add(handler);
       this.#lineUp();
       return false;
     }
-    return !this.#waitsForGateway(lane);
+    return !this.#waitsForGateway(handler);
   }
 
   /** Gateways do not: one would otherwise wait for itself, or for one that waits for it. */
-  #waitsForGateway(lane: Lane): boolean {
-    const { client, courier } = lane.connection;
-    if (!lane.hasPublished || courier?.session.isGateway !== false) return false;
-    const { crowding, clock } = this.#options;
-    const room = lane.isInLine ? undefined : crowding.room();
-    if (room === undefined && !lane.isInLine) return false;
+  #waitsForGateway(handler: FastPathConnection): boolean {
+    const { client, sender } = handler.connection;
+    if (!handler.hasPublished || sender?.session.isGateway !== false) return false;
+    const { backpressure, clock } = this.#options;
+    const room = handler.isInLine ? undefined : backpressure.room();
+    if (room === undefined && !handler.isInLine) return false;
     // A PINGREQ may be among what is not read: without an answer the client would go, and without the PINGREQ be sent away.
     const silenceMsMax = client._keepaliveInterval;
-    lane.keepAliveRead?.cancel();
+    handler.keepAliveRead?.cancel();
     if (silenceMsMax > 0) {
-      lane.keepAliveRead = clock.setTimer(silenceMsMax / KEEPALIVE_READS, () => readOn(lane));
+      handler.keepAliveRead = clock.setTimer(silenceMsMax / KEEPALIVE_READS, () => readOn(handler));
     }
     if (room === undefined) return true;
-    lane.isInLine = true;
+    handler.isInLine = true;
     void room.then(() => {
-      lane.isInLine = false;
-      lane.keepAliveRead?.cancel();
-      readOn(lane);
+      handler.isInLine = false;
+      handler.keepAliveRead?.cancel();
+      readOn(handler);
     });
     return true;
   }
@@ -185,7 +192,7 @@ export class HotPath {
   }
 
   #committed(batch: PacketBatch, position: number): void {
-    const { store, switchboard, counters, isWantedElsewhere, onWanted } = this.#options;
+    const { store, messageRouter, counters, isWantedElsewhere, onWanted } = this.#options;
     let hasKept = false;
     let isWanted = false;
     for (let index = 0; index < batch.count; index++) {
@@ -196,31 +203,31 @@ export class HotPath {
     }
     if (isWanted) onWanted(position);
     // A batch that no kept session wants leaves the state as it is.
-    if (hasKept) switchboard.applied(store.state.apply(position, batch.record()));
+    if (hasKept) messageRouter.applied(store.state.apply(position, batch.record()));
     else store.state.position = position;
     for (let index = 0; index < batch.count; index++) {
       const { clean } = batch.routes[index] as Route;
       for (const receiver of clean) this.#deliver(receiver, batch, index, position);
     }
     for (let index = 0; index < batch.count; index++) {
-      acknowledge(batch.lanes[index] as Lane, batch.packetIds[index] as number);
+      acknowledge(batch.handlers[index] as FastPathConnection, batch.packetIds[index] as number);
     }
     counters.published += batch.count;
     this.#done(batch);
   }
 
   #deliver(receiver: CleanReceiver, batch: PacketBatch, index: number, position: number): void {
-    const { courier, qos, sharded } = receiver;
+    const { sender, qos, sharded } = receiver;
     const start = batch.starts[index] as number;
     const idAt = batch.idsAt[index] as number;
-    const isSent = qos > 0 && !sharded && courier.sendPacket(batch.bytes, start, batch.endOf(index), idAt);
+    const isSent = qos > 0 && !sharded && sender.sendPacket(batch.bytes, start, batch.endOf(index), idAt);
     if (isSent) return;
     const { topic } = batch.routes[index] as Route;
     this.#offer(receiver, messageAt(position, index, topic, batch.payloadOf(index), 1));
   }
 
-  #offer({ courier, topic, qos, sharded }: CleanReceiver, message: Message): void {
-    this.#options.switchboard.offer(courier, message, topic, lesserQos(message.qos, qos), sharded);
+  #offer({ sender, topic, qos, sharded }: CleanReceiver, message: Message): void {
+    this.#options.messageRouter.offer(sender, message, topic, lesserQos(message.qos, qos), sharded);
   }
 
   /** The disk is full: no acknowledgement. The clients are held for a while, then sent away, and try again by themselves. */
@@ -228,12 +235,13 @@ export class HotPath {
     const { counters, clock, holdMs, onRefused } = this.#options;
     onRefused(error);
     counters.refused += batch.count;
-    for (const lane of batch.lanes) lane.connection.pendingPublishes -= 1;
-    const lanes = new Set(batch.lanes);
+    for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
+    const handlers = new Set(batch.handlers);
     const reason = error instanceof Error ? error : new LatticeError('INTERNAL', messageOf(error));
-    for (const lane of lanes) lane.isHeld = true;
+    for (const handler of handlers) handler.isHeld = true;
     clock.setTimer(holdMs, () => {
-      for (const { connection } of lanes) if (connection.courier !== undefined) connection.client.emit('error', reason);
+      for (const { connection } of handlers)
+        if (connection.sender !== undefined) connection.client.emit('error', reason);
     });
     this.#done(batch);
   }
@@ -252,15 +260,15 @@ export class HotPath {
     if (this.#options.store.queue.pendingBytes > PENDING_BYTES_MAX / 2) return;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const lane of waiting) readOn(lane);
+    for (const handler of waiting) readOn(handler);
   }
 }
 
-function readOn({ isHeld, stream }: Lane): void {
+function readOn({ isHeld, stream }: FastPathConnection): void {
   if (!isHeld) stream.readOn();
 }
 
-function acknowledge({ connection, stream: { outbox } }: Lane, packetId: number): void {
+function acknowledge({ connection, stream: { outbox } }: FastPathConnection, packetId: number): void {
   connection.pendingPublishes -= 1;
   const at = outbox.reserve(2 + PACKET_ID_BYTES);
   const into = outbox.buffer;

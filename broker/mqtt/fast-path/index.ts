@@ -1,1 +1,1 @@
-export { HotPath } from './fast-path.ts';
+export { FastPath } from './fast-path.ts';

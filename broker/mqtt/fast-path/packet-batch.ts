@@ -6,7 +6,7 @@ import {
   PACKETS_HEADER_BYTES,
   writePacketsHeader,
 } from '../../persistence/state/index.ts';
-import type { Lane } from './fast-path-connection.ts';
+import type { FastPathConnection } from './fast-path-connection.ts';
 import type { Route } from './route-table.ts';
 
 /**
@@ -16,7 +16,7 @@ import type { Route } from './route-table.ts';
 export class PacketBatch {
   readonly bytes = Buffer.allocUnsafeSlow(BATCH_BYTES_MAX);
   readonly routes: Route[] = [];
-  readonly lanes: Lane[] = [];
+  readonly handlers: FastPathConnection[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
   /** Where the packet id stands; the payload is behind it. */
@@ -30,13 +30,13 @@ export class PacketBatch {
   }
 
   /** Copies the packet at [start, end), whose packet id stands at idAt. */
-  add(lane: Lane, route: Route, bytes: Uint8Array, start: number, end: number, idAt: number): void {
+  add(handler: FastPathConnection, route: Route, bytes: Uint8Array, start: number, end: number, idAt: number): void {
     const { count } = this;
     this.starts[count] = this.end;
     this.idsAt[count] = this.end + idAt - start;
     this.packetIds[count] = ((bytes[idAt] as number) << 8) | (bytes[idAt + 1] as number);
     this.routes[count] = route;
-    this.lanes[count] = lane;
+    this.handlers[count] = handler;
     (bytes as Buffer).copy(this.bytes, this.end, start, end);
     this.end += end - start;
     this.count = count + 1;
@@ -69,7 +69,7 @@ export class PacketBatch {
 
   clear(): void {
     this.routes.length = 0;
-    this.lanes.length = 0;
+    this.handlers.length = 0;
     this.end = PACKETS_HEADER_BYTES;
     this.count = 0;
   }

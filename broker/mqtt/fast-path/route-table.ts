@@ -1,5 +1,5 @@
 import { type ByteEntry, ByteTable } from '../../../core/bytes/index.ts';
-import type { CleanReceiver, Switchboard } from '../server/index.ts';
+import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 
 /** What is known of a topic that clients publish to; `bytes` are the topic as it stands in packets. */
 export interface Route extends ByteEntry<Route> {
@@ -14,11 +14,11 @@ const ROUTES_MAX = 16_384;
 
 /** Routes by the bytes of their topics, so that a packet's topic need be neither decoded nor checked again. */
 export class RouteTable {
-  readonly #switchboard: Switchboard;
+  readonly #messageRouter: MessageRouter;
   readonly #routes = new ByteTable<Route>(ROUTES_MAX);
 
-  constructor(switchboard: Switchboard) {
-    this.#switchboard = switchboard;
+  constructor(messageRouter: MessageRouter) {
+    this.#messageRouter = messageRouter;
   }
 
   find(bytes: Uint8Array, start: number, end: number): Route | undefined {
@@ -40,9 +40,9 @@ export class RouteTable {
 
   /** Brings a route up to date with the subscriptions. */
   refresh(route: Route): void {
-    const { version } = this.#switchboard;
+    const { version } = this.#messageRouter;
     if (route.version === version) return;
-    const { clean, hasKept } = this.#switchboard.recipientsOf(route.topic);
+    const { clean, hasKept } = this.#messageRouter.recipientsOf(route.topic);
     route.clean = clean;
     route.hasKept = hasKept;
     route.version = version;

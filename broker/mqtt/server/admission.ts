@@ -16,7 +16,7 @@ export interface AdmissionOptions {
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #open = new Set<net.Socket>();
-  readonly #strangers = new Set<net.Socket>();
+  readonly #preAuth = new Set<net.Socket>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -27,19 +27,19 @@ export class Admission {
     socket.on('error', () => {});
     const { limits, log, onRefused } = this.#options;
     const { connectionsMax, strangersMax } = limits;
-    if (this.#open.size >= connectionsMax || this.#strangers.size >= strangersMax) {
+    if (this.#open.size >= connectionsMax || this.#preAuth.size >= strangersMax) {
       onRefused();
       const address = socket.remoteAddress ?? 'unknown';
-      const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, strangers: this.#strangers.size };
+      const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, preAuth: this.#preAuth.size };
       log.warn({ ...fields, connectionsMax, strangersMax }, 'a connection was refused');
       socket.destroy();
       return;
     }
     this.#open.add(socket);
-    this.#strangers.add(socket);
+    this.#preAuth.add(socket);
     socket.once('close', () => {
       this.#open.delete(socket);
-      this.#strangers.delete(socket);
+      this.#preAuth.delete(socket);
     });
     socket.setNoDelay(true);
     socket.setKeepAlive(true, limits.tcpKeepaliveMs);
@@ -47,7 +47,7 @@ export class Admission {
 
   /** Its CONNECT was accepted: it is a client from now on. */
   accept(socket: net.Socket): void {
-    this.#strangers.delete(socket);
+    this.#preAuth.delete(socket);
   }
 
   closeAll(): void {

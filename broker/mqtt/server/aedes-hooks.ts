@@ -4,22 +4,22 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { StoredSubscription } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
-import type { Doorman } from './connect-handler.ts';
+import type { ConnectHandler } from './connect-handler.ts';
 import type { Connections } from './connection.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
-import type { Switchboard } from './message-router.ts';
-import { type Presence, startCourier } from './presence.ts';
+import type { MessageRouter } from './message-router.ts';
+import { type Presence, startSender } from './presence.ts';
 import type { Granted, Subscriptions } from './subscriptions.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface AedesHooks {
   aedes: AedesInside;
   connections: Connections;
-  doorman: Doorman;
+  connectHandler: ConnectHandler;
   ingress: Ingress;
   presence: Presence;
   subscriptions: Subscriptions;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   /** Resolves when the other brokers send what the clients of this one have subscribed to by now, or after a while. */
   interestSettled: () => Promise<unknown>;
   log: Logger;
@@ -30,12 +30,13 @@ type Done = (error?: Error | null) => void;
 
 /** Puts the broker's own rights, routing and subscriptions in the place of those of Aedes (mqtt-server.ts). */
 export function replaceRouting(hooks: AedesHooks): void {
-  const { aedes, connections, doorman, ingress, subscriptions, switchboard, interestSettled, throttled } = hooks;
+  const { aedes, connections, connectHandler, ingress, subscriptions, messageRouter, interestSettled, throttled } =
+    hooks;
   aedes.publish = (packet, ...rest) => {
     // A client's message was routed when it was taken; what remains is what Aedes itself tells of clients.
     const done = rest.at(-1);
     if (packet.topic.startsWith('$SYS/') && typeof rest[0] !== 'object') {
-      switchboard.routeVolatile(packet.topic, Buffer.from(withClientId(packet)));
+      messageRouter.routeVolatile(packet.topic, Buffer.from(withClientId(packet)));
     }
     if (typeof done === 'function') done(null);
   };
@@ -53,9 +54,9 @@ export function replaceRouting(hooks: AedesHooks): void {
   };
   aedes.authenticate = (client, username, password, done) => {
     const connection = connections.get(client);
-    doorman.admit(connection, { username, password }).then(
+    connectHandler.admit(connection, { username, password }).then(
       () => done(null, true),
-      (error: unknown) => done(doorman.refuse(connection, error), false),
+      (error: unknown) => done(connectHandler.refuse(connection, error), false),
     );
   };
   aedes.authorizePublish = (client, packet, done) => {
@@ -79,16 +80,16 @@ function withClientId({ topic, payload }: PublishPacket): string {
 
 /** Follows clients as Aedes lets them in, serves them and loses them. */
 export function listenToClients(hooks: AedesHooks): void {
-  const { aedes, connections, presence, subscriptions, switchboard, log } = hooks;
+  const { aedes, connections, presence, subscriptions, messageRouter, log } = hooks;
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));
   aedes.on('connackSent', (packet, client) => {
-    if (packet.returnCode === 0) startCourier(connections.get(client));
+    if (packet.returnCode === 0) startSender(connections.get(client));
   });
   aedes.on('clientDisconnect', (client) => presence.detach(client as unknown as AedesClient));
   aedes.on('subscribe', (granted, client) => {
-    const { courier } = connections.get(client);
+    const { sender } = connections.get(client);
     for (const { topic, qos } of granted as StoredSubscription[]) {
-      if (courier !== undefined && qos <= 2) switchboard.sendRetained(courier, topic, qos);
+      if (sender !== undefined && qos <= 2) messageRouter.sendRetained(sender, topic, qos);
     }
   });
   aedes.on('unsubscribe', (filters, client) => subscriptions.withdraw(connections.get(client), filters));

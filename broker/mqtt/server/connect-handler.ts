@@ -6,7 +6,7 @@ import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Session } from '../../persistence/state/index.ts';
 import { sessionKey } from '../../session-migration/index.ts';
-import { connackCodeOf, Gatekeeper, mayPublish, maySubscribe, topicFault } from '../auth/index.ts';
+import { ClientAuthenticator, connackCodeOf, mayPublish, maySubscribe, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -15,7 +15,7 @@ const CLIENT_ID_BYTES_MAX = 1_024;
 /** The fraction of `limits.sessionsMax` that one account may hold, however high its own limit is. */
 const ACCOUNT_SHARE_MAX = 0.9;
 
-export interface DoormanOptions {
+export interface ConnectHandlerOptions {
   config: BrokerConfig;
   store: BrokerStore;
   counters: Counters;
@@ -32,17 +32,17 @@ export interface Credentials {
 }
 
 /** Decides who may connect, and with which session. */
-export class Doorman {
-  readonly #options: DoormanOptions;
-  readonly #gatekeeper: Gatekeeper;
+export class ConnectHandler {
+  readonly #options: ConnectHandlerOptions;
+  readonly #clientAuthenticator: ClientAuthenticator;
   /** Client ids whose session was there before the CONNECT that is being answered. */
   readonly #present = new Set<string>();
   /** Owners of the sessions that are being written to the journal, by session key. They count towards the limits. */
   readonly #creating = new Map<string, string>();
 
-  constructor(options: DoormanOptions) {
+  constructor(options: ConnectHandlerOptions) {
     this.#options = options;
-    this.#gatekeeper = new Gatekeeper(options.authenticator);
+    this.#clientAuthenticator = new ClientAuthenticator(options.authenticator);
   }
 
   /** Whether a client's session was there before its CONNECT; asked for once. */
@@ -57,7 +57,7 @@ export class Doorman {
     const clientId = client.id;
     // Closing a connection touches the session under its id, so an unauthenticated one gets a key of no account.
     client.id = sessionKey('', clientId);
-    const identity = await this.#gatekeeper.identify({ address, ...credentials });
+    const identity = await this.#clientAuthenticator.identify({ address, ...credentials });
     connection.identity = identity;
     if (this.#options.isDraining() && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);

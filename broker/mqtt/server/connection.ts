@@ -2,7 +2,7 @@ import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
-import type { Courier } from './session-sender.ts';
+import type { SessionSender } from './session-sender.ts';
 
 /** What the broker knows of one connected client, beside what Aedes does. */
 export interface Connection {
@@ -12,7 +12,7 @@ export interface Connection {
   readonly number: number;
   readonly address: string;
   identity: Identity | undefined;
-  courier: Courier | undefined;
+  sender: SessionSender | undefined;
   /** Publishes of this client that wait for the journal; what came after them must not overtake them. */
   pendingPublishes: number;
   /** Filters that were granted and are not in effect yet. */
@@ -41,7 +41,7 @@ export class Connections {
       number: this.#opened++,
       address,
       identity: undefined,
-      courier: undefined,
+      sender: undefined,
       pendingPublishes: 0,
       granted: new Set(),
       refused: [],

@@ -1,7 +1,7 @@
 export type { Connection } from './connection.ts';
 export { type BridgedMessage, HOLD_MS, Ingress } from './ingress.ts';
 export { type Listeners, openListeners } from './listeners.ts';
-export { type Attendant, type CleanReceiver, Switchboard } from './message-router.ts';
-export { type FastLane, MqttServer } from './mqtt-server.ts';
+export { type CleanReceiver, MessageRouter, type SessionConsumer } from './message-router.ts';
+export { type FastPathHandler, MqttServer } from './mqtt-server.ts';
 export { Roaming } from './roaming.ts';
 export { ShareDispatch } from './share-dispatch.ts';

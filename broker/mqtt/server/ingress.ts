@@ -16,10 +16,10 @@ import type {
 } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { mayPublish, topicFault } from '../auth/index.ts';
-import type { Crowding } from '../backpressure.ts';
+import type { Backpressure } from '../backpressure.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
-import type { Switchboard } from './message-router.ts';
+import type { MessageRouter } from './message-router.ts';
 
 /** A PUBLISH or a last will as Aedes hands it over. */
 export interface IncomingPacket {
@@ -51,12 +51,12 @@ export interface IngressOptions {
   brokerId: string;
   site: string;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   counters: Counters;
   clock: Clock;
   log: Logger;
   inflightInboundMax: number;
-  crowding: Crowding;
+  backpressure: Backpressure;
   /** Chooses members of the shared subscriptions that match a topic. */
   shares: ShareRouter<Session>;
   /** Told of each QoS 0, not retained message that was published here and that somebody elsewhere may want. */
@@ -99,8 +99,8 @@ export class Ingress {
     // Here and not where it is routed: over a link nobody knows who published it.
     if (packet.topic === this.#commandTopic && !isWill)
       this.#options.onCommand(connection.identity as Identity, payload);
-    const mayWait = connection.courier?.session.isGateway === false && !isWill;
-    const room = mayWait ? this.#options.crowding.room() : undefined;
+    const mayWait = connection.sender?.session.isGateway === false && !isWill;
+    const room = mayWait ? this.#options.backpressure.room() : undefined;
     if (room === undefined) {
       this.#admit(connection, { ...packet, payload }, isWill, done);
       return;
@@ -156,8 +156,8 @@ export class Ingress {
 
   /** A message that a bridge took from the other broker. Resolves once it is durable (or QoS 0), and routed. */
   async takeBridged(clientId: string, { path, ...packet }: BridgedMessage): Promise<void> {
-    const { store, counters, crowding } = this.#options;
-    await crowding.room();
+    const { store, counters, backpressure } = this.#options;
+    await backpressure.room();
     await new Promise<void>((resolve, reject) => {
       const route = (): void => {
         counters.published += 1;
@@ -249,7 +249,7 @@ export class Ingress {
   /** QoS 2: the packet id marks the message as taken until PUBREL, so that what is sent again is not taken again. */
   #takeOnce(connection: Connection, packet: IncomingPacket & { payload: Buffer }, done: Done): void {
     const messageId = packet.messageId as number;
-    const session = connection.courier?.session;
+    const session = connection.sender?.session;
     if (session === undefined) {
       done(new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(connection.client.id)}" has ended.`));
       return;
@@ -317,11 +317,11 @@ export class Ingress {
   }
 
   #routeVolatile(topic: string, payload: Buffer, marks?: MessageMarks): void {
-    const { switchboard, onVolatile, isWantedElsewhere, shares, brokerId } = this.#options;
-    switchboard.routeVolatile(topic, payload, marks);
+    const { messageRouter, onVolatile, isWantedElsewhere, shares, brokerId } = this.#options;
+    messageRouter.routeVolatile(topic, payload, marks);
     const remote: ShareTarget[] = [];
     for (const target of shares.targetsOf(topic)) {
-      if (target.broker === brokerId) switchboard.shareVolatile(topic, payload, target);
+      if (target.broker === brokerId) messageRouter.shareVolatile(topic, payload, target);
       else remote.push(target);
     }
     if (remote.length > 0) onVolatile(topic, payload, remote);

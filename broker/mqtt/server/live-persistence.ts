@@ -65,7 +65,7 @@ export class LivePersistence extends DurablePersistence {
   }
 
   override async outgoingUpdate(client: ClientRef, packet: { cmd?: string; messageId?: number }): Promise<void> {
-    const session = this.#options.connections.of(client)?.courier?.session;
+    const session = this.#options.connections.of(client)?.sender?.session;
     // A PUBREC for a message that was done long ago still gets its PUBREL, or the client would wait for ever.
     if (packet.messageId !== undefined && session?.queue.isInflight(packet.messageId))
       await super.outgoingUpdate(client, packet);
@@ -75,14 +75,14 @@ export class LivePersistence extends DurablePersistence {
     client: ClientRef,
     packet: { messageId?: number },
   ): Promise<StoredPacket | undefined> {
-    if (packet.messageId !== undefined) this.#options.connections.of(client)?.courier?.acknowledge(packet.messageId);
+    if (packet.messageId !== undefined) this.#options.connections.of(client)?.sender?.acknowledge(packet.messageId);
     return undefined;
   }
 
   override async incomingGetPacket(client: ClientRef, packet: { messageId?: number }): Promise<StoredPacket> {
-    const courier = this.#options.connections.of(client)?.courier;
-    if (courier === undefined || courier.isKept) return super.incomingGetPacket(client, packet);
-    const message = courier.session.incoming.get(packet.messageId ?? -1);
+    const sender = this.#options.connections.of(client)?.sender;
+    if (sender === undefined || sender.isKept) return super.incomingGetPacket(client, packet);
+    const message = sender.session.incoming.get(packet.messageId ?? -1);
     if (message === undefined) throw new LatticeError('INTERNAL', 'No such packet.');
     const { topic, payload } = message;
     return { cmd: 'publish', topic, payload, qos: 2, retain: false, messageId: packet.messageId };
@@ -95,16 +95,16 @@ export class LivePersistence extends DurablePersistence {
 
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {
     const { messageId = -1 } = packet;
-    const { courier, stream } = this.#options.connections.of(client) ?? {};
-    if (courier?.isKept === false) {
-      courier.session.incoming.delete(messageId);
+    const { sender, stream } = this.#options.connections.of(client) ?? {};
+    if (sender?.isKept === false) {
+      sender.session.incoming.delete(messageId);
       return;
     }
     try {
       await super.incomingDelPacket(client, packet);
     } catch (error) {
       // Aedes would send PUBCOMP all the same, and the client's next message under this packet id would be taken for the old one.
-      if (courier?.session.incoming.has(messageId)) stream?.destroy(error as Error);
+      if (sender?.session.incoming.has(messageId)) stream?.destroy(error as Error);
       throw error;
     }
   }

@@ -14,10 +14,10 @@ import {
   shardedTopic,
 } from '../../persistence/state/index.ts';
 import { AdvertisedShares } from '../shared-subscriptions/index.ts';
-import type { Courier } from './session-sender.ts';
+import type { SessionSender } from './session-sender.ts';
 
 /** Who brings a session its messages: the courier of its connected client, or a bridge. */
-export interface Attendant {
+export interface SessionConsumer {
   readonly session: Session;
   /** Whether the session outlives the connection. */
   readonly isKept: boolean;
@@ -34,7 +34,7 @@ export interface Attendant {
 
 /** A connected client with a clean session that gets a topic's messages. */
 export interface CleanReceiver {
-  courier: Courier;
+  sender: SessionSender;
   /** The highest that it was granted. */
   qos: Qos;
   /** Under which topic: the message's own, or the one inside its shard's space. */
@@ -53,9 +53,9 @@ export interface Recipients {
  * Routes messages to connected clients. Kept sessions got their messages of QoS 1 and 2 when the record was applied, and
  * only their couriers are woken here; clean sessions, and QoS 0, live in memory alone.
  */
-export class Switchboard {
+export class MessageRouter {
   readonly #store: BrokerStore;
-  readonly #couriers = new Map<Session, Attendant>();
+  readonly #senders = new Map<Session, SessionConsumer>();
   #connects = 0;
   /** Subscriptions of clean sessions. */
   readonly clean: SubscriptionIndex<Session>;
@@ -92,21 +92,21 @@ export class Switchboard {
     return this.#store.state.index.version + this.clean.version + this.#connects;
   }
 
-  attach(courier: Attendant): void {
-    this.#couriers.set(courier.session, courier);
-    this.#refreshShares(courier.session);
+  attach(sender: SessionConsumer): void {
+    this.#senders.set(sender.session, sender);
+    this.#refreshShares(sender.session);
     this.#connects += 1;
   }
 
   isConnected(session: Session): boolean {
-    return this.#couriers.has(session);
+    return this.#senders.has(session);
   }
 
-  detach(courier: Attendant): void {
-    courier.stop();
+  detach(sender: SessionConsumer): void {
+    sender.stop();
     this.#connects += 1;
-    if (this.#couriers.get(courier.session) === courier) this.#couriers.delete(courier.session);
-    const { session, isKept } = courier;
+    if (this.#senders.get(sender.session) === sender) this.#senders.delete(sender.session);
+    const { session, isKept } = sender;
     if (isKept) {
       this.#refreshShares(session);
     } else {
@@ -157,32 +157,32 @@ export class Switchboard {
   }
 
   /** Sends the retained messages that a new subscription asks for; those that are durable for a kept session it has already. */
-  sendRetained(courier: Attendant, filter: string, qos: Qos): void {
+  sendRetained(sender: SessionConsumer, filter: string, qos: Qos): void {
     for (const { retained, topic } of this.#store.state.retainedFor(filter)) {
       const sentQos = lesserQos(retained.qos, qos);
-      if ((courier.isKept && sentQos > 0) || retained.via === courier.session.clientId) continue;
+      if ((sender.isKept && sentQos > 0) || retained.via === sender.session.clientId) continue;
       const { payload } = retained;
       const message: Message = { position: -1, topic: retained.topic, payload, qos: retained.qos, retain: true };
-      this.offer(courier, message, topic, sentQos, false);
+      this.offer(sender, message, topic, sentQos, false);
     }
     for (const [topic, payload] of this.#system) {
       if (!filterMatches(filter, topic)) continue;
-      this.offer(courier, { position: -1, topic, payload, qos: 0, retain: true }, topic, 0, false);
+      this.offer(sender, { position: -1, topic, payload, qos: 0, retain: true }, topic, 0, false);
     }
   }
 
   /** Hands a message to a courier, and counts what the bound of its queue has cost. */
-  offer(courier: Attendant, message: Message, topic: string, qos: Qos, sharded: boolean): void {
-    this.#countDrops(courier, courier.offer(message, topic, qos, sharded));
+  offer(sender: SessionConsumer, message: Message, topic: string, qos: Qos, sharded: boolean): void {
+    this.#countDrops(sender, sender.offer(message, topic, qos, sharded));
   }
 
   /** Wakes those whose kept sessions got something. */
   applied({ woken, volatile, resumed, dropped }: Applied): void {
     this.dropped += dropped;
-    if (resumed !== undefined) this.#couriers.get(resumed.session)?.resume?.(resumed.deliveries);
+    if (resumed !== undefined) this.#senders.get(resumed.session)?.resume?.(resumed.deliveries);
     for (const session of woken) {
       if (dropped > 0 && session.queue.dropped > 0) this.onDropped(session, session.queue.dropped);
-      this.#couriers.get(session)?.wake();
+      this.#senders.get(session)?.wake();
     }
     for (const { session, message, topic } of volatile) {
       this.#send(message, [{ subscriber: session, qos: 0 }], topic, false);
@@ -190,7 +190,7 @@ export class Switchboard {
     this.onQueued(woken);
   }
 
-  #countDrops({ session }: Attendant, dropped: number): void {
+  #countDrops({ session }: SessionConsumer, dropped: number): void {
     if (dropped === 0) return;
     this.dropped += dropped;
     this.onDropped(session, session.queue.dropped);
@@ -200,9 +200,9 @@ export class Switchboard {
   #sendShared(message: Message, { filter, clientId }: ShareTarget): boolean {
     const members = this.#store.state.shares.get(filter)?.members ?? [];
     const member = members.find(({ subscriber }) => subscriber.clientId === clientId);
-    const courier = member && this.#couriers.get(member.subscriber);
-    if (member === undefined || courier?.offerShared === undefined) return false;
-    this.#countDrops(courier, courier.offerShared(message, filter, lesserQos(message.qos, member.qos)));
+    const sender = member && this.#senders.get(member.subscriber);
+    if (member === undefined || sender?.offerShared === undefined) return false;
+    this.#countDrops(sender, sender.offerShared(message, filter, lesserQos(message.qos, member.qos)));
     return true;
   }
 
@@ -214,8 +214,8 @@ export class Switchboard {
   #cleanReceivers(receivers: readonly Receiver<Session>[], topic: string, sharded: boolean): CleanReceiver[] {
     return receivers.flatMap(({ subscriber, qos }) => {
       // Bridges have kept sessions, so who attends to a clean one is a client's courier.
-      const courier = this.#couriers.get(subscriber) as Courier | undefined;
-      return courier === undefined ? [] : [{ courier, qos, topic, sharded }];
+      const sender = this.#senders.get(subscriber) as SessionSender | undefined;
+      return sender === undefined ? [] : [{ sender, qos, topic, sharded }];
     });
   }
 
@@ -229,9 +229,9 @@ export class Switchboard {
 
   #send(message: Message, receivers: readonly Receiver<Session>[], topic: string, sharded: boolean): void {
     for (const { subscriber, qos } of receivers) {
-      const courier = this.#couriers.get(subscriber);
-      if (courier === undefined || message.marks?.via === subscriber.clientId) continue;
-      this.offer(courier, message, topic, lesserQos(message.qos, qos), sharded);
+      const sender = this.#senders.get(subscriber);
+      if (sender === undefined || message.marks?.via === subscriber.clientId) continue;
+      this.offer(sender, message, topic, lesserQos(message.qos, qos), sharded);
     }
   }
 }

@@ -9,18 +9,18 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
-import { Doorman } from './connect-handler.ts';
+import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
 import type { Ingress } from './ingress.ts';
 import { LivePersistence } from './live-persistence.ts';
-import type { Switchboard } from './message-router.ts';
+import type { MessageRouter } from './message-router.ts';
 import { Presence } from './presence.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
 /** Takes packets of a connection before Aedes does. It is told when Aedes has finished with one of those that it left. */
-export interface FastLane {
+export interface FastPathHandler {
   slowDone(): void;
   /** Called for packets that were taken, so that the connection counts as alive. */
   onTaken: () => void;
@@ -30,7 +30,7 @@ export interface MqttServerOptions {
   config: BrokerConfig;
   authenticator: Authenticator;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   ingress: Ingress;
   roaming: Roaming;
   isDraining: () => boolean;
@@ -40,7 +40,7 @@ export interface MqttServerOptions {
   /** Resolves when the other brokers send what the clients of this one have subscribed to by now, or after a while. */
   interestSettled: () => Promise<unknown>;
   /** Puts a lane in front of Aedes; none when left out. */
-  openLane?: (connection: Connection, stream: StrictStream) => FastLane;
+  openFastPath?: (connection: Connection, stream: StrictStream) => FastPathHandler;
 }
 
 /**
@@ -55,28 +55,28 @@ export class MqttServer {
   readonly #options: MqttServerOptions;
   readonly #aedes: AedesInside;
   readonly #connections = new Connections();
-  readonly #doorman: Doorman;
+  readonly #connectHandler: ConnectHandler;
   readonly #subscriptions: Subscriptions;
   readonly #presence: Presence;
 
   constructor(options: MqttServerOptions) {
     this.#options = options;
-    const { config, store, switchboard, counters, log, clock } = options;
+    const { config, store, messageRouter, counters, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
     const shared = { config, store, counters, log: throttled };
-    this.#doorman = new Doorman({
+    this.#connectHandler = new ConnectHandler({
       ...shared,
       authenticator: options.authenticator,
       isDraining: options.isDraining,
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
-    this.#subscriptions = new Subscriptions({ ...shared, switchboard });
+    this.#subscriptions = new Subscriptions({ ...shared, messageRouter });
     const persistence = new LivePersistence({
       store,
       log,
       connections: this.#connections,
-      wasPresent: (clientId) => this.#doorman.wasPresent(clientId),
+      wasPresent: (clientId) => this.#connectHandler.wasPresent(clientId),
       wasGranted: (client, filter) => this.#subscriptions.wasGranted(this.#connections.get(client), filter),
     });
     this.#aedes = new Aedes({
@@ -98,7 +98,7 @@ export class MqttServer {
       ...options,
       aedes: this.#aedes,
       connections: this.#connections,
-      doorman: this.#doorman,
+      connectHandler: this.#connectHandler,
       presence: this.#presence,
       subscriptions: this.#subscriptions,
       throttled,
@@ -128,7 +128,7 @@ export class MqttServer {
 
   /** Subscriptions of clean and of kept sessions. */
   get subscriptions(): number {
-    return this.#options.store.state.index.size + this.#options.switchboard.clean.size;
+    return this.#options.store.state.index.size + this.#options.messageRouter.clean.size;
   }
 
   async start(): Promise<void> {
@@ -145,8 +145,8 @@ export class MqttServer {
     const client = this.#aedes.handle(stream);
     const connection = this.#connections.open(client, stream, address);
     this.#subscriptions.watch(connection);
-    const lane = this.#options.openLane?.(connection, stream);
-    if (lane !== undefined) watchPackets(client, lane);
+    const fastPath = this.#options.openFastPath?.(connection, stream);
+    if (fastPath !== undefined) watchPackets(client, fastPath);
     stream.once('close', () => this.#presence.detach(client));
   }
 
@@ -161,11 +161,11 @@ export class MqttServer {
 
   /** Ends sessions whose client has been away for too long. */
   async expireSessions(): Promise<void> {
-    const { store, switchboard, clock, config, log } = this.#options;
+    const { store, messageRouter, clock, config, log } = this.#options;
     const deadlineMs = clock.monotonicMs() - config.limits.sessionExpiryMs;
     for (const session of [...store.state.sessions.values()]) {
       const { clientId, awaySinceMs } = session;
-      if (awaySinceMs === undefined || awaySinceMs > deadlineMs || switchboard.isConnected(session)) continue;
+      if (awaySinceMs === undefined || awaySinceMs > deadlineMs || messageRouter.isConnected(session)) continue;
       log.info({ clientId }, 'a kept session has expired');
       await store.commit({ kind: 'end', clientId });
     }
@@ -183,17 +183,17 @@ export class MqttServer {
 }
 
 /** Aedes calls _nextBatch back for each packet that it has finished, and once more when it has resumed. */
-function watchPackets(client: AedesClient, lane: FastLane): void {
+function watchPackets(client: AedesClient, fastPath: FastPathHandler): void {
   const nextBatch = client._nextBatch;
   client._nextBatch = (error) => {
-    lane.slowDone();
+    fastPath.slowDone();
     nextBatch(error);
   };
   client.resume = () => {
     client._paused = false;
     nextBatch();
   };
-  lane.onTaken = () => {
+  fastPath.onTaken = () => {
     if (client._keepaliveInterval > 0) client._keepaliveTimer?.refresh();
   };
 }

@@ -6,15 +6,15 @@ import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { Connection, Connections } from './connection.ts';
-import type { Switchboard } from './message-router.ts';
+import type { MessageRouter } from './message-router.ts';
 import type { Roaming } from './roaming.ts';
-import { Courier } from './session-sender.ts';
+import { SessionSender } from './session-sender.ts';
 
 export interface PresenceOptions {
   config: BrokerConfig;
   connections: Connections;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   roaming: Roaming;
   counters: Counters;
   clock: Clock;
@@ -68,10 +68,10 @@ export class Presence {
 
   /** A client is let in. */
   attach(client: AedesClient): void {
-    const { connections, store, switchboard, config, counters, clock, log, unregister } = this.#options;
+    const { connections, store, messageRouter, config, counters, clock, log, unregister } = this.#options;
     const connection = connections.get(client);
     const kept = client.clean ? undefined : store.state.sessions.get(client.id);
-    const courier = new Courier({
+    const sender = new SessionSender({
       stream: connection.stream,
       outbox: connection.stream.outbox,
       session: kept ?? store.state.createSession(client.id),
@@ -91,7 +91,7 @@ export class Presence {
       onSlow: (error) =>
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
-    connection.courier = courier;
+    connection.sender = sender;
     if (kept !== undefined) kept.awaySinceMs = undefined;
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
@@ -100,19 +100,19 @@ export class Presence {
     for (const from of kept?.move?.from ?? []) {
       if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
     }
-    switchboard.attach(courier);
+    messageRouter.attach(sender);
     // It may have gone while its will was being stored. Aedes has closed it by then, and would keep it for ever.
     if (client.closed) unregister(client);
   }
 
   /** Its connection has ended. Safe twice, and for one that was never let in. */
   detach(client: AedesClient): void {
-    const { connections, store, switchboard, clock, roaming } = this.#options;
+    const { connections, store, messageRouter, clock, roaming } = this.#options;
     const connection = connections.of(client);
     if (connection === undefined) return;
-    const { courier } = connection;
-    connection.courier = undefined;
-    if (courier !== undefined) switchboard.detach(courier);
+    const { sender } = connection;
+    connection.sender = undefined;
+    if (sender !== undefined) messageRouter.detach(sender);
     if (this.#claimed.delete(connection.number)) roaming.gone(client.id, connection.number);
     if (connection.hasStoredWill && client._disconnected) {
       connection.hasStoredWill = false;
@@ -120,18 +120,18 @@ export class Presence {
     }
     if (client.clean) return;
     const session = store.state.sessions.get(client.id);
-    if (session !== undefined && !switchboard.isConnected(session)) session.awaySinceMs ??= clock.monotonicMs();
+    if (session !== undefined && !messageRouter.isConnected(session)) session.awaySinceMs ??= clock.monotonicMs();
   }
 }
 
 /** Begins to deliver, once what the client's session holds elsewhere is here. */
-export function startCourier(connection: Connection): void {
-  const { courier, transfer } = connection;
+export function startSender(connection: Connection): void {
+  const { sender, transfer } = connection;
   if (transfer === undefined) {
-    courier?.start();
+    sender?.start();
     return;
   }
   void transfer.then(() => {
-    if (connection.courier === courier) courier?.start();
+    if (connection.sender === sender) sender?.start();
   });
 }

@@ -4,7 +4,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type ClaimRequest, Claims, Mover } from '../../session-migration/index.ts';
-import type { Switchboard } from './message-router.ts';
+import type { MessageRouter } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
 
 export interface RoamingOptions {
@@ -12,7 +12,7 @@ export interface RoamingOptions {
   /** Which life of its data folder this broker is in. */
   incarnation: () => string;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   clock: Clock;
   log: Logger;
   claimTimeoutMs: number;
@@ -30,8 +30,8 @@ export class Roaming {
   onTakenOver: (clientId: string, connection: number, error: LatticeError) => void = () => {};
 
   constructor(options: RoamingOptions) {
-    const { cluster, incarnation, store, switchboard, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
-    const isConnected = switchboard.isConnected.bind(switchboard);
+    const { cluster, incarnation, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
+    const isConnected = messageRouter.isConnected.bind(messageRouter);
     const sessions = new MovedSessions({ brokerId: cluster.brokerId, incarnation, store, isConnected });
     this.#mover = new Mover({
       cluster,

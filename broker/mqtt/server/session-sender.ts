@@ -18,7 +18,7 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import type { Outbox } from '../validation/index.ts';
 import { writePublish } from './publish-packet.ts';
 
-export interface CourierOptions {
+export interface SessionSenderOptions {
   stream: Duplex;
   /** Of that stream. */
   outbox: Outbox;
@@ -45,10 +45,10 @@ const PUBLISH_QOS_1 = 0x32;
  *
  * A message for a session that is not kept is written at once if nothing is in its way, and takes no more than a packet id then.
  */
-export class Courier {
+export class SessionSender {
   readonly session: Session;
   readonly isKept: boolean;
-  readonly #options: CourierOptions;
+  readonly #options: SessionSenderOptions;
   readonly #onDrain = (): void => this.#drained();
   /** In flight from the last connection, to be sent again (MQTT 3.1.1, 4.4); the next one last. */
   #again: Delivery[] = [];
@@ -57,7 +57,7 @@ export class Courier {
   /** Acknowledgements that came. */
   #landed = 0;
 
-  constructor(options: CourierOptions) {
+  constructor(options: SessionSenderOptions) {
     this.#options = options;
     this.session = options.session;
     this.isKept = options.isKept;

@@ -5,13 +5,13 @@ import type { Session, StoredSubscription } from '../../persistence/state/index.
 import { maySubscribe, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import { SESSION_MARKER } from './live-persistence.ts';
-import type { Switchboard } from './message-router.ts';
+import type { MessageRouter } from './message-router.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface SubscriptionsOptions {
   config: BrokerConfig;
   store: BrokerStore;
-  switchboard: Switchboard;
+  messageRouter: MessageRouter;
   counters: Counters;
   log: ThrottledLog;
 }
@@ -33,11 +33,11 @@ export class Subscriptions {
   authorize(connection: Connection, subscription: StoredSubscription, done: Granted): void {
     const { topic } = subscription;
     // Only Aedes itself subscribes before there is a courier: it restores what LivePersistence told it.
-    if (connection.courier === undefined && topic === SESSION_MARKER.topic) {
+    if (connection.sender === undefined && topic === SESSION_MARKER.topic) {
       done(null, subscription);
       return;
     }
-    const held = connection.courier?.session.subscriptions;
+    const held = connection.sender?.session.subscriptions;
     const isHeld = held?.has(topic) === true || connection.granted.has(topic);
     const count = (held?.size ?? 0) + connection.granted.size;
     const isTooMany = !isHeld && count >= this.#options.config.limits.subscriptionsPerClientMax;
@@ -56,8 +56,8 @@ export class Subscriptions {
 
   /** Whether the client was granted a filter that it asked for. */
   wasGranted(connection: Connection, filter: string): boolean {
-    const { granted, courier } = connection;
-    const isGranted = granted.has(filter) || courier?.session.subscriptions.has(filter) === true;
+    const { granted, sender } = connection;
+    const isGranted = granted.has(filter) || sender?.session.subscriptions.has(filter) === true;
     return isGranted && this.#maySubscribe(connection, filter);
   }
 
@@ -71,11 +71,11 @@ export class Subscriptions {
 
   /** Clean sessions are subscribed where Aedes notes that they are; its events do not tell of every case. */
   watch(connection: Connection): void {
-    const { clean } = this.#options.switchboard;
+    const { clean } = this.#options.messageRouter;
     const { client } = connection;
     const sessionOf = (): Session | undefined => {
-      const { courier } = connection;
-      return courier?.isKept === false ? courier.session : undefined;
+      const { sender } = connection;
+      return sender?.isKept === false ? sender.session : undefined;
     };
     client.subscriptions = new Proxy(client.subscriptions, {
       set: (target, filter: string, value: { qos: 0 | 1 | 2 }) => {

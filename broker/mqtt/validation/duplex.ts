@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import { Outbox, TurnEnd } from './outbox.ts';
-import type { PacketLane } from './packet-interceptor.ts';
+import type { PacketInterceptor } from './packet-interceptor.ts';
 import { type PacketLimits, PacketScanner } from './scanner.ts';
 import type { Violation } from './violation.ts';
 
@@ -23,7 +23,7 @@ export interface StrictStream extends Duplex {
   /** What the broker writes goes through it, in order with what others put there. */
   readonly outbox: Outbox;
   /** Offers packets to a lane before the reader of the stream. */
-  useLane(lane: PacketLane): void;
+  useInterceptor(interceptor: PacketInterceptor): void;
   /** Reads on after the lane has wanted no more. */
   readOn(): void;
 }
@@ -77,10 +77,10 @@ class StrictDuplex extends Duplex implements StrictStream {
   #pendingWrite: ((error?: Error | null) => void) | undefined;
   #socketEnded = false;
   #refused = false;
-  #lane: PacketLane | undefined;
+  #interceptor: PacketInterceptor | undefined;
   /** Whether the reader of the stream, and the lane, have room for more. */
   #readerWantsMore = true;
-  #laneWantsMore = true;
+  #interceptorWantsMore = true;
 
   constructor(
     socket: Duplex,
@@ -111,13 +111,13 @@ class StrictDuplex extends Duplex implements StrictStream {
     socket.on('close', this.#onClose);
   }
 
-  useLane(lane: PacketLane): void {
-    this.#lane = lane;
-    this.#scanner.lane = lane;
+  useInterceptor(interceptor: PacketInterceptor): void {
+    this.#interceptor = interceptor;
+    this.#scanner.interceptor = interceptor;
   }
 
   readOn(): void {
-    this.#laneWantsMore = true;
+    this.#interceptorWantsMore = true;
     this.#resumeIfWanted();
   }
 
@@ -130,7 +130,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   readonly #onData = (chunk: Buffer): void => {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
     for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
-    if (this.#lane !== undefined) this.#laneWantsMore = this.#lane.chunkDone();
+    if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
     if (violation !== undefined) {
       this.#violate(violation);
       return;
@@ -144,7 +144,7 @@ class StrictDuplex extends Duplex implements StrictStream {
       const rest = chunk.subarray(consumed);
       this.#held = this.#isPassing ? Buffer.from(rest) : rest;
     }
-    if (!this.#readerWantsMore || !this.#laneWantsMore || this.#awaitsConnack) this.#socket.pause();
+    if (!this.#readerWantsMore || !this.#interceptorWantsMore || this.#awaitsConnack) this.#socket.pause();
   };
 
   readonly #onEnd = (): void => {
@@ -169,7 +169,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   #resumeIfWanted(): void {
-    const isWanted = this.#readerWantsMore && this.#laneWantsMore;
+    const isWanted = this.#readerWantsMore && this.#interceptorWantsMore;
     if (isWanted && !this.#awaitsConnack && !this.#refused && this.#socket.isPaused()) this.#socket.resume();
   }
 

@@ -1,5 +1,5 @@
 /** Takes packets of an open connection out of the stream before the broker behind it sees them. */
-export interface PacketLane {
+export interface PacketInterceptor {
   /**
    * Offers the packet at [start, end), whose fixed header is good and ends at bodyStart; its body was not checked. True when it
    * was taken, which only a valid packet may be. False leaves it to be checked and passed on, in its place among the others.

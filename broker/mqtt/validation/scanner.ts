@@ -1,5 +1,5 @@
 import { type ConnectSummary, checkConnect } from './connect.ts';
-import type { PacketLane } from './packet-interceptor.ts';
+import type { PacketInterceptor } from './packet-interceptor.ts';
 import { CONNECT, checkBody, checkFirstByte, DISCONNECT } from './packets.ts';
 import { malformed, tooLarge, type Violation } from './violation.ts';
 
@@ -39,7 +39,7 @@ export class PacketScanner {
   #packetBytes = 0;
   #violation: Violation | undefined;
   /** Where packets are offered first, once the connection is open. */
-  lane: PacketLane | undefined;
+  interceptor: PacketInterceptor | undefined;
 
   constructor(limits: PacketLimits) {
     this.#limits = limits;
@@ -155,8 +155,8 @@ export class PacketScanner {
   }
 
   #isTaken(bytes: Uint8Array, start: number): boolean {
-    if (this.lane === undefined || this.#phase !== 'open') return false;
-    return this.lane.take(bytes, start, start + this.#headerBytes, start + this.#packetBytes);
+    if (this.interceptor === undefined || this.#phase !== 'open') return false;
+    return this.interceptor.take(bytes, start, start + this.#headerBytes, start + this.#packetBytes);
   }
 
   #checkPacket(bytes: Uint8Array, start: number): boolean {

@@ -3,12 +3,12 @@ import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
-  type LedgerEntry,
-  ledgerError,
+  type AuditEntry,
+  auditLogError,
   siteRootKey,
   type Trust,
-  verifyLedgerBytes,
-  verifyLedgerFile,
+  verifyAuditLogBytes,
+  verifyAuditLogFile,
 } from '../../../gateway/cluster/audit-log/index.ts';
 import { enterPending, revokeAuthor, siteKeyOf } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
@@ -27,12 +27,12 @@ export async function auditList(options: AuditOptions): Promise<number> {
       process.stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
     });
   }
-  const text = options.file === undefined ? await (await openLedger(options)).text() : await textOf(options.file);
+  const text = options.file === undefined ? await (await openAuditLog(options)).text() : await textOf(options.file);
   if (options.json) {
     process.stdout.write(text);
     return EXIT.ok;
   }
-  const entries = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as LedgerEntry]));
+  const entries = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as AuditEntry]));
   const rows = entries.map(({ sequence, atMs, author, act, details }) => [
     String(sequence),
     new Date(atMs).toISOString(),
@@ -68,23 +68,23 @@ export async function auditVerify(options: VerifyOptions): Promise<number> {
     throw new LatticeError('USAGE', `${unfit} is no key and no hash: these have 64 digits, 0 to 9 and a to f.`);
   const rootKey = options.rootKey ?? siteRootKey(siteKeyOf(resolve(options.data))).publicKey;
   const trust: Trust = { rootKey, ...(headHash === undefined ? {} : { headHash }) };
-  const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyLedgerFile(file, trust);
+  const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyAuditLogFile(file, trust);
   if (options.json) printJson(verdict);
   else if (verdict.ok) {
     process.stdout.write(`${verdict.count} entries hold together; the newest is ${verdict.headHash}.\n`);
   }
   if (verdict.ok) return EXIT.ok;
-  if (!options.json) throw ledgerError(verdict);
+  if (!options.json) throw auditLogError(verdict);
   return EXIT.failed;
 }
 
 async function verifyOwn(options: AuditOptions, trust: Trust) {
-  const { body } = await openLedger(options);
-  return verifyLedgerBytes(body as AsyncIterable<Uint8Array>, trust);
+  const { body } = await openAuditLog(options);
+  return verifyAuditLogBytes(body as AsyncIterable<Uint8Array>, trust);
 }
 
 /** Of the first gateway that answers. */
-async function openLedger(options: AuditOptions): Promise<Response> {
+async function openAuditLog(options: AuditOptions): Promise<Response> {
   const { caller, target } = openSite(options);
   for (let asked = 1; ; asked++) {
     const silent = new AbortController();

@@ -14,7 +14,7 @@ export interface StoreOptions {
   json: boolean;
 }
 
-interface Upkeep {
+interface Maintenance {
   files: number;
   chunks: number;
   damaged: number;
@@ -24,7 +24,7 @@ interface Upkeep {
 
 export function storeCompact({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), async (stores) => {
-    const done = await upkeep(stores, '/store/compact');
+    const done = await maintenance(stores, '/store/compact');
     print(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
     return EXIT.ok;
   });
@@ -33,7 +33,7 @@ export function storeCompact({ data, json }: StoreOptions): Promise<number> {
 /** Exit code 1 when something is damaged. */
 export function storeCheck({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), async (stores) => {
-    const found = await upkeep(stores, '/store/check');
+    const found = await maintenance(stores, '/store/check');
     const verdict =
       found.damaged === 0
         ? 'nothing is damaged'
@@ -49,7 +49,9 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
     // Of several stores each has a folder of its own in there.
     const isOne = stores.length === 1;
     if (!isOne) await makePrivateDirectory(directory);
-    const done = await upkeep(stores, '/store/backup', ({ id }) => ({ dir: isOne ? directory : join(directory, id) }));
+    const done = await maintenance(stores, '/store/backup', ({ id }) => ({
+      dir: isOne ? directory : join(directory, id),
+    }));
     const what = isOne ? 'the store' : `${stores.length} stores`;
     print(json, { ...done, directory }, `${directory} has ${what}: ${filesText(done)}, ${bytes(done.bytes)}.`);
     return EXIT.ok;
@@ -99,15 +101,15 @@ async function opened(file: string, flags: 'r' | 'w'): Promise<FileHandle> {
 }
 
 /** Has each store look after its files; what they did, summed. */
-async function upkeep(
+async function maintenance(
   stores: Stores,
   path: string,
   parametersOf: (store: StoreRemote) => Record<string, string> = () => ({}),
-): Promise<Upkeep> {
-  const all: Upkeep = { files: 0, chunks: 0, damaged: 0, points: 0, bytes: 0 };
+): Promise<Maintenance> {
+  const all: Maintenance = { files: 0, chunks: 0, damaged: 0, points: 0, bytes: 0 };
   for (const store of stores) {
-    const done = (await store.ask('POST', path, parametersOf(store))) as Upkeep;
-    for (const key of Object.keys(all) as (keyof Upkeep)[]) all[key] += done[key];
+    const done = (await store.ask('POST', path, parametersOf(store))) as Maintenance;
+    for (const key of Object.keys(all) as (keyof Maintenance)[]) all[key] += done[key];
   }
   return all;
 }
@@ -118,7 +120,7 @@ async function make(store: StoreRemote, statement: string): Promise<string | und
   return answer.results?.find(({ error }) => error !== undefined)?.error;
 }
 
-function filesText({ files }: Upkeep): string {
+function filesText({ files }: Maintenance): string {
   return files === 1 ? 'one file' : `${count(files)} files`;
 }
 

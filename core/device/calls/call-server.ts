@@ -14,7 +14,7 @@ import type { CallRecords } from './records.ts';
  * - A call that comes after its deadline, held back by a link that was down, is not begun.
  */
 
-export interface CallDeskOptions {
+export interface CallServerOptions {
   methods: Readonly<Record<string, Method>>;
   records: CallRecords;
   clock: Clock;
@@ -28,11 +28,11 @@ const UNDER_WAY_MAX = 16;
 /** For an answer that nobody acknowledges. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
-export class CallDesk {
-  readonly #options: CallDeskOptions;
+export class CallServer {
+  readonly #options: CallServerOptions;
   readonly #underWay = new Map<string, Promise<void>>();
 
-  constructor(options: CallDeskOptions) {
+  constructor(options: CallServerOptions) {
     this.#options = options;
   }
 

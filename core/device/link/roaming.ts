@@ -12,7 +12,7 @@ export interface RoamingOptions {
    * How long a broker that is lost is tried alone, ms. For clients whose unread messages wait there: a broker that is
    * started again is back sooner than its sessions could follow them. Default 0.
    */
-  patienceMs?: number;
+  failoverDelayMs?: number;
   clock: Clock;
   random: Random;
   /** It is this client's turn to leave its broker: that one drains, or the client's own is back. */
@@ -68,8 +68,8 @@ export class Roaming {
 
   /** The address of the next attempt. */
   next(): string {
-    const { clock, patienceMs = 0 } = this.#options;
-    if (this.#home !== undefined && clock.monotonicMs() - this.#awaySinceMs < patienceMs) return this.#home;
+    const { clock, failoverDelayMs = 0 } = this.#options;
+    if (this.#home !== undefined && clock.monotonicMs() - this.#awaySinceMs < failoverDelayMs) return this.#home;
     return this.#choice.next();
   }
 

@@ -1,1 +1,1 @@
-export { Strangers } from './pre-auth-connections.ts';
+export { PreAuthConnections } from './pre-auth-connections.ts';

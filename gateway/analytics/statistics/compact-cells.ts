@@ -5,20 +5,20 @@ import { Devices, Numbers, type Summary } from './summaries.ts';
 import { COARSE_KEPT_MS, COARSE_MS, coarserOf, isExpired } from './windows.ts';
 
 /** Puts own cells that have aged into coarser ones, and takes away what is too old: the size follows what is gathered, not for how long. */
-export function tidyCells(shared: Pick<SharedState, 'doc' | 'state'>, nowMs: number): void {
+export function compactCells(shared: Pick<SharedState, 'doc' | 'state'>, nowMs: number): void {
   const { replica } = shared.state;
   for (const { key } of [...shared.state.docs(SERIES)]) {
     const metric = seriesOf(key)?.metric;
     if (metric === undefined) continue;
     const cells = windowCells(shared, key);
-    if (metric === ALL_READINGS) tidyWindows(Devices, { cells, replica, nowMs });
-    else tidyWindows(Numbers, { cells, replica, nowMs });
+    if (metric === ALL_READINGS) compactWindows(Devices, { cells, replica, nowMs });
+    else compactWindows(Numbers, { cells, replica, nowMs });
     dropSilent(changeCells(shared, key), nowMs);
   }
   dropSilent(countedCells(shared), nowMs);
 }
 
-function tidyWindows<T extends Summary<T>>(
+function compactWindows<T extends Summary<T>>(
   kind: SummaryKind<T>,
   { cells, replica, nowMs }: { cells: WindowCells; replica: string; nowMs: number },
 ): void {

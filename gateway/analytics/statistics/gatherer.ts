@@ -4,7 +4,7 @@ import { type StampedReading, shardOf } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { encodeChanges } from './changes.ts';
-import { tidyCells } from './compact-cells.ts';
+import { compactCells } from './compact-cells.ts';
 import { type Counted, decodeCounted, encodeCounted, nothingCounted } from './counted.ts';
 import { DeviceChanges } from './device-changes.ts';
 import { type Doubt, DoubtfulReadings } from './doubtful.ts';
@@ -21,13 +21,13 @@ import {
   windowCells,
 } from './places.ts';
 import { PendingSeries } from './series.ts';
-import { Standstill } from './stall-detector.ts';
+import { StallDetector } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
 import { windowOf } from './windows.ts';
 
 /** Between two versions of the cells; a gateway that dies leaves so much to others to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
-const TIDY_INTERVAL_MS = 60_000;
+const COMPACT_INTERVAL_MS = 60_000;
 const LATE_MS = 60_000;
 /** Metrics of all sites together; those that come beyond are not gathered. */
 const SERIES_MAX = 500;
@@ -57,7 +57,7 @@ export class Gatherer {
   readonly #doubtful: DoubtfulReadings;
   readonly #counted: Counted;
   readonly #hasTold: boolean;
-  readonly #standstill: Standstill;
+  readonly #stallDetector: StallDetector;
   readonly #timers: Timer[] = [];
   #othersMs: readonly number[] = [];
   #isRefusing = false;
@@ -65,7 +65,7 @@ export class Gatherer {
   constructor(options: GathererOptions) {
     const { shared, clock } = options;
     this.#options = options;
-    this.#standstill = new Standstill(clock);
+    this.#stallDetector = new StallDetector(clock);
     const told = decodeCounted(countedCells(shared).get(NEWEST));
     this.#hasTold = told !== undefined;
     this.#counted = told ?? nothingCounted();
@@ -93,10 +93,10 @@ export class Gatherer {
 
   start(): void {
     const { clock } = this.#options;
-    this.#standstill.start();
+    this.#stallDetector.start();
     this.#timers.push(
       repeat(clock, FLUSH_INTERVAL_MS, () => this.flush()),
-      repeat(clock, TIDY_INTERVAL_MS, () => this.tidy()),
+      repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
     );
   }
 
@@ -104,7 +104,7 @@ export class Gatherer {
   stop(): void {
     if (this.#timers.length === 0) return;
     for (const timer of this.#timers.splice(0)) timer.cancel();
-    this.#standstill.stop();
+    this.#stallDetector.stop();
     this.#doubtful.settle(Number.POSITIVE_INFINITY);
     this.flush();
   }
@@ -113,7 +113,7 @@ export class Gatherer {
   note(reading: StampedReading, keptMs?: number): void {
     const { clock, owns } = this.#options;
     // What waited while it stood still came at any time since.
-    const waitedMs = keptMs ?? this.#standstill.sinceMs();
+    const waitedMs = keptMs ?? this.#stallDetector.sinceMs();
     if (waitedMs === undefined && owns(shardOf(reading.site, reading.device))) {
       const nowMs = clock.wallMs();
       this.#noteThrough(reading, nowMs);
@@ -165,7 +165,7 @@ export class Gatherer {
   }
 
   /** To be called once a minute. */
-  tidy(): void {
+  compact(): void {
     const { shared, clock } = this.#options;
     const nowMs = clock.wallMs();
     const changes = this.#changes.look(nowMs);
@@ -173,7 +173,7 @@ export class Gatherer {
     for (const [key, devices] of changes) {
       this.#writeSeries(key, () => changeCells(shared, key).set(NEWEST, encodeChanges(devices)));
     }
-    tidyCells(shared, nowMs);
+    compactCells(shared, nowMs);
   }
 
   #count(reading: StampedReading, nowMs: number): void {

@@ -7,7 +7,7 @@ const STOOD_STILL_MS = 1_000;
 const HEARD_AFTER_MS = 5_000;
 
 /** Notices that this process stood still: what waited for it then comes at once, and others may have counted it. */
-export class Standstill {
+export class StallDetector {
   readonly #clock: Clock;
   #timer: Timer | undefined;
   /** When it was last known to go, by both clocks. */

@@ -4,11 +4,11 @@ import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import {
   type Act,
+  type AuditAuthor,
+  auditedTransaction,
+  auditLogLines,
   checkedAppend,
   entryAt,
-  type LedgerAuthor,
-  ledgeredTransaction,
-  ledgerLines,
 } from '../../cluster/audit-log/index.ts';
 import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import { ENTRY_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
@@ -36,7 +36,7 @@ export interface CoordinationRoutesOptions {
   agreement: Agreement | undefined;
   clock: Clock;
   /** In whose name this gateway enters what programs have it do. */
-  author?: LedgerAuthor | undefined;
+  author?: AuditAuthor | undefined;
   seen?: ((status: AgreementStatus) => AgreementStatus) | undefined;
 }
 
@@ -112,7 +112,7 @@ export function coordinationRoutes({
       const signal = AbortSignal.any([gone.signal, closing.signal]);
       return sendLines(reply, watchLines(coordinator, wanted, clock, signal));
     });
-    scope.get('/ledger', (_request, reply) => sendLines(reply, ledgerLines(coordinator)));
+    scope.get('/ledger', (_request, reply) => sendLines(reply, auditLogLines(coordinator)));
     scope.post('/ledger', { bodyLimit: BODY_BYTES_MAX }, async (request) => {
       const append = checkedAppend(checked(transactionSchema, request.body));
       return coordinator.transaction(append, await changeOptions(coordinator, request));
@@ -126,7 +126,7 @@ export function coordinationRoutes({
       const entry = await entryAt(coordinator, Number(headers[ENTRY_HEADER]));
       if (author === undefined || entry?.details['name'] === name) return;
       const act = { act: 'gateway.members', details: { ...details, by: identity?.username ?? '' } };
-      await ledgeredTransaction({ group: coordinator, clock, author }, act);
+      await auditedTransaction({ group: coordinator, clock, author }, act);
     };
     scope.post('/members', async (request) => {
       const { changes } = checked(membersBody, request.body);

@@ -1,3 +1,3 @@
-export { MqttAnswers } from './mqtt-responder.ts';
+export { MqttResponder } from './mqtt-responder.ts';
 export { deviceTimeSchema, type MeshAt, noDeviceTimeCounts } from './options.ts';
-export { UdpAnswers } from './udp-responder.ts';
+export { UdpResponder } from './udp-responder.ts';

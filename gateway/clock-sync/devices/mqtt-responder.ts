@@ -2,9 +2,9 @@ import { decodeTimeQuestion, encodeTimeAnswer } from '../../../core/clock-sync/m
 import { meshTopic, parseMeshTopic, parseShardTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
-import { SeenQuestions } from './seen-requests.ts';
+import { SeenRequests } from './seen-requests.ts';
 
-export interface MqttAnswersOptions {
+export interface MqttResponderOptions {
   /** Name of this gateway. */
   name: string;
   /** Every gateway of the site: on their `time` topics they measure each other, see gateway/clock-sync/probe. */
@@ -17,13 +17,13 @@ export interface MqttAnswersOptions {
  * Answers devices over MQTT. A question comes with the shard of its device, so the gateway that owns the shard answers it. The broker
  * lets a device publish on its own topics alone, and nobody but gateways and operators on its `now`.
  */
-export class MqttAnswers {
-  readonly #options: MqttAnswersOptions;
+export class MqttResponder {
+  readonly #options: MqttResponderOptions;
   readonly #gateways: ReadonlySet<string>;
-  readonly #seen = new SeenQuestions();
+  readonly #seen = new SeenRequests();
   readonly counts: DeviceTimeCounts = noDeviceTimeCounts();
 
-  constructor(options: MqttAnswersOptions) {
+  constructor(options: MqttResponderOptions) {
     this.#options = options;
     this.#gateways = new Set(options.gateways);
   }

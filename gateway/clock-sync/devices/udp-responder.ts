@@ -7,9 +7,9 @@ import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { DeviceKeys } from './device-keys.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
-import { SeenQuestions } from './seen-requests.ts';
+import { SeenRequests } from './seen-requests.ts';
 
-export interface UdpAnswersOptions {
+export interface UdpResponderOptions {
   /** Name of this gateway. */
   name: string;
   siteKey: string;
@@ -23,14 +23,14 @@ export interface UdpAnswersOptions {
  * width of what the asker learns and never as an error beyond it. A datagram of somebody who does not hold the key of the device that it
  * names gets no answer.
  */
-export class UdpAnswers {
-  readonly #options: UdpAnswersOptions;
+export class UdpResponder {
+  readonly #options: UdpResponderOptions;
   readonly #keys: DeviceKeys;
-  readonly #seen = new SeenQuestions();
+  readonly #seen = new SeenRequests();
   #socket: Socket | undefined;
   readonly counts: DeviceTimeCounts = noDeviceTimeCounts();
 
-  constructor(options: UdpAnswersOptions) {
+  constructor(options: UdpResponderOptions) {
     this.#options = options;
     this.#keys = new DeviceKeys(options.siteKey);
   }

@@ -9,7 +9,7 @@ import {
   STRATUM_KISS,
   STRATUM_UNSYNCHRONISED,
 } from './packet.ts';
-import { Questions } from './pending-requests.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { refidText } from './refid.ts';
 import { NO_STAMP, stampToMs } from './timestamp.ts';
 
@@ -80,7 +80,7 @@ export interface NtpEstimate {
 export class Association {
   readonly #options: AssociationOptions;
   readonly #filter: ClockFilter;
-  readonly #questions = new Questions();
+  readonly #requests = new PendingRequests();
   readonly #rejected: Partial<Record<Rejection, number>> = {};
   #burstLeft: number;
   #pollMs: number;
@@ -142,7 +142,7 @@ export class Association {
     this.missed();
     if (this.#burstLeft > 0) this.#burstLeft -= 1;
     const transmit = this.#options.nonce();
-    this.#questions.add(transmit, nowMs);
+    this.#requests.add(transmit, nowMs);
     return encodePacket({
       leap: 0,
       version: this.#options.version,
@@ -162,7 +162,7 @@ export class Association {
 
   /** A poll begins and has no answer yet; on its own, for one whose request could not even be sent. */
   missed(): void {
-    if (!this.#questions.isLastAnswered) this.#lastRefusal = undefined;
+    if (!this.#requests.isLastAnswered) this.#lastRefusal = undefined;
     this.#reach = (this.#reach << 1) & 0xff;
     if (this.#reach === 0) this.#filter.clear();
   }
@@ -174,7 +174,7 @@ export class Association {
     const { packet } = decoded;
     if (packet.mode !== MODE.server) return this.#reject('wrongMode');
     if (packet.version !== this.#options.version) return this.#reject('wrongVersion');
-    const question = this.#questions.take(packet.origin);
+    const question = this.#requests.take(packet.origin);
     if ('refused' in question) return this.#reject(question.refused);
     const answer = this.#sampleOf(packet, question.sentMonotonicMs, receivedMonotonicMs);
     if (typeof answer === 'string') {

@@ -11,7 +11,7 @@ interface Question {
  * The last few requests to one server. Each carries a random transmit stamp, which says nothing of our clock (draft-ietf-ntp-data-
  * minimization, section 4) and which a reply has to bring back as its origin stamp; each is answered once.
  */
-export class Questions {
+export class PendingRequests {
   #asked: Question[] = [];
 
   add(nonce: bigint, sentMonotonicMs: number): void {

@@ -11,13 +11,13 @@ import type {
 } from '../coordination/types.ts';
 import { lockKey, unlocked } from '../transactions/index.ts';
 import {
+  type AuditAuthor,
   authorComparison,
   chainPuts,
   checkedAct,
   entryIn,
   foundAt,
   headComparison,
-  type LedgerAuthor,
   nextEntry,
   notRevoked,
   revocation,
@@ -25,20 +25,20 @@ import {
 import {
   type Act,
   ADD_AUTHOR,
+  type AuditEntry,
   authorDetailsSchema,
   GENESIS,
-  type LedgerEntry,
   NO_HASH,
   REVOKE_AUTHOR,
   signEntry,
 } from './entry.ts';
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 
-export interface LedgerOptions {
+export interface AuditLogOptions {
   /** The site's group, which holds the ledger. */
   group: Pick<Coordinator, 'transaction' | 'get'>;
   clock: Clock;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** Until appending is given up, in ms; also by how long others are first. Default 15,000. */
   appendTimeoutMs?: number;
 }
@@ -50,8 +50,8 @@ export interface Guarded {
 }
 
 /** The results are those of the operations; none when the answer was lost and the entry was found to stand all the same. */
-export type Ledgered =
-  | { succeeded: true; entry: LedgerEntry; revision: number; results: OperationResult[] }
+export type Audited =
+  | { succeeded: true; entry: AuditEntry; revision: number; results: OperationResult[] }
   /** A comparison did not hold: nothing was changed and nothing entered. */
   | { succeeded: false };
 
@@ -67,7 +67,7 @@ const HELD_RETRY_MS = 100;
  * Rejects with COORDINATION_REJECTED (the act is malformed, there is no ledger yet, or the author is not in it or was
  * revoked), COORDINATION_TIMEOUT (it may have been entered) and as the group does.
  */
-export async function ledgeredTransaction(options: LedgerOptions, act: Act, guarded: Guarded = {}): Promise<Ledgered> {
+export async function auditedTransaction(options: AuditLogOptions, act: Act, guarded: Guarded = {}): Promise<Audited> {
   return append(options, checkedAct(act), guarded);
 }
 
@@ -75,7 +75,7 @@ export async function ledgeredTransaction(options: LedgerOptions, act: Act, guar
  * Begins the ledger of a site: the author's key becomes its root, the key that whoever verifies it has to trust. Where it has
  * been begun with this key, that first entry. Rejects with LEDGER_INVALID when it was begun with another.
  */
-export async function beginLedger(options: LedgerOptions): Promise<LedgerEntry> {
+export async function beginAuditLog(options: AuditLogOptions): Promise<AuditEntry> {
   const { group, author, clock } = options;
   const { name, key } = author;
   const details = authorDetails(name, key.publicKey);
@@ -96,7 +96,7 @@ export async function beginLedger(options: LedgerOptions): Promise<LedgerEntry> 
 }
 
 /** Introduces an author, or gives one a new key. */
-export async function addLedgerAuthor(options: LedgerOptions, author: string, publicKey: string): Promise<Ledgered> {
+export async function addAuditAuthor(options: AuditLogOptions, author: string, publicKey: string): Promise<Audited> {
   const details = authorDetails(author, publicKey);
   const put: Operation = { op: 'put', key: authorKey(author), value: publicKey };
   return append(options, { act: ADD_AUTHOR, details }, { compare: [notRevoked(publicKey)], operations: [put] });
@@ -107,7 +107,7 @@ export async function addLedgerAuthor(options: LedgerOptions, author: string, pu
  * with another one the author may be introduced anew. Does not succeed for somebody who is no author, and rejects with
  * COORDINATION_REJECTED for the ledger's root.
  */
-export async function revokeLedgerAuthor(options: LedgerOptions, author: string): Promise<Ledgered> {
+export async function revokeAuditAuthor(options: AuditLogOptions, author: string): Promise<Audited> {
   const key = authorKey(author);
   const known = await options.group.get(key);
   if (known === undefined) return { succeeded: false };
@@ -124,7 +124,7 @@ export async function revokeLedgerAuthor(options: LedgerOptions, author: string)
   return append(options, { act: REVOKE_AUTHOR, details: { author, publicKey } }, guarded);
 }
 
-async function append(options: LedgerOptions, act: Act, guarded: Guarded): Promise<Ledgered> {
+async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Promise<Audited> {
   const { group, clock, author, appendTimeoutMs = APPEND_TIMEOUT_MS } = options;
   const { compare = [], operations = [] } = guarded;
   const deadlineMs = clock.monotonicMs() + appendTimeoutMs;
@@ -174,7 +174,7 @@ async function append(options: LedgerOptions, act: Act, guarded: Guarded): Promi
 
 /** Asks again while answers are lost, which is safe: the head that it depends on is there once. */
 async function untilAnswered(
-  group: LedgerOptions['group'],
+  group: AuditLogOptions['group'],
   transaction: Transaction,
   clock: Clock,
   deadlineMs: number,

@@ -8,10 +8,10 @@ import { canonicalJson } from './canonical-json.ts';
 import {
   type Act,
   ADD_AUTHOR,
+  type AuditEntry,
   actSchema,
   entrySchema,
   GENESIS,
-  type LedgerEntry,
   REVOKE_AUTHOR,
   signEntry,
 } from './entry.ts';
@@ -22,7 +22,7 @@ import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
  * with the head, on the condition that the head is the one that it follows and that its author is one.
  */
 
-export interface LedgerAuthor {
+export interface AuditAuthor {
   name: string;
   key: SigningKey;
 }
@@ -47,7 +47,7 @@ export function checkedAct(act: Act): Act {
 }
 
 /** The entry that follows the head. Throws COORDINATION_REJECTED when there is no ledger, LEDGER_INVALID when the head is damaged. */
-export function nextEntry(head: KeyValue | undefined, act: Act, author: LedgerAuthor, clock: Clock): LedgerEntry {
+export function nextEntry(head: KeyValue | undefined, act: Act, author: AuditAuthor, clock: Clock): AuditEntry {
   if (head === undefined) {
     throw new LatticeError('COORDINATION_REJECTED', 'The ledger of this site has not been begun.');
   }
@@ -62,7 +62,7 @@ export function headComparison(head: KeyValue | undefined): Compare {
   return { key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 };
 }
 
-export function authorComparison({ name, key }: LedgerAuthor): Compare {
+export function authorComparison({ name, key }: AuditAuthor): Compare {
   return { key: authorKey(name), target: 'value', op: '=', value: key.publicKey };
 }
 
@@ -77,7 +77,7 @@ export function revocation(author: string, publicKey: string): Operation[] {
   ];
 }
 
-export function chainPuts(entry: LedgerEntry): Extract<ChangeOperation, { op: 'put' }>[] {
+export function chainPuts(entry: AuditEntry): Extract<ChangeOperation, { op: 'put' }>[] {
   const { sequence, hash } = entry;
   return [
     { op: 'put', key: entryKey(sequence), value: canonicalJson(entry) },
@@ -85,7 +85,7 @@ export function chainPuts(entry: LedgerEntry): Extract<ChangeOperation, { op: 'p
   ];
 }
 
-export function entryIn(found: KeyValue | undefined): LedgerEntry | undefined {
+export function entryIn(found: KeyValue | undefined): AuditEntry | undefined {
   return found && parsedAs(entrySchema, found);
 }
 

@@ -5,12 +5,12 @@ import { canonicalJson, type Json } from './canonical-json.ts';
 import { notRevoked, revocation } from './chain.ts';
 import {
   ADD_AUTHOR,
+  type AuditEntry,
   authorDetailsSchema,
   entrySchema,
   GENESIS,
   hasGoodSignature,
   hashOf,
-  type LedgerEntry,
   REVOKE_AUTHOR,
 } from './entry.ts';
 import { authorKey, entryKey, HEAD_KEY } from './keys.ts';
@@ -48,7 +48,7 @@ export function checkedAppend({ compare, success, failure }: Transaction): Trans
   return { compare: [...compare, follows, ...allowed, ...unlocked([HEAD_KEY])], success, failure };
 }
 
-function entryOf(operation: Operation | undefined): LedgerEntry {
+function entryOf(operation: Operation | undefined): AuditEntry {
   if (operation?.op === 'put') {
     try {
       const json = JSON.parse(operation.value) as Json;
@@ -68,7 +68,7 @@ function keyIn(compare: readonly Compare[], author: string): string | undefined 
   return own?.value as string | undefined;
 }
 
-function authorChange({ act, details }: LedgerEntry): Operation[] {
+function authorChange({ act, details }: AuditEntry): Operation[] {
   if (act === GENESIS || act === ADD_AUTHOR) {
     const { data } = authorDetailsSchema.safeParse(details);
     check(data !== undefined, 'it introduces an author without name or key');

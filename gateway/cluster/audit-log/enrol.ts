@@ -1,8 +1,8 @@
 import { hkdfSync } from 'node:crypto';
 import { type SigningKey, signingKeyOfSeed } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { addLedgerAuthor, beginLedger, type LedgerOptions } from './append.ts';
-import type { LedgerAuthor } from './chain.ts';
+import { type AuditLogOptions, addAuditAuthor, beginAuditLog } from './append.ts';
+import type { AuditAuthor } from './chain.ts';
 import { authorKey, revokedKey } from './keys.ts';
 
 /** In whose name a ledger begins, and authors are introduced. */
@@ -22,9 +22,9 @@ export function siteRootKey(siteKey: string): SigningKey {
  * for a name that is the root's, and as the group and the ledger do.
  */
 export async function enrolAuthor(
-  { group, clock }: Pick<LedgerOptions, 'group' | 'clock'>,
+  { group, clock }: Pick<AuditLogOptions, 'group' | 'clock'>,
   siteKey: string,
-  { name, key }: LedgerAuthor,
+  { name, key }: AuditAuthor,
 ): Promise<void> {
   // First: the key may have been revoked under another name.
   if ((await group.get(revokedKey(key.publicKey))) !== undefined) {
@@ -35,11 +35,11 @@ export async function enrolAuthor(
   }
   const known = await group.get(authorKey(name));
   if (known?.value === key.publicKey) return;
-  const options: LedgerOptions = { group, clock, author: { name: ROOT_AUTHOR, key: siteRootKey(siteKey) } };
+  const options: AuditLogOptions = { group, clock, author: { name: ROOT_AUTHOR, key: siteRootKey(siteKey) } };
   if (name === options.author.name) {
     // Its key would take the place of the root's, and nobody could be introduced after that.
     throw new LatticeError('COORDINATION_REJECTED', `${name} is the ledger's root: nobody else can have that name.`);
   }
-  await beginLedger(options);
-  await addLedgerAuthor(options, name, key.publicKey);
+  await beginAuditLog(options);
+  await addAuditAuthor(options, name, key.publicKey);
 }

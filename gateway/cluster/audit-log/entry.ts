@@ -28,8 +28,8 @@ export const entrySchema = z.strictObject({
 });
 
 export type Act = z.infer<typeof actSchema>;
-export type LedgerEntry = z.infer<typeof entrySchema>;
-type Unsigned = Omit<LedgerEntry, 'hash' | 'signature'>;
+export type AuditEntry = z.infer<typeof entrySchema>;
+type Unsigned = Omit<AuditEntry, 'hash' | 'signature'>;
 
 export const NO_HASH = '0'.repeat(64);
 
@@ -41,7 +41,7 @@ export const REVOKE_AUTHOR = 'ledger.author.revoke';
 export const authorDetailsSchema = z.object({ author: z.string().min(1).max(200), publicKey: publicKeySchema });
 export const revocationDetailsSchema = z.object({ author: z.string().min(1).max(200) });
 
-export function signEntry(unsigned: Unsigned, key: SigningKey): LedgerEntry {
+export function signEntry(unsigned: Unsigned, key: SigningKey): AuditEntry {
   const hash = hashOf(unsigned);
   return { ...unsigned, hash, signature: key.sign(statementOf(hash)) };
 }
@@ -51,7 +51,7 @@ export function hashOf({ sequence, atMs, author, act, details, previousHash }: U
   return createHash('sha256').update(text).digest('hex');
 }
 
-export function hasGoodSignature(entry: LedgerEntry, publicKey: string): boolean {
+export function hasGoodSignature(entry: AuditEntry, publicKey: string): boolean {
   return isSignedBy(publicKey, statementOf(entry.hash), entry.signature);
 }
 

@@ -1,10 +1,16 @@
 export { createSigningKey, loadOrCreateSigningKey } from '../../../core/auth/index.ts';
-export { addLedgerAuthor, beginLedger, type LedgerOptions, ledgeredTransaction, revokeLedgerAuthor } from './append.ts';
-export type { LedgerAuthor } from './chain.ts';
+export {
+  type AuditLogOptions,
+  addAuditAuthor,
+  auditedTransaction,
+  beginAuditLog,
+  revokeAuditAuthor,
+} from './append.ts';
+export type { AuditAuthor } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, siteRootKey } from './enrol.ts';
-export type { Act, LedgerEntry } from './entry.ts';
+export type { Act, AuditEntry } from './entry.ts';
 export { HEAD_KEY } from './keys.ts';
-export { verifyLedgerBytes, verifyLedgerFile } from './ndjson.ts';
-export { entryAt, ledgerLines, verifyLedgerOf } from './read.ts';
-export { LedgerVerifier, ledgerError, type Trust, type Verdict, verifyLedger } from './verify.ts';
+export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
+export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';
+export { AuditVerifier, auditLogError, type Trust, type Verdict, verifyAuditLog } from './verify.ts';

@@ -1,25 +1,25 @@
 import { createReadStream } from 'node:fs';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { LedgerVerifier, type Trust, type Verdict } from './verify.ts';
+import { AuditVerifier, type Trust, type Verdict } from './verify.ts';
 
 /** An entry is a value of the group's store, and those are smaller than this. */
 const LINE_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Checks an exported ledger (NDJSON: what ledgerLines gives, each line with its end), a line at a time.
+ * Checks an exported ledger (NDJSON: what auditLogLines gives, each line with its end), a line at a time.
  * Rejects with DATA_UNUSABLE when the file cannot be read.
  */
-export async function verifyLedgerFile(path: string, trust: Trust): Promise<Verdict> {
+export async function verifyAuditLogFile(path: string, trust: Trust): Promise<Verdict> {
   try {
-    return await verifyLedgerBytes(createReadStream(path), trust);
+    return await verifyAuditLogBytes(createReadStream(path), trust);
   } catch (cause) {
     throw new LatticeError('DATA_UNUSABLE', `${path}: ${messageOf(cause)}.`, { cause });
   }
 }
 
 /** The same for bytes from anywhere, in chunks as they come. */
-export async function verifyLedgerBytes(chunks: AsyncIterable<Uint8Array>, trust: Trust): Promise<Verdict> {
-  const verifier = new LedgerVerifier(trust);
+export async function verifyAuditLogBytes(chunks: AsyncIterable<Uint8Array>, trust: Trust): Promise<Verdict> {
+  const verifier = new AuditVerifier(trust);
   // Strict: what a lenient decoder makes equal would hide a changed byte.
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
   let rest: Buffer = Buffer.alloc(0);
@@ -38,7 +38,7 @@ export async function verifyLedgerBytes(chunks: AsyncIterable<Uint8Array>, trust
   return verifier.verdict();
 }
 
-function addLine(verifier: LedgerVerifier, decoder: TextDecoder, line: Uint8Array): boolean {
+function addLine(verifier: AuditVerifier, decoder: TextDecoder, line: Uint8Array): boolean {
   try {
     return verifier.addLine(decoder.decode(line));
   } catch {

@@ -3,12 +3,12 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { canonicalJson, type Json } from './canonical-json.ts';
 import {
   ADD_AUTHOR,
+  type AuditEntry,
   authorDetailsSchema,
   entrySchema,
   GENESIS,
   hasGoodSignature,
   hashOf,
-  type LedgerEntry,
   NO_HASH,
   REVOKE_AUTHOR,
   revocationDetailsSchema,
@@ -44,7 +44,7 @@ export interface Trust {
 }
 
 /** Checks a ledger entry by entry. Stops at the first bad one, since nothing can be said of those that follow. */
-export class LedgerVerifier {
+export class AuditVerifier {
   readonly #trust: Trust;
   readonly #keys = new Map<string, string>();
   readonly #revoked = new Set<string>();
@@ -62,7 +62,7 @@ export class LedgerVerifier {
     const parsed = entrySchema.safeParse(candidate);
     if (!parsed.success) return this.fail('form', z.prettifyError(parsed.error));
     // As it came: what was parsed lacks members by the name of __proto__, which were never signed.
-    const entry = candidate as LedgerEntry;
+    const entry = candidate as AuditEntry;
     const bad = this.#judge(entry);
     if (bad !== undefined) return this.fail(bad.reason, bad.detail);
     this.#count++;
@@ -100,7 +100,7 @@ export class LedgerVerifier {
     return { ok: true, count: this.#count, headHash: this.#headHash };
   }
 
-  #judge(entry: LedgerEntry): { reason: BadReason; detail: string } | undefined {
+  #judge(entry: AuditEntry): { reason: BadReason; detail: string } | undefined {
     const { sequence, author, previousHash, hash } = entry;
     const expected = this.#count + 1;
     if (sequence < expected) return { reason: 'order', detail: `sequence ${sequence} where ${expected} should be` };
@@ -117,7 +117,7 @@ export class LedgerVerifier {
     return this.#judgeAuthors(entry);
   }
 
-  #judgeAuthors({ act, author, details }: LedgerEntry): { reason: BadReason; detail: string } | undefined {
+  #judgeAuthors({ act, author, details }: AuditEntry): { reason: BadReason; detail: string } | undefined {
     if (act === GENESIS || act === ADD_AUTHOR) {
       const introduced = authorDetailsSchema.safeParse(details);
       if (!introduced.success) return { reason: 'form', detail: 'it introduces an author without name or key' };
@@ -131,7 +131,7 @@ export class LedgerVerifier {
     return undefined;
   }
 
-  #learn({ act, details }: LedgerEntry): void {
+  #learn({ act, details }: AuditEntry): void {
     if (act === GENESIS || act === ADD_AUTHOR) {
       const { author, publicKey } = authorDetailsSchema.parse(details);
       this.#keys.set(author, publicKey);
@@ -142,14 +142,14 @@ export class LedgerVerifier {
   }
 }
 
-export function verifyLedger(entries: Iterable<unknown>, trust: Trust): Verdict {
-  const verifier = new LedgerVerifier(trust);
+export function verifyAuditLog(entries: Iterable<unknown>, trust: Trust): Verdict {
+  const verifier = new AuditVerifier(trust);
   for (const entry of entries) if (!verifier.add(entry)) break;
   return verifier.verdict();
 }
 
 /** The error of a bad verdict, LEDGER_INVALID, which names the first bad entry. */
-export function ledgerError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
+export function auditLogError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
   return new LatticeError(
     'LEDGER_INVALID',
     `Entry ${bad.place} is bad (${bad.reason}): ${bad.detail}; the ${count} before it hold together.`,

@@ -10,7 +10,7 @@ const LOOK_MS = 1_000;
 const LOOK_TIMEOUT_MS = 5_000;
 const EVERY_INTERFACE: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
-export interface ToldAddressesOptions {
+export interface AdvertisedAddressesOptions {
   name: string;
   /** All gateways of the site. */
   members: readonly string[];
@@ -22,13 +22,13 @@ export interface ToldAddressesOptions {
 }
 
 /** Gateways tell each other through what they agree by where they are, so that nobody has to write it down. */
-export class ToldAddresses {
-  readonly #options: ToldAddressesOptions;
+export class AdvertisedAddresses {
+  readonly #options: AdvertisedAddressesOptions;
   #known: ReadonlyMap<string, string> = new Map();
   #looking: Timer | undefined;
   #isAway = false;
 
-  constructor(options: ToldAddressesOptions) {
+  constructor(options: AdvertisedAddressesOptions) {
     this.#options = options;
   }
 

@@ -3,7 +3,7 @@ import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
-import { ToldAddresses } from './advertised-addresses.ts';
+import { AdvertisedAddresses } from './advertised-addresses.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
@@ -17,7 +17,7 @@ export class EtcdAgreement implements Agreement {
   readonly driver = 'etcd';
   readonly coordinator: Coordinator;
   readonly transport: TcpTransport;
-  readonly #addresses: ToldAddresses;
+  readonly #addresses: AdvertisedAddresses;
   readonly #options: AgreementOptions;
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
@@ -26,7 +26,7 @@ export class EtcdAgreement implements Agreement {
   constructor(coordinator: Coordinator, listen: { host: string; port: number }, options: AgreementOptions) {
     this.coordinator = coordinator;
     this.transport = connectionsOf(listen, options);
-    this.#addresses = new ToldAddresses({ ...options, coordinator, transport: this.transport });
+    this.#addresses = new AdvertisedAddresses({ ...options, coordinator, transport: this.transport });
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import type { Delta, VersionVector } from './core/index.ts';
 import type { SharedStateCounters } from './options.ts';
 import type { StateStore } from './storage/index.ts';
 
-export interface KeeperOptions {
+export interface CheckpointerOptions {
   store: StateStore;
   log: Logger;
   counters: Pick<SharedStateCounters, 'persistFailures' | 'checkpoints'>;
@@ -15,13 +15,13 @@ export interface KeeperOptions {
 }
 
 /** Keeps a state on its disk: what is new in the log, and a checkpoint in place of the log when that is long. */
-export class Keeper {
-  readonly #options: KeeperOptions;
+export class Checkpointer {
+  readonly #options: CheckpointerOptions;
   #isDiskFailing = false;
   /** The replica has a new name, which the log does not tell. */
   #hasNewName = false;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: CheckpointerOptions) {
     this.#options = options;
   }
 

@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
-import { Keeper } from './checkpointer.ts';
+import { Checkpointer } from './checkpointer.ts';
 import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
 import {
   type Delta,
@@ -50,7 +50,7 @@ export class SharedState {
   readonly #options: SharedStateOptions;
   readonly #store: StateStore;
   readonly #node: SyncNode;
-  readonly #keeper: Keeper;
+  readonly #checkpointer: Checkpointer;
   readonly #timers: Timer[] = [];
   #isStopped = false;
 
@@ -67,7 +67,7 @@ export class SharedState {
       },
       store.state.vector(),
     );
-    this.#keeper = new Keeper({
+    this.#checkpointer = new Checkpointer({
       ...{ store, log: options.log, counters: this.counters, durable: () => this.#node.durable },
       flushed: () => this.#flushed(CHECKPOINT_TIMEOUT_MS),
     });
@@ -242,7 +242,7 @@ export class SharedState {
           'others know writes of this gateway that it has forgotten; it goes on as a new replica',
         );
         this.#introduce();
-        this.#keeper.renamed();
+        this.#checkpointer.renamed();
         break;
       case 'refused':
         this.noteRefused(effect.reason);
@@ -259,14 +259,14 @@ export class SharedState {
   }
 
   async #persist(delta: Delta): Promise<void> {
-    const isKept = await this.#keeper.keep(delta);
+    const isKept = await this.#checkpointer.keep(delta);
     this.#step({ type: isKept ? 'persisted' : 'persistFailed' });
-    if (isKept) this.#keeper.checkpointWhenDue();
+    if (isKept) this.#checkpointer.checkpointWhenDue();
   }
 
   /** Replaces the log by a checkpoint, while work goes on; it does so by itself as the log grows. Never rejects. */
   checkpoint(): Promise<void> {
-    return this.#keeper.checkpoint();
+    return this.#checkpointer.checkpoint();
   }
 }
 

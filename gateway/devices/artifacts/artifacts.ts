@@ -6,14 +6,14 @@ import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
 import { type Artifact, Catalogue } from './catalogue.ts';
 import { ChunkFiles } from './chunk-files.ts';
-import { Keeper, type KeeperOptions } from './chunk-reconciler.ts';
+import { ChunkReconciler, type ChunkReconcilerOptions } from './chunk-reconciler.ts';
 import type { ArtifactsConfig } from './config.ts';
 import { ChunkExchange, type ExchangeOptions } from './exchange.ts';
 import { fillArtifactMetrics } from './metrics.ts';
 
 export interface ArtifactsOptions
   extends Pick<ExchangeOptions, 'transport' | 'clock' | 'random' | 'log'>,
-    Pick<KeeperOptions, 'gateways' | 'lookMs'> {
+    Pick<ChunkReconcilerOptions, 'gateways' | 'lookMs'> {
   site: string;
   /** Name of this gateway. */
   own: string;
@@ -37,7 +37,7 @@ export class Artifacts {
   readonly #files: ChunkFiles;
   readonly #catalogue: Catalogue;
   readonly #exchange: ChunkExchange;
-  readonly #keeper: Keeper;
+  readonly #reconciler: ChunkReconciler;
   /** Many devices ask for one chunk at a time. */
   readonly #fetching = new Map<string, Promise<Buffer | undefined>>();
 
@@ -50,21 +50,21 @@ export class Artifacts {
     this.#options = options;
     this.#files = files;
     this.#catalogue = new Catalogue(options);
-    this.#exchange = new ChunkExchange({ ...options, files, onAsked: (chunks) => this.#keeper.noteAsked(chunks) });
-    this.#keeper = new Keeper({
+    this.#exchange = new ChunkExchange({ ...options, files, onAsked: (chunks) => this.#reconciler.noteAsked(chunks) });
+    this.#reconciler = new ChunkReconciler({
       ...{ ...options, copies: options.config.copies, catalogue: this.#catalogue, files, exchange: this.#exchange },
       fetch: (chunk) => this.#fetch(chunk),
     });
   }
 
   start(): void {
-    this.#keeper.start();
+    this.#reconciler.start();
   }
 
   /** Before the agreement. Safe twice. */
   async stop(): Promise<void> {
     this.#exchange.stop();
-    await this.#keeper.stop();
+    await this.#reconciler.stop();
   }
 
   list(): Promise<Artifact[]> {
@@ -78,7 +78,7 @@ export class Artifacts {
 
   /** Those of the chunks that fewer gateways have than are to: what an upload has to bring. */
   async lacking(chunks: readonly string[]): Promise<string[]> {
-    this.#keeper.noteAsked(chunks);
+    this.#reconciler.noteAsked(chunks);
     const { gateways, config, own } = this.#options;
     const names = gateways();
     const copies = new Map<string, number>(chunks.map((chunk) => [chunk, this.#files.has(chunk) ? 1 : 0]));
@@ -150,7 +150,7 @@ export class Artifacts {
   }
 
   fillMetrics(registry: Registry): void {
-    fillArtifactMetrics(registry, this.#files, this.#keeper);
+    fillArtifactMetrics(registry, this.#files, this.#reconciler);
   }
 
   async #readAll(chunks: readonly string[]): Promise<Set<string>> {

@@ -6,7 +6,7 @@ import type { ChunkFiles } from './chunk-files.ts';
 import type { ChunkExchange } from './exchange.ts';
 import { planKeeping } from './placement.ts';
 
-export interface KeeperOptions {
+export interface ChunkReconcilerOptions {
   own: string;
   copies: number;
   /** Those that are thought to be there, this one among them. */
@@ -27,8 +27,8 @@ const LOOK_MS = 10_000;
 const ORPHAN_MS = 3_600_000;
 
 /** Sees to it that this gateway holds the chunks that it is to hold, and after a while no others. */
-export class Keeper {
-  readonly #options: KeeperOptions;
+export class ChunkReconciler {
+  readonly #options: ChunkReconcilerOptions;
   /** Chunks of no artifact, and since when. */
   readonly #orphans = new Map<string, number>();
   /** What there was to see when there was nothing to do: planning costs a hash for each chunk and gateway. */
@@ -40,7 +40,7 @@ export class Keeper {
   /** Chunks that this gateway is to hold and could not get. */
   missing = 0;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: ChunkReconcilerOptions) {
     this.#options = options;
   }
 

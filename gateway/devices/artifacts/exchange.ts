@@ -7,7 +7,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import { ARTIFACT_CHANNELS, type PeerId, type Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';
-import { Lanes } from './peer-queues.ts';
+import { PeerQueues } from './peer-queues.ts';
 
 /* How gateways hand each other chunks. Questions are calls; the bytes come as streams, which leave room for the frames between them. */
 
@@ -17,7 +17,7 @@ export const ASKED_MAX = 512;
 const ASK_TIMEOUT_MS = 10_000;
 const SEND_TIMEOUT_MS = 30_000;
 /** A connection takes four streams at a time, and others need it too. */
-const LANES_MAX = 2;
+const IN_FLIGHT_PER_PEER_MAX = 2;
 
 /** Which of the chunks the other has; with `isRead`, after it has read them again. */
 const heldMethod = defineMethod({
@@ -46,7 +46,7 @@ export interface ExchangeOptions {
 export class ChunkExchange {
   readonly #options: ExchangeOptions;
   readonly #rpc: Rpc;
-  readonly #lanes = new Lanes(LANES_MAX);
+  readonly #peerQueues = new PeerQueues(IN_FLIGHT_PER_PEER_MAX);
   /** By peer and chunk. */
   readonly #awaited = new Map<string, (bytes: Buffer) => void>();
   readonly #stops: (() => void)[];
@@ -100,7 +100,7 @@ export class ChunkExchange {
   async give(peer: PeerId, chunk: string, bytes: Uint8Array): Promise<void> {
     const { transport } = this.#options;
     const meta = Buffer.from(JSON.stringify({ chunk, purpose: 'keep' }));
-    await this.#lanes.run(peer, () => transport.sendStream(peer, CHANNEL, meta, [bytes]));
+    await this.#peerQueues.run(peer, () => transport.sendStream(peer, CHANNEL, meta, [bytes]));
   }
 
   /** Undefined when the other does not have it. Rejects as calls do. */
@@ -120,7 +120,7 @@ export class ChunkExchange {
 
   async #send(peer: PeerId, chunk: string): Promise<boolean> {
     const { transport, files } = this.#options;
-    return this.#lanes.run(peer, async () => {
+    return this.#peerQueues.run(peer, async () => {
       const bytes = await files.read(chunk);
       if (bytes === undefined) return false;
       const meta = Buffer.from(JSON.stringify({ chunk, purpose: 'answer' }));

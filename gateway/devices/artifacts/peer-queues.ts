@@ -1,16 +1,16 @@
 /** Lets few at a time through for each peer; the others wait in turn, without holding what they are about to send. */
-export class Lanes {
-  readonly #lanesMax: number;
+export class PeerQueues {
+  readonly #inFlightMax: number;
   readonly #busy = new Map<string, number>();
   readonly #waiting = new Map<string, (() => void)[]>();
 
-  constructor(lanesMax: number) {
-    this.#lanesMax = lanesMax;
+  constructor(inFlightMax: number) {
+    this.#inFlightMax = inFlightMax;
   }
 
   async run<T>(peer: string, work: () => Promise<T>): Promise<T> {
     const busy = this.#busy.get(peer) ?? 0;
-    if (busy < this.#lanesMax) this.#busy.set(peer, busy + 1);
+    if (busy < this.#inFlightMax) this.#busy.set(peer, busy + 1);
     else {
       const turn = Promise.withResolvers<void>();
       const line = this.#waiting.get(peer) ?? [];

@@ -1,7 +1,7 @@
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { type LedgerAuthor, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import {
   type Compare,
   type Coordinator,
@@ -64,7 +64,7 @@ export class Fleet {
    * `settings` throws. After COORDINATION_TIMEOUT the change may have been made.
    */
   async change(
-    author: LedgerAuthor,
+    author: AuditAuthor,
     changes: readonly Change[],
     { by, guard = [] }: { by?: string; guard?: readonly Compare[] } = {},
   ): Promise<(Desired | undefined)[]> {
@@ -87,7 +87,7 @@ export class Fleet {
         ...(by === undefined ? {} : { by }),
       };
       const appendTimeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
-      const { succeeded } = await ledgeredTransaction(
+      const { succeeded } = await auditedTransaction(
         { group, clock, author, appendTimeoutMs },
         { act: SET_DESIRED, details },
         {

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import { type LedgerAuthor, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
 import type { ChangeOperation } from '../../cluster/transactions/index.ts';
 import { NOTES_PREFIX, SET_DESIRED, unchanged } from '../desired-config/index.ts';
@@ -22,7 +22,7 @@ const noteSchema = z.object({
   /** At this site. */
   changes: z.array(z.record(z.string(), z.json())).min(1),
 });
-export type LedgerNote = z.infer<typeof noteSchema>;
+export type AuditNote = z.infer<typeof noteSchema>;
 
 /** An entry takes 64 KiB. Beyond this the settings are left out: the ledger of the site that asked has them. */
 const NOTE_BYTES_MAX = 60 * 1024;
@@ -31,28 +31,28 @@ const NOTES_PER_LOOK = 50;
 /** A gateway that stops waits for it. */
 const ENTER_WITHIN_MS = 2_000;
 
-export function leaveNote(id: string, note: LedgerNote): ChangeOperation {
+export function leaveNote(id: string, note: AuditNote): ChangeOperation {
   const whole = JSON.stringify(note);
   const short = { ...note, changes: note.changes.map(({ settings: _, ...change }) => change) };
   const value = Buffer.byteLength(whole) <= NOTE_BYTES_MAX ? whole : JSON.stringify(short);
   return { op: 'put', key: `${NOTES_PREFIX}${id}`, value };
 }
 
-export interface LedgerNotesOptions {
+export interface AuditNotesOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   clock: Clock;
   log: Logger;
 }
 
 /** Makes entries of the notes at a site. Its leader runs it; any number may at once. */
-export class LedgerNotes {
-  readonly #options: LedgerNotesOptions;
+export class AuditNotes {
+  readonly #options: AuditNotesOptions;
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
   #isStopped = false;
 
-  constructor(options: LedgerNotesOptions) {
+  constructor(options: AuditNotesOptions) {
     this.#options = options;
   }
 
@@ -94,7 +94,7 @@ export class LedgerNotes {
       await group.transaction({ compare: [unchanged(key, found)], success: [removalOf(key)], failure: [] });
       return;
     }
-    await ledgeredTransaction(
+    await auditedTransaction(
       { group, clock, author, appendTimeoutMs: ENTER_WITHIN_MS },
       { act: SET_DESIRED, details: note },
       // Another gateway that thinks it leads may have been first.
@@ -105,7 +105,7 @@ export class LedgerNotes {
 
 const removalOf = (key: string) => ({ op: 'delete', range: { key } }) as const;
 
-function noteIn({ value }: KeyValue): LedgerNote | undefined {
+function noteIn({ value }: KeyValue): AuditNote | undefined {
   // No entry takes it, and those behind it would wait for ever.
   if (Buffer.byteLength(value) > NOTE_BYTES_MAX) return undefined;
   return tryParseJson(value, noteSchema);

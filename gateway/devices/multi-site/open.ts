@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Agreement, AgreementConfig } from '../../cluster/bootstrap/index.ts';
 import { parseAddress } from '../../cluster/transport/index.ts';
 import { Sites } from './sites.ts';
@@ -10,7 +10,7 @@ import { Sites } from './sites.ts';
 export function openSites(
   config: AgreementConfig,
   agreement: Agreement,
-  deps: { site: string; author: LedgerAuthor; clock: Clock; random: Random; log: Logger },
+  deps: { site: string; author: AuditAuthor; clock: Clock; random: Random; log: Logger },
 ): Sites {
   const { decision, others } =
     config.driver === 'raft'

@@ -1,7 +1,7 @@
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../core/time/index.ts';
-import { type LedgerAuthor, type LedgerOptions, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import { type AuditAuthor, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Compare } from '../../cluster/coordination/index.ts';
 import {
   randomId,
@@ -32,9 +32,9 @@ export interface RolledOut {
 export interface RollOutOptions {
   ownSite: string;
   /** Of the own site, which has the ledger, in whose name the change stands there, and what is desired there. */
-  group: LedgerOptions['group'];
+  group: AuditLogOptions['group'];
   fleet: Pick<Fleet, 'change'>;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** Who asked for it. */
   by?: string | undefined;
   /** Has to hold at the own site for the change to be made. */
@@ -74,7 +74,7 @@ async function enter({ group, author, by, clock }: RollOutOptions, changes: read
     sites: [...new Set(changes.map(({ site }) => site))],
     ...(by === undefined ? {} : { by }),
   };
-  await ledgeredTransaction({ group, clock, author }, { act: ASK_DESIRED, details });
+  await auditedTransaction({ group, clock, author }, { act: ASK_DESIRED, details });
 }
 
 async function atOwnSite(

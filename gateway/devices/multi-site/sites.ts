@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Compare, Coordinator } from '../../cluster/coordination/index.ts';
 import {
   Recovery,
@@ -14,7 +14,7 @@ import {
 import type { PeerId, Transport } from '../../cluster/transport/index.ts';
 import { Rpc } from '../../cluster/transport/rpc/index.ts';
 import { type Desired, type DeviceChange, desiredIn, desiredKey, Fleet } from '../desired-config/index.ts';
-import { LedgerNotes } from './audit-notes.ts';
+import { AuditNotes } from './audit-notes.ts';
 import { type SitesStatus, sitesStatus } from './fleet-status.ts';
 import { RemoteSite } from './remote-site.ts';
 import { type RolledOut, rollOut } from './roll-out.ts';
@@ -34,7 +34,7 @@ export interface SitesOptions {
   /** Its group. */
   group: Coordinator;
   /** In whose name this gateway stands in the ledger. */
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** See Agreement. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   decision: 'two-phase' | 'paxos';
@@ -63,7 +63,7 @@ export class Sites {
   readonly #stopped = new AbortController();
   readonly #stops: (() => void)[] = [];
   #recovery: Recovery | undefined;
-  #notes: LedgerNotes | undefined;
+  #notes: AuditNotes | undefined;
   /** The end of what belongs to an earlier leadership. */
   #ending: Promise<void> = Promise.resolve();
 
@@ -164,7 +164,7 @@ export class Sites {
         log.warn({ code: codeOf(trouble), reason: messageOf(trouble) }, 'a change over several sites waits'),
     });
     this.#recovery.start();
-    this.#notes = new LedgerNotes({ group, author, clock, log });
+    this.#notes = new AuditNotes({ group, author, clock, log });
     this.#notes.start();
   }
 }

@@ -10,7 +10,7 @@ const GATHER_MS = 50;
 /** A message may be lost, and a shard change its owner: what a device has not reported is told again. */
 const REMIND_MS = 60_000;
 
-export interface TellerOptions {
+export interface DeltaPublisherOptions {
   site: string;
   shared: Pick<SharedState, 'state' | 'isWhole'>;
   shadows: Pick<Shadows, 'get' | 'records'>;
@@ -26,8 +26,8 @@ export interface TellerOptions {
  * Tells the devices that this gateway owns what is desired of them and not reported, when either changes and when they come online; and
  * whoever listens each change.
  */
-export class Teller {
-  readonly #options: TellerOptions;
+export class DeltaPublisher {
+  readonly #options: DeltaPublisherOptions;
   /** Devices to look at, and whether their shadows have changed. */
   readonly #due = new Map<string, boolean>();
   /** What devices were told last, as long as it is not reported. */
@@ -35,7 +35,7 @@ export class Teller {
   readonly #timers: Timer[] = [];
   #stopListening: () => void = () => {};
 
-  constructor(options: TellerOptions) {
+  constructor(options: DeltaPublisherOptions) {
     this.#options = options;
   }
 

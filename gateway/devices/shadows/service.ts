@@ -1,13 +1,13 @@
 import type { Logger } from 'pino';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { Fleet } from '../desired-config/index.ts';
-import { Teller } from './delta-publisher.ts';
+import { DeltaPublisher } from './delta-publisher.ts';
 import { ShadowRequests } from './requests.ts';
-import { Settler } from './shadow-reconciler.ts';
+import { ShadowReconciler } from './shadow-reconciler.ts';
 import { Shadows } from './shadows.ts';
 
 export interface ShadowServiceOptions {
@@ -16,7 +16,7 @@ export interface ShadowServiceOptions {
   otherSites: readonly string[];
   shared: SharedState;
   agreement: Pick<Agreement, 'coordinator' | 'onLeadership'>;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** Whether this gateway answers the device. */
   isOwner: (site: string, device: string) => boolean;
   isOffline: (site: string, device: string) => boolean;
@@ -35,8 +35,8 @@ const AGREE_WITHIN_MS = 3_000;
 export class ShadowService {
   readonly shadows: Shadows;
   readonly requests: ShadowRequests;
-  readonly #settler: Settler;
-  readonly #teller: Teller;
+  readonly #reconciler: ShadowReconciler;
+  readonly #deltaPublisher: DeltaPublisher;
 
   constructor(options: ShadowServiceOptions) {
     const { site, agreement, clock, random } = options;
@@ -45,25 +45,25 @@ export class ShadowService {
     this.shadows = new Shadows({ ...options, fleet });
     const { shadows } = this;
     this.requests = new ShadowRequests({ ...options, shadows });
-    this.#teller = new Teller({ ...options, shadows });
-    this.#settler = new Settler({
+    this.#deltaPublisher = new DeltaPublisher({ ...options, shadows });
+    this.#reconciler = new ShadowReconciler({
       ...{ ...options, fleet, records: shadows.records },
       onLeadership: (listener) => agreement.onLeadership(listener),
     });
   }
 
   start(): void {
-    this.#teller.start();
-    this.#settler.start();
+    this.#deltaPublisher.start();
+    this.#reconciler.start();
   }
 
   /** Before the shared state and the agreement. Safe twice. */
   async stop(): Promise<void> {
-    this.#teller.stop();
-    await this.#settler.stop();
+    this.#deltaPublisher.stop();
+    await this.#reconciler.stop();
   }
 
   noteOnline(site: string, device: string): void {
-    this.#teller.online(site, device);
+    this.#deltaPublisher.online(site, device);
   }
 }

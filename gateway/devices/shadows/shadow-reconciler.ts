@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
-import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Fleet } from '../desired-config/index.ts';
 import { isWaitingPlace, SHADOWS, type ShadowRecords } from './records.ts';
@@ -11,12 +11,12 @@ import { fateOf, openSettings } from './view.ts';
 const LOOK_MS = 500;
 const RETRY_MS = 1_000;
 
-export interface SettlerOptions {
+export interface ShadowReconcilerOptions {
   site: string;
   shared: Pick<SharedState, 'state' | 'isWhole'>;
   records: ShadowRecords;
   fleet: Pick<Fleet, 'change' | 'watchDesired'>;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** See Agreement. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   clock: Clock;
@@ -27,8 +27,8 @@ export interface SettlerOptions {
  * What the leader of a site does for its devices' shadows: it tells everybody what is agreed on, and brings what was written without a majority
  * into the agreed store, where nobody has changed the same setting meanwhile. Two leaders at once do no harm: both change by comparison.
  */
-export class Settler {
-  readonly #options: SettlerOptions;
+export class ShadowReconciler {
+  readonly #options: ShadowReconcilerOptions;
   readonly #stops: (() => void)[] = [];
   /** Devices for which something may wait, each with the state in which nothing could be done about it. */
   readonly #waiting = new Map<string, string>();
@@ -36,7 +36,7 @@ export class Settler {
   #leading: AbortController | undefined;
   #following: Promise<void> = Promise.resolve();
 
-  constructor(options: SettlerOptions) {
+  constructor(options: ShadowReconcilerOptions) {
     this.#options = options;
   }
 

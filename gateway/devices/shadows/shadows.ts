@@ -7,7 +7,7 @@ import {
   type ShadowState,
 } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { LedgerAuthor } from '../../cluster/audit-log/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Desired, Fleet } from '../desired-config/index.ts';
 import { ShadowRecords } from './records.ts';
@@ -20,7 +20,7 @@ export interface ShadowsOptions {
   shared: Pick<SharedState, 'doc' | 'state' | 'durable'>;
   /** What the gateways of the own site agree on; it should give up within seconds. */
   fleet: Pick<Fleet, 'change'>;
-  author: LedgerAuthor;
+  author: AuditAuthor;
   /** The time of the mesh. */
   clock: Clock;
 }

@@ -1,8 +1,14 @@
-import { LedgerVerifier, ledgerError, ledgerLines, type Trust, type Verdict } from '../../cluster/audit-log/index.ts';
+import {
+  AuditVerifier,
+  auditLogError,
+  auditLogLines,
+  type Trust,
+  type Verdict,
+} from '../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { Job } from './types.ts';
 
-export interface LedgerVerifyOptions {
+export interface AuditVerifyOptions {
   schedule: string;
   group: Pick<Coordinator, 'range'>;
   /** Whose ledger it has to be; undefined while the site has none, and then there is nothing to check. */
@@ -12,21 +18,21 @@ export interface LedgerVerifyOptions {
 }
 
 /** Checks the ledger entry by entry. A bad entry fails the run with LEDGER_INVALID, which names the first. */
-export function ledgerVerifyJob({ schedule, group, trust, publish }: LedgerVerifyOptions): Job {
+export function auditVerifyJob({ schedule, group, trust, publish }: AuditVerifyOptions): Job {
   return {
     name: 'ledger-verify',
     schedule,
     async run({ signal }) {
       const trusted = trust();
       if (trusted === undefined) return 'no ledger';
-      const verifier = new LedgerVerifier(trusted);
-      for await (const line of ledgerLines(group)) {
+      const verifier = new AuditVerifier(trusted);
+      for await (const line of auditLogLines(group)) {
         signal.throwIfAborted();
         if (!verifier.addLine(line)) break;
       }
       const verdict = verifier.verdict();
       publish(verdict);
-      if (!verdict.ok) throw ledgerError(verdict);
+      if (!verdict.ok) throw auditLogError(verdict);
       return `${verdict.count} entries, head ${verdict.headHash}`;
     },
   };

@@ -1,4 +1,4 @@
-export { ledgerVerifyJob } from './audit-verify.ts';
+export { auditVerifyJob } from './audit-verify.ts';
 export { jobsConfigSchema } from './config.ts';
 export { fillJobMetrics } from './metrics.ts';
 export { type JobRecord, readJobRecords } from './record.ts';

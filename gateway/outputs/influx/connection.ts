@@ -15,7 +15,7 @@ subscribe('http.client.response.finish', (message) => {
  * One connection to the server with a client of its own. The client cannot cancel a write, and waits for ever when an
  * answer breaks off after its header; destroying the lane's connection ends both.
  */
-export class Lane {
+export class InfluxConnection {
   readonly client: InfluxDB;
   readonly #agent: http.Agent;
 

@@ -5,14 +5,14 @@ import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
 import { querySeries, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
-import { Lane } from './connection.ts';
+import { InfluxConnection } from './connection.ts';
 
 /** The driver of an InfluxDB 1.x, on npm `influx`. */
 export class InfluxStore implements TimeSeriesStore {
   readonly name: string;
   readonly #config: StoreConfig;
   readonly #deps: StoreDeps;
-  readonly #idle: Lane[] = [];
+  readonly #idle: InfluxConnection[] = [];
   readonly #closed = new AbortController();
 
   constructor(config: StoreConfig, deps: StoreDeps) {
@@ -27,14 +27,14 @@ export class InfluxStore implements TimeSeriesStore {
 
   async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {
     const response = await this.#run(
-      (lane) => lane.client.queryRaw(statement, { precision: 'ms', method: 'POST' }),
+      (connection) => connection.client.queryRaw(statement, { precision: 'ms', method: 'POST' }),
       signal,
     );
     return querySeries(isAnswer(response) ? response : okay(response));
   }
 
   async ping(signal?: AbortSignal): Promise<void> {
-    const hosts = await this.#run((lane) => lane.client.ping(this.#config.timeoutMs), signal);
+    const hosts = await this.#run((connection) => connection.client.ping(this.#config.timeoutMs), signal);
     if (Array.isArray(hosts) && hosts.every((host) => host.online)) return;
     throw new LatticeError('STORE_UNREACHABLE', 'The store did not answer a ping.');
   }
@@ -44,18 +44,18 @@ export class InfluxStore implements TimeSeriesStore {
   }
 
   async ensureDatabase(): Promise<void> {
-    const failure = await this.#run((lane) => lane.client.createDatabase(this.#config.database));
+    const failure = await this.#run((connection) => connection.client.createDatabase(this.#config.database));
     if (isAnswer(failure)) querySeries(failure);
   }
 
   async close(): Promise<void> {
     this.#closed.abort();
-    for (const lane of this.#idle.splice(0)) lane.destroy();
+    for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 
   async #send(lines: Lines, signal: AbortSignal | undefined, isRetry = false): Promise<string | undefined> {
     const text = lines.bytes.toString();
-    const answer = await this.#run((lane) => lane.write(text), signal);
+    const answer = await this.#run((connection) => connection.write(text), signal);
     const verdict = writeVerdict(isAnswer(answer) ? answer : { status: answer ?? 0, body: '', isFromInflux: false });
     if (verdict.type === 'stored') return undefined;
     if (verdict.type === 'refused') return verdict.reason;
@@ -65,23 +65,28 @@ export class InfluxStore implements TimeSeriesStore {
   }
 
   /** Runs one call of the client on a lane of its own. What the server refused comes back as its Answer. */
-  async #run<T>(call: (lane: Lane) => Promise<T>, signal?: AbortSignal): Promise<T | Answer> {
+  async #run<T>(call: (connection: InfluxConnection) => Promise<T>, signal?: AbortSignal): Promise<T | Answer> {
     const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
     if (signals.some((one) => one.aborted)) throw new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.');
-    const lane = this.#idle.pop() ?? new Lane(this.#config);
+    const connection = this.#idle.pop() ?? new InfluxConnection(this.#config);
     const { clock } = this.#deps;
     const { timeoutMs } = this.#config;
     try {
-      const result = await withDeadline(call(lane), { clock, timeoutMs, signals, cancel: () => lane.destroy() });
-      this.#idle.push(lane);
+      const result = await withDeadline(call(connection), {
+        clock,
+        timeoutMs,
+        signals,
+        cancel: () => connection.destroy(),
+      });
+      this.#idle.push(connection);
       return result;
     } catch (error) {
       const refusal = refusalOf(error);
       if (refusal === undefined) {
-        lane.destroy();
+        connection.destroy();
         throw unreachable(error);
       }
-      this.#idle.push(lane);
+      this.#idle.push(connection);
       return refusal;
     }
   }

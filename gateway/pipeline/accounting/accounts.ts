@@ -1,28 +1,28 @@
 import { type ReadingAccount, SHARD_COUNT, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
-import type { Ledger } from './dedup-index.ts';
+import type { DedupIndex } from './dedup-index.ts';
 import type { Tally } from './tally.ts';
-import { type LedgerTotals, lostIn, missingIn } from './totals.ts';
+import { type DedupTotals, lostIn, missingIn } from './totals.ts';
 
 const NOTHING = sumAccounts([]);
 
 /** Of numbered readings. */
-function accountOf(totals: LedgerTotals): ReadingAccount {
+function accountOf(totals: DedupTotals): ReadingAccount {
   const { sent, stored, rejected, buffered, dropped } = totals;
   return { ...NOTHING, sent, stored, rejected, buffered, dropped, missing: missingIn(totals), lost: lostIn(totals) };
 }
 
 /** The account of the numbered readings of each of these shards. */
-export function shardAccounts(ledger: Ledger, shards: Iterable<number>): ShardAccount[] {
+export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>): ShardAccount[] {
   return [...shards].map((shard) => ({
     shard,
-    devices: ledger.devicesIn(shard),
-    account: accountOf(ledger.shardTotals(shard)),
+    devices: dedupIndex.devicesIn(shard),
+    account: accountOf(dedupIndex.shardTotals(shard)),
   }));
 }
 
 /** What a gateway accounts for whichever shards it owns: readings without a number, and what it counts by itself. */
 export function ownAccount(
-  ledger: Ledger,
+  dedupIndex: DedupIndex,
   tally: Tally,
   counters: { received: number; refused: number },
 ): ReadingAccount {
@@ -32,16 +32,16 @@ export function ownAccount(
     ...{ sent: taken, unnumbered: taken, stored, rejected, buffered, dropped },
     lost: Math.max(0, taken - stored - rejected - buffered - dropped),
   };
-  const counted = { ...NOTHING, ...counters, duplicates: ledger.duplicates };
-  return sumAccounts([unnumbered, counted, accountOf(ledger.earlierTotals)]);
+  const counted = { ...NOTHING, ...counters, duplicates: dedupIndex.duplicates };
+  return sumAccounts([unnumbered, counted, accountOf(dedupIndex.earlierTotals)]);
 }
 
 /** Of a gateway that owns the same shards for ever: all that it has ever taken is its own. */
 export function wholeAccount(
-  ledger: Ledger,
+  dedupIndex: DedupIndex,
   tally: Tally,
   counters: { received: number; refused: number },
 ): ReadingAccount {
-  const all = shardAccounts(ledger, Array(SHARD_COUNT).keys());
-  return sumAccounts([ownAccount(ledger, tally, counters), ...all.map(({ account }) => account)]);
+  const all = shardAccounts(dedupIndex, Array(SHARD_COUNT).keys());
+  return sumAccounts([ownAccount(dedupIndex, tally, counters), ...all.map(({ account }) => account)]);
 }

@@ -64,7 +64,7 @@ export interface BootCount {
  * taken and is in none of the three is lost. Sets, and not counts, because two gateways may write the same reading: what
  * another gateway has stored is united with what this one has.
  */
-export class BootLedger {
+export class BootDedupIndex {
   #taken = new IntervalSet();
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
@@ -203,24 +203,24 @@ export class BootLedger {
   }
 
   /** Where the snapshot does not tell what was stored, all that was taken is, until it is found in the buffer. */
-  static restore(snapshot: BootSnapshot): BootLedger {
-    const ledger = new BootLedger();
+  static restore(snapshot: BootSnapshot): BootDedupIndex {
+    const dedupIndex = new BootDedupIndex();
     const isOld = snapshot.stored === undefined;
-    ledger.#taken = new IntervalSet(snapshot.taken);
-    ledger.#dropped = new IntervalSet(snapshot.dropped);
-    ledger.#stored = new IntervalSet(snapshot.stored ?? snapshot.taken);
-    ledger.#rejected = new IntervalSet(snapshot.rejected);
-    ledger.#buffered = new IntervalSet(snapshot.buffered);
-    ledger.#floor = snapshot.floor;
-    ledger.#below = {
+    dedupIndex.#taken = new IntervalSet(snapshot.taken);
+    dedupIndex.#dropped = new IntervalSet(snapshot.dropped);
+    dedupIndex.#stored = new IntervalSet(snapshot.stored ?? snapshot.taken);
+    dedupIndex.#rejected = new IntervalSet(snapshot.rejected);
+    dedupIndex.#buffered = new IntervalSet(snapshot.buffered);
+    dedupIndex.#floor = snapshot.floor;
+    dedupIndex.#below = {
       taken: snapshot.takenBelow,
       dropped: snapshot.droppedBelow,
       stored: isOld ? snapshot.takenBelow : snapshot.storedBelow,
       rejected: snapshot.rejectedBelow,
     };
-    ledger.#bufferedBelow = snapshot.bufferedBelow;
-    ledger.#skipped = snapshot.skipped;
-    return ledger;
+    dedupIndex.#bufferedBelow = snapshot.bufferedBelow;
+    dedupIndex.#skipped = snapshot.skipped;
+    return dedupIndex;
   }
 
   /** For a snapshot that did not tell what was stored: this was not. */

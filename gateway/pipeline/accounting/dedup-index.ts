@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
-import { BootLedger, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
-import { addTo, type LedgerTotals, missingIn, noTotals, totalsSchema } from './totals.ts';
+import { BootDedupIndex, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
+import { addTo, type DedupTotals, missingIn, noTotals, totalsSchema } from './totals.ts';
 
 /** A device that restarts all the time must not fill the ledger; only its newest lives can still send duplicates. */
 const BOOTS_PER_DEVICE_MAX = 16;
@@ -23,7 +23,7 @@ const DEVICES_MAX = 40_000;
  * A pure fold: the caller feeds it what the buffer's log holds, in the log's order, and what became of it, and saves it as a
  * snapshot together with the positions up to which it has been fed.
  */
-export class Ledger {
+export class DedupIndex {
   readonly #devices = new Map<string, DeviceEntry>();
   readonly #shards: ShardEntry[] = Array.from({ length: SHARD_COUNT }, () => ({
     devices: new Map(),
@@ -105,7 +105,7 @@ export class Ledger {
   }
 
   /** The account of one shard. */
-  shardTotals(shard: number): LedgerTotals {
+  shardTotals(shard: number): DedupTotals {
     const { devices, folded } = this.#shards[shard] as ShardEntry;
     const totals = { ...folded };
     for (const { boots } of devices.values()) for (const boot of boots.values()) addTo(totals, boot.count());
@@ -113,12 +113,12 @@ export class Ledger {
   }
 
   /** What cannot be told of single shards. */
-  get earlierTotals(): LedgerTotals {
+  get earlierTotals(): DedupTotals {
     return { ...this.#earlier };
   }
 
   /** All shards together. `missing`: numbers that were skipped, on their way or lost. */
-  totals(): LedgerTotals & { missing: number } {
+  totals(): DedupTotals & { missing: number } {
     const totals = this.earlierTotals;
     for (let shard = 0; shard < SHARD_COUNT; shard++) addTo(totals, this.shardTotals(shard));
     return { ...totals, missing: missingIn(totals) };
@@ -142,7 +142,7 @@ export class Ledger {
     }
   }
 
-  snapshot(): LedgerSnapshot {
+  snapshot(): DedupSnapshot {
     return {
       duplicates: this.#duplicates,
       folded: { ...this.#earlier },
@@ -155,36 +155,36 @@ export class Ledger {
     };
   }
 
-  static restore(snapshot: z.input<typeof ledgerSnapshotSchema>): Ledger {
-    const { duplicates, folded, shards, devices } = ledgerSnapshotSchema.parse(snapshot);
-    const ledger = new Ledger();
-    ledger.#duplicates = duplicates;
-    ledger.#earlier = folded;
-    for (const { shard, folded: of } of shards) (ledger.#shards[shard] as ShardEntry).folded = of;
+  static restore(snapshot: z.input<typeof dedupSnapshotSchema>): DedupIndex {
+    const { duplicates, folded, shards, devices } = dedupSnapshotSchema.parse(snapshot);
+    const dedupIndex = new DedupIndex();
+    dedupIndex.#duplicates = duplicates;
+    dedupIndex.#earlier = folded;
+    for (const { shard, folded: of } of shards) (dedupIndex.#shards[shard] as ShardEntry).folded = of;
     for (const { key, boots, closed } of devices) {
-      const entry = ledger.#addDevice(key);
-      for (const boot of boots) entry.boots.set(boot.boot, BootLedger.restore(boot));
+      const entry = dedupIndex.#addDevice(key);
+      for (const boot of boots) entry.boots.set(boot.boot, BootDedupIndex.restore(boot));
       for (const boot of closed) entry.closed.add(boot);
     }
-    return ledger;
+    return dedupIndex;
   }
 
   /** Sets right what a version that counted only said, and single numbers do not show. */
-  addEarlier(totals: LedgerTotals): void {
+  addEarlier(totals: DedupTotals): void {
     addTo(this.#earlier, totals);
   }
 
-  #find(key: Omit<ReadingKey, 'seq'>): BootLedger | undefined {
+  #find(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
     return this.#devices.get(deviceKey(key.site, key.device))?.boots.get(key.boot);
   }
 
   /** The life of a device, made when it is new; undefined when it is one whose numbers were given up. */
-  #boot(key: Omit<ReadingKey, 'seq'>): BootLedger | undefined {
+  #boot(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
     const name = deviceKey(key.site, key.device);
     const device = this.#devices.get(name) ?? this.#addDevice(name);
     const known = device.boots.get(key.boot);
     if (known !== undefined || device.closed.has(key.boot)) return known;
-    const boot = new BootLedger();
+    const boot = new BootDedupIndex();
     device.boots.set(key.boot, boot);
     if (device.boots.size > BOOTS_PER_DEVICE_MAX) this.#closeOldest(device);
     return boot;
@@ -201,7 +201,7 @@ export class Ledger {
 
   /** Maps and sets keep the order of insertion, so the first is the oldest. */
   #closeOldest({ boots, closed, shard }: DeviceEntry): void {
-    const [name, boot] = boots.entries().next().value as [string, BootLedger];
+    const [name, boot] = boots.entries().next().value as [string, BootDedupIndex];
     boots.delete(name);
     this.#fold(shard, boot);
     closed.add(name);
@@ -216,7 +216,7 @@ export class Ledger {
   }
 
   /** What is still in the buffer of a life that is given up nobody will hear of when it is stored: it counts as stored. */
-  #fold(shard: number, boot: BootLedger): void {
+  #fold(shard: number, boot: BootDedupIndex): void {
     const { buffered, stored, ...count } = boot.count();
     addTo((this.#shards[shard] as ShardEntry).folded, { ...count, stored: stored + buffered, buffered: 0 });
   }
@@ -230,7 +230,7 @@ export interface ReadingKey {
 }
 
 interface DeviceEntry {
-  boots: Map<string, BootLedger>;
+  boots: Map<string, BootDedupIndex>;
   closed: Set<string>;
   shard: number;
 }
@@ -238,11 +238,11 @@ interface DeviceEntry {
 interface ShardEntry {
   devices: Map<string, DeviceEntry>;
   /** Lives whose numbers were given up at a bound, as totals. */
-  folded: LedgerTotals;
+  folded: DedupTotals;
   version: number;
 }
 
-export const ledgerSnapshotSchema = z.object({
+export const dedupSnapshotSchema = z.object({
   duplicates: z.int(),
   folded: totalsSchema,
   shards: z.array(z.object({ shard: z.int().min(0).max(63), folded: totalsSchema })).default([]),
@@ -250,7 +250,7 @@ export const ledgerSnapshotSchema = z.object({
     z.object({ key: z.string(), closed: z.array(z.string()).default([]), boots: z.array(bootSnapshotSchema) }),
   ),
 });
-export type LedgerSnapshot = z.output<typeof ledgerSnapshotSchema>;
+export type DedupSnapshot = z.output<typeof dedupSnapshotSchema>;
 
 export const deviceFatesSchema = z.object({
   /** site/device */

@@ -17,11 +17,11 @@ export const totalsSchema = z.object({
   /** In the buffer of this gateway, and stored by nobody yet. */
   buffered: count,
 });
-export type LedgerTotals = z.infer<typeof totalsSchema>;
+export type DedupTotals = z.infer<typeof totalsSchema>;
 
-export const noTotals = (): LedgerTotals => ({ sent: 0, taken: 0, dropped: 0, stored: 0, rejected: 0, buffered: 0 });
+export const noTotals = (): DedupTotals => ({ sent: 0, taken: 0, dropped: 0, stored: 0, rejected: 0, buffered: 0 });
 
-export function addTo(totals: LedgerTotals, more: LedgerTotals | BootCount): void {
+export function addTo(totals: DedupTotals, more: DedupTotals | BootCount): void {
   totals.sent += more.sent;
   totals.taken += more.taken;
   totals.dropped += more.dropped;
@@ -31,8 +31,8 @@ export function addTo(totals: LedgerTotals, more: LedgerTotals | BootCount): voi
 }
 
 /** Numbers that were skipped: on their way, or lost. */
-export const missingIn = ({ sent, taken, dropped }: LedgerTotals): number => sent - taken - dropped;
+export const missingIn = ({ sent, taken, dropped }: DedupTotals): number => sent - taken - dropped;
 
 /** Taken, and neither settled nor in the buffer: what damage has cost. */
-export const lostIn = ({ taken, stored, rejected, buffered }: LedgerTotals): number =>
+export const lostIn = ({ taken, stored, rejected, buffered }: DedupTotals): number =>
   Math.max(0, taken - stored - rejected - buffered);

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { writeFileAtomic } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
-import { ledgerSnapshotSchema } from '../accounting/index.ts';
+import { dedupSnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
 
 export const PROGRESS_VERSIONS = [1, 2, 3];
@@ -23,7 +23,7 @@ const progressSchema = z.object({
   version: z.literal(3),
   ...positions,
   replication: replicationProgressSchema,
-  ledger: ledgerSnapshotSchema,
+  ledger: dedupSnapshotSchema,
   /** What this gateway itself has written to the store. */
   written: z.object({ stored: count, rejected: count }),
   unnumbered: z.object({ taken: count, stored: count, rejected: count, buffered: count, dropped: count.default(0) }),
@@ -47,7 +47,7 @@ const firstProgressSchema = z.object({
   stored: count,
   rejected: count,
   buffered: count,
-  ledger: ledgerSnapshotSchema.extend({ unsequenced: count }),
+  ledger: dedupSnapshotSchema.extend({ unsequenced: count }),
 });
 export type FirstProgress = z.output<typeof firstProgressSchema>;
 

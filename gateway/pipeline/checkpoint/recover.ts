@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { TouchedMinutes } from '../../jobs/rollups/index.ts';
-import { Ledger, Tally } from '../accounting/index.ts';
+import { DedupIndex, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, isCounted } from '../buffer/index.ts';
 import { keyOf, noteRecord } from '../ingest/index.ts';
 import { Coverage, cutProgress, progressBelow, type ReplicationProgress } from '../replication/index.ts';
@@ -11,7 +11,7 @@ import { type FirstProgress, type GatewayProgress, loadProgress } from './file.t
 const READ_BYTES = 1024 * 1024;
 
 export interface Recovered {
-  ledger: Ledger;
+  dedupIndex: DedupIndex;
   tally: Tally;
   /** Every record of the log below this position is in the ledger. */
   takenPosition: number;
@@ -62,37 +62,40 @@ function startOf(progress: GatewayProgress | FirstProgress | undefined): Start {
     const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
     const replication = progressBelow(0);
     const touched = new TouchedMinutes();
-    return { ledger: new Ledger(), tally, takenPosition: 0, replication, touched, recount: undefined, finish };
+    return { dedupIndex: new DedupIndex(), tally, takenPosition: 0, replication, touched, recount: undefined, finish };
   }
   const { takenPosition } = progress;
-  const ledger = Ledger.restore(progress.ledger);
+  const dedupIndex = DedupIndex.restore(progress.ledger);
   if (progress.version === 1) {
     const replication = progressBelow(progress.replicatedPosition);
-    return { ...firstStart(progress, ledger), takenPosition, replication, touched: new TouchedMinutes() };
+    return { ...firstStart(progress, dedupIndex), takenPosition, replication, touched: new TouchedMinutes() };
   }
   const { replication } = progress;
   const touched = new TouchedMinutes(progress.touched);
-  return { ledger, tally: new Tally(progress), takenPosition, replication, touched, recount: undefined, finish };
+  return { dedupIndex, tally: new Tally(progress), takenPosition, replication, touched, recount: undefined, finish };
 }
 
 /** What the first version counted only is taken for stored, but what is found in the buffer; its other counts are kept beside. */
-function firstStart(progress: FirstProgress, ledger: Ledger): Pick<Start, 'ledger' | 'tally' | 'recount' | 'finish'> {
+function firstStart(
+  progress: FirstProgress,
+  dedupIndex: DedupIndex,
+): Pick<Start, 'dedupIndex' | 'tally' | 'recount' | 'finish'> {
   const { stored, rejected, buffered } = progress;
   const { unsequenced: taken } = progress.ledger;
   const unnumbered = { taken, stored: taken, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored, rejected }, unnumbered });
-  const { taken: earlier } = ledger.earlierTotals;
-  const lost = Math.max(0, ledger.totals().taken + taken - stored - rejected - buffered);
+  const { taken: earlier } = dedupIndex.earlierTotals;
+  const lost = Math.max(0, dedupIndex.totals().taken + taken - stored - rejected - buffered);
   const more = { stored: earlier - rejected - lost, rejected };
-  const finish = (): void => ledger.addEarlier({ sent: 0, taken: 0, dropped: 0, buffered: 0, ...more });
-  return { ledger, tally, recount: 'stored', finish };
+  const finish = (): void => dedupIndex.addEarlier({ sent: 0, taken: 0, dropped: 0, buffered: 0, ...more });
+  return { dedupIndex, tally, recount: 'stored', finish };
 }
 
 async function replay(buffer: DurableLog, start: Start): Promise<Recovered> {
-  const { ledger, tally, takenPosition, replication, touched, recount } = start;
+  const { dedupIndex, tally, takenPosition, replication, touched, recount } = start;
   const settled = new Coverage(replication.settled);
   if (recount !== undefined) {
-    ledger.noteDrained();
+    dedupIndex.noteDrained();
     tally.noteDrained();
   }
   let position = recount === undefined ? takenPosition : Math.min(takenPosition, settled.floor);
@@ -107,15 +110,15 @@ async function replay(buffer: DurableLog, start: Start): Promise<Recovered> {
     position = (records.at(-1)?.position ?? end - 1) + 1;
   }
   start.finish();
-  return { ledger, tally, takenPosition: buffer.durablePosition, replication, touched };
+  return { dedupIndex, tally, takenPosition: buffer.durablePosition, replication, touched };
 }
 
-function countAgain({ ledger, tally, recount }: Start, record: BufferRecord): void {
+function countAgain({ dedupIndex, tally, recount }: Start, record: BufferRecord): void {
   if (!isCounted(record)) return;
   const key = keyOf(record.reading);
   const unsettle = recount === 'stored';
   if (key !== undefined) {
-    ledger.noteBuffered(key, { unsettle });
+    dedupIndex.noteBuffered(key, { unsettle });
     return;
   }
   tally.unnumbered.buffered++;

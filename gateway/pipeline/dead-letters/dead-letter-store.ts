@@ -7,7 +7,7 @@ import { IntervalSet } from '../accounting/index.ts';
 import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
 
 /** A record that a store refused for good, until somebody has it written again or lets it go. */
-export interface KeptLetter {
+export interface StoredDeadLetter {
   /** Greater with each letter of this gateway. */
   id: number;
   atMs: number;
@@ -26,7 +26,7 @@ const BYTES_MAX = 64 * 1024 * 1024;
 const SEGMENT_BYTES = 1024 * 1024;
 const READ_BYTES = 256 * 1024;
 
-export interface KeptLettersOptions {
+export interface DeadLetterStoreOptions {
   directory: string;
   clock: Clock;
   /** At the bound the oldest go. Default 64 MiB. */
@@ -34,7 +34,7 @@ export interface KeptLettersOptions {
 }
 
 /** What stores refused, on disk: it can be read, written again when the cause is gone, or let go. */
-export class KeptLetters {
+export class DeadLetterStore {
   readonly #log: DurableLog;
   readonly #gone: IntervalSet;
   #letters: number;
@@ -45,7 +45,7 @@ export class KeptLetters {
     this.#letters = letters;
   }
 
-  static async open({ directory, clock, bytesMax = BYTES_MAX }: KeptLettersOptions): Promise<KeptLetters> {
+  static async open({ directory, clock, bytesMax = BYTES_MAX }: DeadLetterStoreOptions): Promise<DeadLetterStore> {
     const bounds = { bytesMax, segmentBytes: Math.min(SEGMENT_BYTES, bytesMax / 4), atBound: 'drop-oldest' as const };
     const log = await openLog({ directory, ...bounds }, { clock });
     const gone = new IntervalSet();
@@ -59,7 +59,7 @@ export class KeptLetters {
         gone.addRange(from, to);
       }
     }
-    return new KeptLetters(log, gone, Math.max(0, letters));
+    return new DeadLetterStore(log, gone, Math.max(0, letters));
   }
 
   /** How many there are, about: those that went at the bound are counted until the next start. */
@@ -68,7 +68,7 @@ export class KeptLetters {
   }
 
   /** Resolves when they are on the disk. */
-  async add(letters: readonly Omit<KeptLetter, 'id'>[]): Promise<void> {
+  async add(letters: readonly Omit<StoredDeadLetter, 'id'>[]): Promise<void> {
     await Promise.all(
       letters.map(({ atMs, store, reason, record }) => {
         const entry = { a: atMs, s: store, w: reason, r: recordText(record) };
@@ -79,8 +79,8 @@ export class KeptLetters {
   }
 
   /** The oldest from an id on. */
-  async list(fromId: number, most: number): Promise<KeptLetter[]> {
-    const letters: KeptLetter[] = [];
+  async list(fromId: number, most: number): Promise<StoredDeadLetter[]> {
+    const letters: StoredDeadLetter[] = [];
     if (most <= 0) return letters;
     for await (const { id, entry } of entriesOf(this.#log, Math.max(fromId, this.#log.firstPosition))) {
       if (entry === undefined || 'gone' in entry || this.#gone.has(id)) continue;

@@ -1,3 +1,3 @@
-export { type KeptLetter, KeptLetters, unknownLetterFormat } from './dead-letter-store.ts';
+export { DeadLetterStore, type StoredDeadLetter, unknownLetterFormat } from './dead-letter-store.ts';
 export { DeadLetters } from './dead-letters.ts';
 export { type Choice, discard, type ReplayResult, replay } from './replay.ts';

@@ -1,9 +1,9 @@
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type Readable, recordPoint } from '../buffer/index.ts';
-import type { KeptLetter, KeptLetters } from './dead-letter-store.ts';
+import type { DeadLetterStore, StoredDeadLetter } from './dead-letter-store.ts';
 
 export interface ReplayOptions {
-  letters: Pick<KeptLetters, 'list' | 'letGo'>;
+  letters: Pick<DeadLetterStore, 'list' | 'letGo'>;
   stores: readonly TimeSeriesStore[];
   /** Told of each record that a store has taken after all. */
   onStored: (record: Readable) => void;
@@ -45,7 +45,7 @@ export async function replay({ letters, stores, onStored }: ReplayOptions, choic
 }
 
 /** Lets letters go without writing them; says how many. */
-export async function discard(letters: Pick<KeptLetters, 'list' | 'letGo'>, choice: Choice): Promise<number> {
+export async function discard(letters: Pick<DeadLetterStore, 'list' | 'letGo'>, choice: Choice): Promise<number> {
   let count = 0;
   for await (const page of pagesOf(letters, choice)) {
     await letters.letGo(page.map(({ id }) => id));
@@ -54,7 +54,7 @@ export async function discard(letters: Pick<KeptLetters, 'list' | 'letGo'>, choi
   return count;
 }
 
-async function* pagesOf(letters: Pick<KeptLetters, 'list'>, choice: Choice): AsyncGenerator<KeptLetter[]> {
+async function* pagesOf(letters: Pick<DeadLetterStore, 'list'>, choice: Choice): AsyncGenerator<StoredDeadLetter[]> {
   const wanted = choice === 'all' ? undefined : new Set(choice);
   let from = wanted === undefined ? 0 : Math.min(...wanted);
   for (;;) {

@@ -19,7 +19,7 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
-import type { Ledger, ReadingKey, Tally } from '../accounting/index.ts';
+import type { DedupIndex, ReadingKey, Tally } from '../accounting/index.ts';
 import { type BufferRecord, encodeRecord, isCounted, type Readable, type RecentRecords } from '../buffer/index.ts';
 import { type AppendEvents, Appending } from './appending.ts';
 import { InFlight } from './in-flight.ts';
@@ -37,7 +37,7 @@ export interface IntakeOptions {
   recent?: Pick<RecentRecords, 'note'>;
   /** Throws when the buffer may not take more; then the message has to come again. */
   assertRoom?: () => void;
-  ledger: Ledger;
+  dedupIndex: DedupIndex;
   tally: Tally;
   /** Told what devices say; may throw READING_SCHEMA. */
   registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
@@ -117,7 +117,7 @@ export class Intake {
     if (source === undefined || identity === undefined) return;
     const { site, device } = source;
     const { boot, seq } = identity;
-    if (this.#options.ledger.has({ site, device, boot, seq })) return;
+    if (this.#options.dedupIndex.has({ site, device, boot, seq })) return;
     const gap = { boot, fromSeq: seq, toSeq: seq, cause: error.code };
     await this.#append({ type: 'gap', site, device, atMs: Math.round(this.#options.clock.wallMs()), gap });
   }
@@ -242,13 +242,13 @@ export class Intake {
   #takeOnce(key: ReadingKey, record: Readable, keptMs: number | undefined): Promise<void> {
     const underWay = this.#inFlight.find(key);
     if (underWay !== undefined) return underWay.then(() => this.#noteDuplicate(key.site));
-    if (!this.#options.ledger.has(key)) return this.#append(record, keptMs, key);
+    if (!this.#options.dedupIndex.has(key)) return this.#append(record, keptMs, key);
     this.#noteDuplicate(key.site);
     return NOTHING_TO_WAIT_FOR;
   }
 
   #noteDuplicate(site: string): void {
-    this.#options.ledger.countDuplicate();
+    this.#options.dedupIndex.countDuplicate();
     this.#options.onDuplicate?.(site);
   }
 
@@ -294,14 +294,17 @@ export class Intake {
 }
 
 /** Feeds one record of the log to the account; also when the log is read again at a start. */
-export function noteRecord({ ledger, tally }: { ledger: Ledger; tally: Tally }, record: BufferRecord): void {
+export function noteRecord(
+  { dedupIndex, tally }: { dedupIndex: DedupIndex; tally: Tally },
+  record: BufferRecord,
+): void {
   if (record.type === 'gap') {
     const { site, device, gap } = record;
-    ledger.declareDropped({ site, device, boot: gap.boot }, gap.fromSeq, gap.toSeq);
+    dedupIndex.declareDropped({ site, device, boot: gap.boot }, gap.fromSeq, gap.toSeq);
   } else if (isCounted(record)) {
     const key = keyOf(record.reading);
     if (key === undefined) tally.takeUnnumbered();
-    else ledger.take(key);
+    else dedupIndex.take(key);
   }
 }
 

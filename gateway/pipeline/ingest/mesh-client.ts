@@ -15,7 +15,7 @@ const UNACKNOWLEDGED_MAX = 1_000;
 const KEEPALIVE_S = 15;
 const CONNECT_TIMEOUT_MS = 10_000;
 /** Its unread messages wait at the broker that was lost, and one that is started again is back sooner than this. */
-const PATIENCE_MS = 5_000;
+const FAILOVER_DELAY_MS = 5_000;
 /** How long the acknowledgements of own messages are awaited before it leaves its broker. */
 const LEAVE_TIMEOUT_MS = 2_000;
 /** How long `stop` waits for a clean disconnect. */
@@ -77,7 +77,12 @@ export class MeshClient {
         options.onSubscribed?.(shards);
       },
     });
-    this.#roaming = new Roaming({ ...options, ownBroker: 0, patienceMs: PATIENCE_MS, onLeave: () => this.#leave() });
+    this.#roaming = new Roaming({
+      ...options,
+      ownBroker: 0,
+      failoverDelayMs: FAILOVER_DELAY_MS,
+      onLeave: () => this.#leave(),
+    });
   }
 
   /** Whether readings come in: connected, and subscribed. */

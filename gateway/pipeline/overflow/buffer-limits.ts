@@ -1,11 +1,11 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog, LogRecord } from '../../../core/wal/index.ts';
-import type { Ledger, Tally } from '../accounting/index.ts';
+import type { DedupIndex, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, encodeRecord } from '../buffer/index.ts';
 import type { Intake } from '../ingest/index.ts';
 import type { Replicator } from '../replication/index.ts';
-import { GivenUp, type GivenUpReading } from './dropped-readings.ts';
+import { type DroppedReading, DroppedReadings } from './dropped-readings.ts';
 import { Thinning } from './thinning.ts';
 
 /*
@@ -31,7 +31,7 @@ export interface Bounds {
   ageMsMax: number;
 }
 
-export interface BufferBoundsOptions {
+export interface BufferLimitsOptions {
   gateway: string;
   bounds: Bounds;
   log: DurableLog;
@@ -39,7 +39,7 @@ export interface BufferBoundsOptions {
   clock: Clock;
   /** Whether that wall time is known: until then nothing is too old. Left out: always. */
   knowsTime?: (() => boolean) | undefined;
-  ledger: Pick<Ledger, 'giveUp'>;
+  dedupIndex: Pick<DedupIndex, 'giveUp'>;
   tally: Pick<Tally, 'giveUpUnnumbered'>;
   intake: Pick<Intake, 'noteKnown'>;
   replicator: Pick<Replicator, 'position' | 'isSettled' | 'giveUpBelow' | 'giveUpBeyondBound'>;
@@ -62,15 +62,15 @@ const TURN_READINGS = 2_000;
 const AGE_LOOK_MS = 60_000;
 
 /** Keeps the buffer within its bounds of bytes, free disk and age. */
-export class BufferBounds {
-  readonly #options: BufferBoundsOptions;
+export class BufferLimits {
+  readonly #options: BufferLimitsOptions;
   readonly #thinning: Thinning;
   /** Readings given up since the start. */
   givenUp = 0;
   #free = { bytes: Number.POSITIVE_INFINITY, logBytes: 0 };
   #ageLookMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: BufferBoundsOptions) {
+  constructor(options: BufferLimitsOptions) {
     this.#options = options;
     this.#thinning = new Thinning(options.bounds.keepEvery);
   }
@@ -144,7 +144,7 @@ export class BufferBounds {
   async #giveUp(end: number, why: 'bytes' | 'disk' | 'age', isOld?: (record: BufferRecord) => boolean): Promise<void> {
     const { log, replicator, gateway, onGivenUp } = this.#options;
     const isThinned = this.#options.bounds.atBound === 'thin' && why !== 'age';
-    const givenUp = new GivenUp(gateway);
+    const givenUp = new DroppedReadings(gateway);
     let position = Math.max(log.firstPosition, replicator.position);
     let to = end;
     while (position < to) {
@@ -179,8 +179,8 @@ export class BufferBounds {
   }
 
   /** Some thousands in a turn: the account and what counts as settled may be saved between two, and agree. */
-  async #release(readings: readonly GivenUpReading[], end: number): Promise<number> {
-    const { ledger, tally, replicator, clock } = this.#options;
+  async #release(readings: readonly DroppedReading[], end: number): Promise<number> {
+    const { dedupIndex, tally, replicator, clock } = this.#options;
     let count = 0;
     for (let from = 0; from < readings.length; from += TURN_READINGS) {
       const turn = readings.slice(from, from + TURN_READINGS);
@@ -188,7 +188,7 @@ export class BufferBounds {
         // Stored in the meantime.
         if (replicator.isSettled(position)) continue;
         if (life === undefined) tally.giveUpUnnumbered();
-        else if (!ledger.giveUp({ site: life.site, device: life.device, boot: life.boot, seq })) continue;
+        else if (!dedupIndex.giveUp({ site: life.site, device: life.device, boot: life.boot, seq })) continue;
         count++;
       }
       replicator.giveUpBelow((turn.at(-1)?.position ?? 0) + 1);

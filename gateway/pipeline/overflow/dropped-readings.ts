@@ -6,7 +6,7 @@ const CAUSE = 'BUFFER_BOUND';
 /** Who did not get them, in the gaps of what has no number. */
 const TO = 'store';
 
-export interface GivenUpReading {
+export interface DroppedReading {
   position: number;
   /** Undefined for a reading without a number. */
   life: Life | undefined;
@@ -32,8 +32,8 @@ interface LifeGap extends Life {
  * Gathers what is given up into as few gap records as there are lives of devices, so that they take far less room than what they stand for.
  * Gaps that had to go themselves are united with them: none is forgotten, and they do not pile up.
  */
-export class GivenUp {
-  readonly readings: GivenUpReading[] = [];
+export class DroppedReadings {
+  readonly readings: DroppedReading[] = [];
   /** Records that are neither readings of the account nor gaps: the mesh's own health, and probes. */
   others = 0;
   readonly #gateway: string;

@@ -1,1 +1,1 @@
-export { BufferBounds, type BufferBoundsOptions } from './buffer-limits.ts';
+export { BufferLimits, type BufferLimitsOptions } from './buffer-limits.ts';

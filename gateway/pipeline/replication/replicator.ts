@@ -4,12 +4,12 @@ import { Coverage } from './coverage.ts';
 import type { RecentLatency } from './latency.ts';
 import { everyStore, type Owners } from './owners.ts';
 import { type ReplicationProgress, startOf } from './progress.ts';
-import { type Copied, type LaneOptions, type RejectedRecord, Target, type TargetEvents } from './target.ts';
+import { type Copied, type QueueOptions, type RejectedRecord, Target, type TargetEvents } from './target.ts';
 
 /** How many of the stores have to have a reading for it to count as stored. */
 export type Consistency = 'one' | 'majority' | 'all';
 
-export interface ReplicatorOptions extends LaneOptions {
+export interface ReplicatorOptions extends QueueOptions {
   /** The first is the one that is asked. */
   stores: readonly TimeSeriesStore[];
   /** Of those that are to have a record. */

@@ -16,7 +16,7 @@ import { Coverage, type CoverageSnapshot, type Span } from './coverage.ts';
 import { Pacer } from './pacer.ts';
 
 /** What holds for each store that the buffer is copied to. */
-export interface LaneOptions {
+export interface QueueOptions {
   log: DurableLog;
   /** What need not be read from it. */
   recent?: RecentRecords | undefined;
@@ -75,7 +75,7 @@ export class Target {
   readonly coverage: Coverage;
   readonly store: TimeSeriesStore;
   readonly counters = { batches: 0, rejected: 0, missed: 0 };
-  readonly #options: LaneOptions;
+  readonly #options: QueueOptions;
   readonly #events: TargetEvents;
   readonly #wants: (record: BufferRecord) => boolean;
   readonly #circuit: Circuit;
@@ -96,7 +96,7 @@ export class Target {
   constructor(
     store: TimeSeriesStore,
     start: CoverageSnapshot,
-    options: LaneOptions,
+    options: QueueOptions,
     events: TargetEvents,
     wants: (record: BufferRecord) => boolean,
   ) {

@@ -2,7 +2,7 @@ export { nextMap } from './core/index.ts';
 export { reportKey, SHARDS_KEY, weightKey } from './keys.ts';
 export { LoadMeter } from './load.ts';
 export { loadMap } from './map-file.ts';
-export { MapKeeper } from './map-reconciler.ts';
+export { MapReconciler } from './map-reconciler.ts';
 export { ShardService } from './shard-service.ts';
 export { currentMap } from './shared-state.ts';
 export { StandByLog, TakenOver, unknownMirroredFormat } from './standby/index.ts';

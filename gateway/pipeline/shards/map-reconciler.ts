@@ -3,21 +3,21 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { encodeShardMap, type FencingToken, type ShardMap } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
-import { type LedgerAuthor, ledgeredTransaction } from '../../cluster/audit-log/index.ts';
+import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, claimFence, isHolder, retrying } from '../../cluster/coordination/index.ts';
 import { type Balance, lookAtLoads, movedShards, NEW_BALANCE, nextMap } from './core/index.ts';
 import { kindOfKey, SHARDS_KEY } from './keys.ts';
 import { readShards, type SharedShards } from './shared-state.ts';
 import type { Suspicions } from './suspicions.ts';
 
-export interface MapKeeperOptions {
+export interface MapReconcilerOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
   /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   /** What the tokens are of; as for the jobs. */
   scope: string;
   /** In whose name the gateway changes the map; it has to be an author of the ledger. */
-  author: LedgerAuthor;
+  author: AuditAuthor;
   suspicions: Suspicions;
   clock: Clock;
   random: Random;
@@ -38,8 +38,8 @@ const SET_MAP = 'fleet.shards.map';
  * While this gateway leads its site, it sees to it that the map of shards fits the members, who of them is dead, what they
  * report and what operators have set. It writes under the fence of its leadership, so of two that think they lead one writes.
  */
-export class MapKeeper {
-  readonly #options: MapKeeperOptions;
+export class MapReconciler {
+  readonly #options: MapReconcilerOptions;
   readonly #stops: (() => void)[] = [];
   #members: readonly string[] = [];
   #balances: Map<string, Balance> = new Map();
@@ -53,7 +53,7 @@ export class MapKeeper {
   #isWorking = false;
   #working: Promise<void> = Promise.resolve();
 
-  constructor(options: MapKeeperOptions) {
+  constructor(options: MapReconcilerOptions) {
     this.#options = options;
   }
 
@@ -174,7 +174,7 @@ export class MapKeeper {
       if (next === undefined) return;
       const { epoch, term, members, weights } = next;
       const told = { epoch, term, members, weights, moved: movedShards(shared.map, next), dead: this.#deadMembers() };
-      const { succeeded } = await ledgeredTransaction(
+      const { succeeded } = await auditedTransaction(
         { group, clock, author },
         { act: SET_MAP, details: told },
         {

@@ -10,7 +10,7 @@ import {
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
-import { type Ledger, ownAccount, shardAccounts, type Tally } from '../accounting/index.ts';
+import { type DedupIndex, ownAccount, shardAccounts, type Tally } from '../accounting/index.ts';
 import type { LoadReport } from './core/index.ts';
 import { weightKey } from './keys.ts';
 import { saveMap } from './map-file.ts';
@@ -21,7 +21,7 @@ import { coverageOf, type MirroredMessage, type StandByLog } from './standby/ind
 import { decodeWatermark, SettledTime, WatermarkPublisher, type Watermarks } from './watermarks/index.ts';
 
 const PUBLISH_MS = 500;
-const TIDY_MS = 1_000;
+const TRIM_INTERVAL_MS = 1_000;
 const RETRY_MS = 500;
 const LATE_MS = 10_000;
 
@@ -38,7 +38,7 @@ export interface ShardServiceOptions {
   meshClock: Pick<Clock, 'wallMs'>;
   random: Random;
   log: Logger;
-  ledger: Ledger;
+  dedupIndex: DedupIndex;
   tally: Tally;
   standBy: StandByLog;
   watermarks: (recipients: (shard: number) => readonly string[]) => Watermarks;
@@ -86,13 +86,13 @@ export class ShardService {
   readonly #counters = { shards: 0, readings: 0, lastMs: 0, healed: 0, watermarksRefused: 0 };
 
   constructor(options: ShardServiceOptions) {
-    const { gateway, members, savedMap, ledger } = options;
+    const { gateway, members, savedMap, dedupIndex } = options;
     this.#options = options;
     this.#roles = new Roles(gateway, members, savedMap);
     this.#told = savedMap;
     this.#watermarks = options.watermarks((shard) => this.#roles.othersOf(shard));
     const isWanted = (shard: number): boolean => this.#roles.othersOf(shard).length > 0;
-    this.#publisher = new WatermarkPublisher({ ledger, watermarks: this.#watermarks, isWanted });
+    this.#publisher = new WatermarkPublisher({ dedupIndex, watermarks: this.#watermarks, isWanted });
     this.#reporter = new Reporter(options);
   }
 
@@ -106,7 +106,7 @@ export class ShardService {
     this.#reporter.start();
     this.#timers.push(
       repeat(clock, PUBLISH_MS, () => this.#publish()),
-      repeat(clock, TIDY_MS, () => this.#tidy()),
+      repeat(clock, TRIM_INTERVAL_MS, () => this.#trim()),
     );
     // What was kept of shards that became this gateway's own before it was stopped.
     this.#takeOver(new Set(this.#roles.with('owner')), new Set());
@@ -185,12 +185,12 @@ export class ShardService {
   }
 
   status(): ShardsStatus {
-    const { ledger, tally, standBy, counters } = this.#options;
+    const { dedupIndex, tally, standBy, counters } = this.#options;
     const { watermarksRefused, ...takeovers } = this.#counters;
     return {
       epoch: this.#roles.epoch,
-      owned: shardAccounts(ledger, this.#roles.with('owner')),
-      own: ownAccount(ledger, tally, counters()),
+      owned: shardAccounts(dedupIndex, this.#roles.with('owner')),
+      own: ownAccount(dedupIndex, tally, counters()),
       standsBy: this.#roles.with('standBy'),
       next: this.#roles.with().filter((shard) => this.#roles.isNext(shard)),
       withoutStandBy: this.#roles.entries.filter(({ standBy: name }) => name === undefined).length,
@@ -303,14 +303,14 @@ export class ShardService {
   }
 
   #coverage(message: MirroredMessage): ReturnType<typeof coverageOf> {
-    const { meshClock, ledger } = this.#options;
+    const { meshClock, dedupIndex } = this.#options;
     const settledMs = (shard: number): number | undefined => this.#settledMs.get(shard)?.atMs;
-    return coverageOf(message, meshClock.wallMs(), { ledger, settledMs });
+    return coverageOf(message, meshClock.wallMs(), { dedupIndex, settledMs });
   }
 
-  async #tidy(): Promise<void> {
+  async #trim(): Promise<void> {
     try {
-      await this.#options.standBy.tidy((message) => this.#needsKeeping(message));
+      await this.#options.standBy.trim((message) => this.#needsKeeping(message));
     } catch (error) {
       this.#options.log.error({ code: codeOf(error), reason: messageOf(error) }, 'what is kept could not be tidied');
     }
@@ -341,7 +341,7 @@ export class ShardService {
       this.#counters.watermarksRefused++;
       return;
     }
-    this.#options.ledger.merge(shard, watermark.devices);
+    this.#options.dedupIndex.merge(shard, watermark.devices);
     if (this.#roles.entries[shard]?.owner !== gateway) return;
     this.#settledMs.set(shard, { owner: gateway, atMs: watermark.settledMs });
   }

@@ -120,7 +120,7 @@ class LineApplier implements LineSink {
     if (key.hasTime) {
       return this.#drop(`invalid tag key: input tag "time" on measurement "${key.measurement}" is invalid`);
     }
-    tidy(line);
+    normalize(line);
     if (line.names.length === 0) return this.#drop(invalidTimeField(key.measurement));
     const { policy, catalogue, admission } = this.#context;
     const measurement = policy.measurements.get(key.measurement);
@@ -179,7 +179,7 @@ class LineApplier implements LineSink {
 }
 
 /** A field called time is left out, and of a field that is given twice the last one counts. */
-function tidy(line: ParsedLine): void {
+function normalize(line: ParsedLine): void {
   for (let at = line.names.length - 1; at >= 0; at--) {
     const name = line.names[at] as string;
     if (name !== 'time' && line.names.indexOf(name, at + 1) < 0) continue;

@@ -12,7 +12,7 @@ export interface Destination {
   store: Pick<Engine, 'write'>;
 }
 
-export interface LaneServices {
+export interface FastPathServices {
   clock: Clock;
   /** Undefined when the HTTP server has to answer. */
   authorize(head: PlainHead): Promise<Destination | undefined>;
@@ -50,9 +50,9 @@ const IDLE_MS = 72_000;
 const NOTHING = Buffer.alloc(0);
 
 /** One connection: a request at a time, each answered before the next is looked at. */
-export class LaneConnection {
+export class FastPathConnection {
   readonly #socket: Socket;
-  readonly #services: LaneServices;
+  readonly #services: FastPathServices;
   readonly #heads = new Map<string, KnownHead>();
   /** Bytes that came and were not looked at yet. */
   #rest: Buffer = NOTHING;
@@ -60,7 +60,7 @@ export class LaneConnection {
   #isBusy = false;
   #isClosing = false;
 
-  constructor(socket: Socket, services: LaneServices) {
+  constructor(socket: Socket, services: FastPathServices) {
     this.#socket = socket;
     this.#services = services;
     socket.setNoDelay(true);

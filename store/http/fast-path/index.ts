@@ -1,1 +1,1 @@
-export { WriteLane } from './write-fast-path.ts';
+export { WriteFastPath } from './write-fast-path.ts';

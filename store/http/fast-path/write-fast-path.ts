@@ -5,17 +5,17 @@ import type { BodyRoom } from '../body-room.ts';
 import type { StoreAppDeps } from '../deps.ts';
 import { messageFor, statusOf } from '../errors.ts';
 import { answerTo, refusalOf, storeFor, targetOf, type WriteAnswer } from '../write.ts';
-import { type Destination, LaneConnection } from './connection.ts';
+import { type Destination, FastPathConnection } from './connection.ts';
 import type { PlainHead } from './head.ts';
 
 /**
  * The way of plain writes past the HTTP server, which takes several times as long for one as the store does. A connection begins here; with the first
  * request that is anything else it goes to the server, and stays there.
  */
-export class WriteLane {
+export class WriteFastPath {
   readonly #deps: StoreAppDeps;
   readonly #room: BodyRoom;
-  readonly #connections = new Set<LaneConnection>();
+  readonly #connections = new Set<FastPathConnection>();
   #isClosed = false;
 
   constructor(deps: StoreAppDeps, room: BodyRoom) {
@@ -44,7 +44,7 @@ export class WriteLane {
       socket.destroy();
       return;
     }
-    const connection = new LaneConnection(socket, {
+    const connection = new FastPathConnection(socket, {
       clock: this.#deps.clock,
       authorize: (head) => this.#authorize(head, socket),
       reserve: (bytes) => this.#room.reserve(bytes),

@@ -8,7 +8,7 @@ import { gatewayConfigSchema } from '../../../gateway/config.ts';
 import { createStore } from '../../../gateway/outputs/index.ts';
 import { encodeRecord, logOptionsOf } from '../../../gateway/pipeline/buffer/index.ts';
 import { recover } from '../../../gateway/pipeline/checkpoint/index.ts';
-import { KeptLetters } from '../../../gateway/pipeline/dead-letters/index.ts';
+import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts';
 import { Readings } from '../../../gateway/wiring/index.ts';
 
 /* The part of a gateway that copies its buffer to the store, with a buffer that is full of readings. A process of its own for its memory's sake. */
@@ -68,7 +68,7 @@ const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 's
 const readings = new Readings({
   ...{ config, deps, buffer, stores: [store], meshClock: systemClock },
   recovered: await recover(join(setUp.directory, 'progress.json'), buffer, deps.log),
-  letters: await KeptLetters.open({ directory: join(setUp.directory, 'dead-letters'), clock: systemClock }),
+  letters: await DeadLetterStore.open({ directory: join(setUp.directory, 'dead-letters'), clock: systemClock }),
   publish: async () => {},
   devices: {
     noteReading: () => {},

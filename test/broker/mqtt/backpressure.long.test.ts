@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Crowding } from '../../../broker/mqtt/backpressure.ts';
+import { Backpressure } from '../../../broker/mqtt/backpressure.ts';
 import type { Session } from '../../../broker/persistence/state/index.ts';
 import { shardOfTopic } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
@@ -58,12 +58,16 @@ describe('a gateway that does not keep up', () => {
 
   it('holds publishers back for 2 s after its last acknowledgement', () => {
     const clock = new VirtualClock();
-    const crowding = new Crowding({ clock, bounds: { messagesMax: 400, bytesMax: 1e9 }, isConnected: () => true });
-    crowding.look([{ isGateway: true, queue: { waiting: 200, bytes: 0, landed: 60 } } as Session]);
+    const backpressure = new Backpressure({
+      clock,
+      bounds: { messagesMax: 400, bytesMax: 1e9 },
+      isConnected: () => true,
+    });
+    backpressure.look([{ isGateway: true, queue: { waiting: 200, bytes: 0, landed: 60 } } as Session]);
     clock.advance(1_999);
-    expect(crowding.room()).toBeDefined();
+    expect(backpressure.room()).toBeDefined();
     clock.advance(1);
-    expect(crowding.room()).toBeUndefined();
+    expect(backpressure.room()).toBeUndefined();
   });
 
   it('is waited for no longer when it stands still, and again as soon as it goes on', async () => {

@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
 import { encodeMoved, type MovedDelivery, MovedReader } from '../../../broker/persistence/state/index.ts';
 import { Mover, type MoveStore } from '../../../broker/session-migration/index.ts';
-import { Giver } from '../../../broker/session-migration/session-exporter.ts';
+import { SessionExporter } from '../../../broker/session-migration/session-exporter.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { delay, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -282,7 +282,7 @@ describe('a session that moves', () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const image = { subscriptions: [], incoming: [], inflight: [], known: [] };
-    const giver = new Giver({
+    const exporter = new SessionExporter({
       sessionOf: () => ({ image, deliveries: () => upTo(8).map((each) => deliveryOf(each, 1_000_000)) }),
       makeStill: () => true,
       isCurrent: () => true,
@@ -291,7 +291,7 @@ describe('a session that moves', () => {
     });
     const before = process.memoryUsage().arrayBuffers;
     for (let stampMs = 0; stampMs < 20; stampMs++) {
-      const answer = await giver.answer('b', { clientId: ID, stampMs, step: 'deliveries', run: 0, page: 0 });
+      const answer = await exporter.answer('b', { clientId: ID, stampMs, step: 'deliveries', run: 0, page: 0 });
       expect(answer.status).toBe('ok');
     }
     // The memory of buffers is given back behind a collection, not by it.

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { Crowding } from '../../../broker/mqtt/backpressure.ts';
-import { Switchboard } from '../../../broker/mqtt/server/index.ts';
+import type { Backpressure } from '../../../broker/mqtt/backpressure.ts';
+import { MessageRouter } from '../../../broker/mqtt/server/index.ts';
 import type { ShareRouter } from '../../../broker/mqtt/shared-subscriptions/index.ts';
 import type { Session } from '../../../broker/persistence/state/index.ts';
 import { BrokerFederationPort } from '../../../broker/wiring/federation-port.ts';
@@ -13,9 +13,9 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
   const { retained } = store.state;
   const port = new BrokerFederationPort({
     ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
-    switchboard: new Switchboard(store),
+    messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
-    crowding: { room: () => undefined } as unknown as Crowding,
+    backpressure: { room: () => undefined } as unknown as Backpressure,
   });
   const stampMs = Date.now() - 10_000;
   const entry = (topic: string, payload: string, laterMs = 0) => {
@@ -36,12 +36,12 @@ it('a batch that waited for a gateway does not take the place of one before it t
   const journal = new MemoryLog();
   const store = await openStore(journal);
   const room = Promise.withResolvers<void>();
-  let isCrowded = false;
+  let isCongested = false;
   const port = new BrokerFederationPort({
     ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
-    switchboard: new Switchboard(store),
+    messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
-    crowding: { room: () => (isCrowded ? room.promise : undefined) } as Crowding,
+    backpressure: { room: () => (isCongested ? room.promise : undefined) } as Backpressure,
   });
   const accept = (until: number): Promise<unknown> => {
     const message = {
@@ -58,7 +58,7 @@ it('a batch that waited for a gateway does not take the place of one before it t
   journal.append = () => refusal.promise;
   const refused = accept(2);
   await new Promise(setImmediate);
-  isCrowded = true;
+  isCongested = true;
   const behind = accept(3);
   journal.append = append;
   refusal.reject(new LatticeError('LOG_FULL', 'full'));
@@ -72,11 +72,11 @@ it('a member of a shared subscription gets a retained message that a comparison 
   const store = await openStore();
   const port = new BrokerFederationPort({
     ...{ brokerId: 'broker-42', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
-    switchboard: new Switchboard(store),
+    messageRouter: new MessageRouter(store),
     shares: {
       localTarget: (filter: string) => ({ filter, broker: 'broker-42', clientId: 'member' }),
     } as unknown as ShareRouter<Session>,
-    crowding: { room: () => undefined } as unknown as Crowding,
+    backpressure: { room: () => undefined } as unknown as Backpressure,
   });
   const filter = '$share/g/mesh/v1/home/+/meta';
   await store.commit({ kind: 'subscribe', clientId: 'member', subscriptions: [{ topic: filter, qos: 1 }] });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WorkLine } from '../../../core/auth/bounded-semaphore.ts';
+import { BoundedSemaphore } from '../../../core/auth/bounded-semaphore.ts';
 
 /** Tasks that end when told to, in the order in which they began. */
 function tasks() {
@@ -15,9 +15,9 @@ function tasks() {
 /** Lets everything that was resolved run on. */
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe('WorkLine', () => {
+describe('BoundedSemaphore', () => {
   it('runs a few at once, lets some wait, and refuses the rest', async () => {
-    const line = new WorkLine({ atOnceMax: 2, waitingMax: 1 });
+    const line = new BoundedSemaphore({ atOnceMax: 2, waitingMax: 1 });
     const { ends, task } = tasks();
     const entered = [line.enter(task), line.enter(task), line.enter(task)];
     expect(line.enter(task)).toBeUndefined();
@@ -31,7 +31,7 @@ describe('WorkLine', () => {
   });
 
   it('goes on after a task that failed', async () => {
-    const line = new WorkLine({ atOnceMax: 1, waitingMax: 1 });
+    const line = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 1 });
     const { ends, task } = tasks();
     const [first, second] = [line.enter(task), line.enter(task)];
     ends[0]?.reject(new Error('failed'));

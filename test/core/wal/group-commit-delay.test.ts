@@ -1,37 +1,37 @@
 import { expect, it } from 'vitest';
-import { Company } from '../../../core/wal/group-commit-delay.ts';
+import { GroupCommitDelay } from '../../../core/wal/group-commit-delay.ts';
 
 it('waits for as many as there were, for a part of the time that a sync takes', () => {
-  const company = new Company();
-  expect(company.wanted(1, 0)).toBeUndefined();
-  company.groupEnded({ records: 5, tookMs: 6, waiting: 3 }, 100);
-  expect(company.wanted(3, 100)).toEqual({ records: 8, waitMs: 3 });
-  expect(company.wanted(4, 102)).toEqual({ records: 8, waitMs: 1 });
-  expect(company.wanted(8, 102)).toBeUndefined();
-  expect(company.wanted(1, 103)).toBeUndefined();
+  const commitDelay = new GroupCommitDelay();
+  expect(commitDelay.wanted(1, 0)).toBeUndefined();
+  commitDelay.groupEnded({ records: 5, tookMs: 6, waiting: 3 }, 100);
+  expect(commitDelay.wanted(3, 100)).toEqual({ records: 8, waitMs: 3 });
+  expect(commitDelay.wanted(4, 102)).toEqual({ records: 8, waitMs: 1 });
+  expect(commitDelay.wanted(8, 102)).toBeUndefined();
+  expect(commitDelay.wanted(1, 103)).toBeUndefined();
 });
 
 it('does not wait on a quick disk', () => {
-  const company = new Company();
-  company.groupEnded({ records: 8, tookMs: 0.4, waiting: 0 }, 100);
-  expect(company.wanted(1, 100)).toBeUndefined();
+  const commitDelay = new GroupCommitDelay();
+  commitDelay.groupEnded({ records: 8, tookMs: 0.4, waiting: 0 }, 100);
+  expect(commitDelay.wanted(1, 100)).toBeUndefined();
 });
 
 it('tries ever more seldom where nobody comes back', () => {
-  const company = new Company();
+  const commitDelay = new GroupCommitDelay();
   let waits = 0;
   for (let group = 0; group < 1_000; group++) {
-    company.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, group * 10);
-    if (company.wanted(1, group * 10) === undefined) continue;
+    commitDelay.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, group * 10);
+    if (commitDelay.wanted(1, group * 10) === undefined) continue;
     waits++;
-    company.came(2);
+    commitDelay.came(2);
   }
   expect(waits).toBeLessThan(25);
   // Once they do, every group waits for them.
   for (let group = 1_000; group < 1_100; group++) {
-    company.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, group * 10);
-    if (company.wanted(1, group * 10) !== undefined) company.came(9);
+    commitDelay.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, group * 10);
+    if (commitDelay.wanted(1, group * 10) !== undefined) commitDelay.came(9);
   }
-  company.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, 20_000);
-  expect(company.wanted(1, 20_000)).toBeDefined();
+  commitDelay.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, 20_000);
+  expect(commitDelay.wanted(1, 20_000)).toBeDefined();
 });

@@ -1,30 +1,30 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { Lane, type Line, networkSchema } from '../../../device-sim/network/index.ts';
+import { DelayQueue, type Line, networkSchema } from '../../../device-sim/network/index.ts';
 
 function fixture(conditions: object | undefined) {
   const clock = new VirtualClock();
   const line: Line = { conditions: conditions && networkSchema.parse(conditions), freeAtMs: 0 };
   const startMs = clock.monotonicMs();
   const arrived: [string, number][] = [];
-  const lane = new Lane(line, {
+  const queue = new DelayQueue(line, {
     ...{ clock, random: seededRandom(1) },
     deliver: (chunk) => arrived.push([chunk.toString(), clock.monotonicMs() - startMs]),
   });
-  return { clock, line, lane, arrived };
+  return { clock, line, queue, arrived };
 }
 
 describe('a lane of the simulated network', () => {
   it('gives on at once where nothing is wrong', () => {
-    const { lane, arrived } = fixture(undefined);
-    lane.push(Buffer.from('a'));
+    const { queue, arrived } = fixture(undefined);
+    queue.push(Buffer.from('a'));
     expect(arrived).toEqual([['a', 0]]);
   });
 
   it('delays, and keeps the order whatever the jitter is', async () => {
-    const { clock, lane, arrived } = fixture({ delayMs: 100, jitterMs: 50 });
-    for (const text of 'abcdefgh') lane.push(Buffer.from(text));
+    const { clock, queue, arrived } = fixture({ delayMs: 100, jitterMs: 50 });
+    for (const text of 'abcdefgh') queue.push(Buffer.from(text));
     await clock.advance(99);
     expect(arrived).toEqual([]);
     await clock.advance(52);
@@ -32,8 +32,8 @@ describe('a lane of the simulated network', () => {
   });
 
   it('carries so many bytes a second', async () => {
-    const { clock, lane, arrived } = fixture({ bytesPerSecondMax: 10 });
-    for (const text of ['12345', '67890']) lane.push(Buffer.from(text));
+    const { clock, queue, arrived } = fixture({ bytesPerSecondMax: 10 });
+    for (const text of ['12345', '67890']) queue.push(Buffer.from(text));
     await clock.advance(2_000);
     expect(arrived).toEqual([
       ['12345', 500],
@@ -42,13 +42,13 @@ describe('a lane of the simulated network', () => {
   });
 
   it('holds all while it is stalled, and loses nothing', async () => {
-    const { clock, line, lane, arrived } = fixture({ state: 'stalled' });
-    lane.push(Buffer.from('a'));
+    const { clock, line, queue, arrived } = fixture({ state: 'stalled' });
+    queue.push(Buffer.from('a'));
     await clock.advance(5_000);
     expect(arrived).toEqual([]);
     line.conditions = undefined;
-    lane.settle();
-    lane.push(Buffer.from('b'));
+    queue.settle();
+    queue.push(Buffer.from('b'));
     expect(arrived.map(([text]) => text)).toEqual(['a', 'b']);
   });
 });

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import type { ApiFault, DeviceList, History, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
-import type { Upkeep } from '../../../store/engine/types.ts';
+import type { Maintenance } from '../../../store/engine/types.ts';
 import * as group from '../../../store/group/requests.ts';
 import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from './api.ts';
 import { GATEWAY } from './gateway-routes.ts';
@@ -25,7 +25,7 @@ const influxQuery = z.object({
   own,
 });
 const results = { 'application/json': z.object({ results: z.array(z.object({})) }), 'text/csv': z.string() };
-const report = outline<Upkeep>({
+const report = outline<Maintenance>({
   files: 'number',
   chunks: 'number',
   damaged: 'number',

@@ -137,10 +137,10 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     time = await MqttTimeServer.start(broker.url, meshAt);
     await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5));
     expect(states()[0]).toMatchObject({ temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 });
-    const stamps = states().map(({ ts }) => ts as number);
-    expect(stamps).toEqual(stamps.toSorted((one, other) => one - other));
-    expect(stamps[0]).toBeGreaterThan(bootMs);
-    expect(stamps[0]).toBeLessThan(knownMs);
+    const timestamps = states().map(({ ts }) => ts as number);
+    expect(timestamps).toEqual(timestamps.toSorted((one, other) => one - other));
+    expect(timestamps[0]).toBeGreaterThan(bootMs);
+    expect(timestamps[0]).toBeLessThan(knownMs);
     const meta = broker.received.find(({ kind }) => kind === 'meta');
     expect(JSON.parse(meta?.payload as string).model).toBe('linux arm64');
   }, 200_000);

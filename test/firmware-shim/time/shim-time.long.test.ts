@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { derivedPassword } from '../../../core/auth/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
-import { type MeshAt, UdpAnswers } from '../../../gateway/clock-sync/devices/index.ts';
+import { type MeshAt, UdpResponder } from '../../../gateway/clock-sync/devices/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { MqttTimeServer } from '../../support/mqtt-time-server.ts';
 import { PlainBroker, payloadsOf } from '../../support/plain-broker.ts';
@@ -101,10 +101,10 @@ describe('a machine that starts in 1970', () => {
     await eventually(() => expect(published()).toHaveLength(4));
     const [zero, one, two, three] = published();
     expect([zero?.tq, one?.tq, three?.tq]).toEqual(['sync', 'sync', 'sync']);
-    const stamps = [bootMs, zero?.ts, one?.ts, beforeMs, three?.ts, meshNow()] as number[];
+    const timestamps = [bootMs, zero?.ts, one?.ts, beforeMs, three?.ts, meshNow()] as number[];
     // Stamps are whole ms, and the time is known to a few.
-    for (let at = 1; at < stamps.length; at++) {
-      expect((stamps[at] as number) - (stamps[at - 1] as number), `stamp ${at}`).toBeGreaterThan(-10);
+    for (let at = 1; at < timestamps.length; at++) {
+      expect((timestamps[at] as number) - (timestamps[at - 1] as number), `stamp ${at}`).toBeGreaterThan(-10);
     }
     // A program that knows the time is believed, and its stamp left as it is.
     expect(two).toMatchObject({ ts: MESH_MS, tq: 'est' });
@@ -180,7 +180,7 @@ describe('a machine whose wall clock is right enough', () => {
   });
 
   it('follows a gateway over UDP', async () => {
-    const answers = new UdpAnswers({
+    const answers = new UdpResponder({
       ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port: 0 }, clock: systemClock, meshAt },
     });
     await answers.start();

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { encodeRecord } from '../../../firmware-shim/time/record.ts';
 import { type LastRecord, withPresent } from '../../../firmware-shim/time/time-lines.ts';
-import { Stamps } from '../../../firmware-shim/time/timestamps.ts';
+import { Timestamps } from '../../../firmware-shim/time/timestamps.ts';
 
 const T = 1_763_800_000_000;
 const LIFE = 'a1b2c3d4e5f6';
@@ -27,25 +27,31 @@ function run({
       if (!silent) machine.setTimer(0, () => mesh.answered({ ...question, ...times }, machine.monotonicMs()));
     },
     onNote: ({ kind }) => {
-      if (kind === 'synchronised') stamps.adopt(stamps.withFirstLine(mesh));
+      if (kind === 'synchronised') timestamps.adopt(timestamps.withFirstLine(mesh));
     },
   });
   const lastStampMs = last?.kind === 'stamped' ? last.stampMs : undefined;
-  const stamps = new Stamps({ clock: machine, mesh, life: LIFE, lives: withPresent([], LIFE, last), lastStampMs });
-  const take = (): string => encodeRecord({ x: 1 }, stamps.now()).toString();
-  return { machine, mesh, stamps, take };
+  const timestamps = new Timestamps({
+    clock: machine,
+    mesh,
+    life: LIFE,
+    lives: withPresent([], LIFE, last),
+    lastStampMs,
+  });
+  const take = (): string => encodeRecord({ x: 1 }, timestamps.now()).toString();
+  return { machine, mesh, timestamps, take };
 }
 
 const stampOf = (payload: string | undefined): { ts?: number; tq: string } => JSON.parse(payload ?? '');
 
-describe('Stamps', () => {
+describe('Timestamps', () => {
   it('stamps at once what is taken while the time is known, and later what was taken before', () => {
-    const { machine, mesh, stamps, take } = run({ startMs: 5_000 });
+    const { machine, mesh, timestamps, take } = run({ startMs: 5_000 });
     const early = take();
-    expect(stamps.published(early)).toBeUndefined();
+    expect(timestamps.published(early)).toBeUndefined();
     mesh.start();
     machine.advance(2_000);
-    expect(stampOf(stamps.published(early))).toMatchObject({ ts: T + 5_000, tq: 'sync' });
+    expect(stampOf(timestamps.published(early))).toMatchObject({ ts: T + 5_000, tq: 'sync' });
     expect(stampOf(take())).toMatchObject({ ts: T + 7_000, tq: 'sync' });
   });
 
@@ -55,45 +61,45 @@ describe('Stamps', () => {
     const mesh = new FollowedClock({ clock: machine, random: seededRandom(1), servers: ['a'], ask: () => {} });
     const line = { atMs: 1_000, shownMs: T + 1_000, rate: 1, uncertaintyMs: 1, growthPpm: 10 };
     const lives = [{ id: LIFE, lines: [line] }];
-    const stamps = new Stamps({ clock: machine, mesh, life: LIFE, lives, lastStampMs: undefined });
-    const record = encodeRecord({ x: 1 }, stamps.now()).toString();
-    expect(stamps.published(record)).toBeUndefined();
-    stamps.giveUp();
-    expect(stampOf(stamps.published(record))).toMatchObject({ ts: T + 60_000, tq: 'est' });
+    const timestamps = new Timestamps({ clock: machine, mesh, life: LIFE, lives, lastStampMs: undefined });
+    const record = encodeRecord({ x: 1 }, timestamps.now()).toString();
+    expect(timestamps.published(record)).toBeUndefined();
+    timestamps.giveUp();
+    expect(stampOf(timestamps.published(record))).toMatchObject({ ts: T + 60_000, tq: 'est' });
   });
 
   it('wakes who waits when more is known, when it gives up, and at the signal', async () => {
-    const { machine, mesh, stamps, take } = run();
+    const { machine, mesh, timestamps, take } = run();
     const early = take();
     const signal = new AbortController();
-    const known = stamps.changed(signal.signal);
+    const known = timestamps.changed(signal.signal);
     mesh.start();
     machine.advance(2_000);
     await known;
-    expect(stamps.published(early)).toBeDefined();
-    const over = stamps.changed(signal.signal);
-    stamps.giveUp();
+    expect(timestamps.published(early)).toBeDefined();
+    const over = timestamps.changed(signal.signal);
+    timestamps.giveUp();
     await over;
-    const aborted = stamps.changed(signal.signal);
+    const aborted = timestamps.changed(signal.signal);
     signal.abort();
     await aborted;
-    await stamps.changed(signal.signal);
+    await timestamps.changed(signal.signal);
   });
 
   it('gives up on what it was not told, and says what the wall clock said', () => {
-    const { stamps, take } = run({ silent: true, wallMs: T });
+    const { timestamps, take } = run({ silent: true, wallMs: T });
     const early = take();
-    stamps.giveUp();
-    expect(stampOf(stamps.published(early))).toMatchObject({ ts: T, tq: 'est' });
+    timestamps.giveUp();
+    expect(stampOf(timestamps.published(early))).toMatchObject({ ts: T, tq: 'est' });
   });
 
   it('keeps the order with what an earlier run has stamped by a clock that was a little ahead', () => {
     const last: LastRecord = { kind: 'stamped', stampMs: T + 10_300 };
-    const { machine, mesh, stamps, take } = run({ startMs: 10_000, last });
+    const { machine, mesh, timestamps, take } = run({ startMs: 10_000, last });
     const early = take();
     mesh.start();
     machine.advance(750);
-    expect(stampOf(stamps.published(early)).ts).toBe(T + 10_300);
+    expect(stampOf(timestamps.published(early)).ts).toBe(T + 10_300);
     expect(stampOf(take()).ts).toBe(T + 10_750);
     const again = run({ startMs: 10_000, last: { kind: 'stamped', stampMs: T + 11_000 } });
     again.mesh.start();
@@ -119,11 +125,11 @@ describe('Stamps', () => {
   });
 
   it('judges the stamps of others by the best clock that it has, and not by one of 1970', () => {
-    const { machine, mesh, stamps } = run();
-    expect(stamps.latestMs()).toBe(Number.MAX_SAFE_INTEGER);
+    const { machine, mesh, timestamps } = run();
+    expect(timestamps.latestMs()).toBe(Number.MAX_SAFE_INTEGER);
     mesh.start();
     machine.advance(2_000);
-    expect(stamps.latestMs()).toBe(T + 2_000);
-    expect(run({ silent: true, wallMs: T }).stamps.latestMs()).toBe(T);
+    expect(timestamps.latestMs()).toBe(T + 2_000);
+    expect(run({ silent: true, wallMs: T }).timestamps.latestMs()).toBe(T);
   });
 });

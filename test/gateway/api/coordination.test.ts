@@ -2,10 +2,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
-  beginLedger,
+  auditedTransaction,
+  beginAuditLog,
   createSigningKey,
   HEAD_KEY,
-  ledgeredTransaction,
 } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, READER } from '../cluster/coordination/http-cluster.ts';
 
@@ -140,8 +140,8 @@ describe('/v1/coordination', () => {
         },
       },
     };
-    await beginLedger(options);
-    expect(await ledgeredTransaction(options, { act: 'test', details: { n: 1 } })).toMatchObject({ succeeded: true });
+    await beginAuditLog(options);
+    expect(await auditedTransaction(options, { act: 'test', details: { n: 1 } })).toMatchObject({ succeeded: true });
     const good = sent.at(-1) as { compare: unknown[]; success: { value: string }[]; failure: unknown[] };
     const refused = [
       { ...good, success: [...good.success, put('lattice/disks/1')] },

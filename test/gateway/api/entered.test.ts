@@ -2,15 +2,15 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
+  type AuditAuthor,
+  auditedTransaction,
+  auditLogLines,
   createSigningKey,
   enrolAuthor,
-  type LedgerAuthor,
-  ledgeredTransaction,
-  ledgerLines,
 } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';
 
-const authors = new Map<string, LedgerAuthor>();
+const authors = new Map<string, AuditAuthor>();
 let site: HttpSite;
 beforeAll(async () => {
   site = await HttpSite.start(3, undefined, async ({ name }) => {
@@ -38,7 +38,7 @@ async function transfer(name: string, headers: Record<string, string> = {}): Pro
 
 async function acts(): Promise<unknown[]> {
   const entries: unknown[] = [];
-  for await (const line of ledgerLines(site.raft.member('gateway-1').coordinator, 5)) {
+  for await (const line of auditLogLines(site.raft.member('gateway-1').coordinator, 5)) {
     const { author, act, details } = JSON.parse(line);
     entries.push([author, act, details]);
   }
@@ -49,9 +49,9 @@ it('what a program has the gateways do is entered by the gateway, unless whoever
   expect(await transfer('gateway-2')).toBe(200);
   const byGateway = ['gateway-1', 'gateway.members', { lead: 'gateway-2', by: OPERATOR.username }];
   expect(await acts()).toEqual([byGateway]);
-  const author = authors.get('gateway-3') as LedgerAuthor;
+  const author = authors.get('gateway-3') as AuditAuthor;
   const act = { act: 'gateway.transfer', details: { name: 'gateway-3' } };
-  const own = await ledgeredTransaction(
+  const own = await auditedTransaction(
     { group: site.raft.member('gateway-1').coordinator, clock: systemClock, author },
     act,
   );

@@ -10,7 +10,7 @@ const STREAM_TIMEOUT_MS = 2_000;
 /** What nobody hands on for somebody else. */
 const SENT_DIRECTLY = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap', 'MsgVote', 'MsgPreVote']);
 
-export interface MemberMailOptions {
+export interface MemberTransportOptions {
   machine: Machine<Wire, Stored>;
   /** Part of the messages that the transport has no room for. */
   unreachableRate: number;
@@ -20,15 +20,15 @@ export interface MemberMailOptions {
 }
 
 /** Raft's messages over the simulated network, as gateway/cluster/consensus/node/raft-transport.ts has them go over the transport. */
-export class MemberMail {
-  readonly #options: MemberMailOptions;
+export class MemberTransport {
+  readonly #options: MemberTransportOptions;
   readonly #streams = new Map<number, NodeId>();
   /** By what id each has spoken: one that is being taken in answers, and votes, before it knows the members. */
   readonly #heard = new Map<NodeId, string>();
   #members: readonly Member[] = [];
   #nextStream = STREAM_TIMER;
 
-  constructor(options: MemberMailOptions) {
+  constructor(options: MemberTransportOptions) {
     this.#options = options;
   }
 

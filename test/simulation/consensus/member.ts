@@ -23,7 +23,7 @@ import { encodeRequest } from '../../../gateway/cluster/coordination/state/index
 import type { Boot, DiskContents, Machine, ProcessEvent, Program } from '../world/index.ts';
 import { LEADER_CLIENT } from './lease-watch.ts';
 import { CHECKPOINT_TIMER, MemberDisk, type MemberDiskOptions, RETRY_TIMER } from './member-disk.ts';
-import { MemberMail } from './member-transport.ts';
+import { MemberTransport } from './member-transport.ts';
 import type { Observer } from './observer.ts';
 import { type Ask, addressOf, nameOf, type Stored, type Wire } from './types.ts';
 import { WatchedMachine } from './watched-machine.ts';
@@ -39,7 +39,7 @@ export interface MemberOptions
   observer: Observer;
   /** Whether followers get more patient with a leader that is slow, as in gateway/cluster/consensus/node. */
   hasPace: boolean;
-  /** See MemberMailOptions. */
+  /** See MemberTransportOptions. */
   unreachableRate: number;
   openDisk?: (options: MemberDiskOptions) => MemberDisk;
   /** Told of the replica of each life. */
@@ -72,7 +72,7 @@ export class RunningMember implements Program<Wire> {
   /** For how much of the election time-out the tick under way counts. */
   #electionTicks = 1;
   readonly #callers = new Map<string, { process: number; call: number }[]>();
-  readonly #mail: MemberMail;
+  readonly #raftTransport: MemberTransport;
   readonly #queue: ReplicaEvent[] = [];
   readonly #own: WatchedMachine;
   readonly #disk: MemberDisk;
@@ -102,7 +102,7 @@ export class RunningMember implements Program<Wire> {
       onFull: () => this.#handOver(),
       onFailed: () => machine.exit('its disk failed'),
     });
-    this.#mail = new MemberMail({
+    this.#raftTransport = new MemberTransport({
       machine,
       unreachableRate: options.unreachableRate,
       onMessage: (message) => this.#onRaft(message),
@@ -203,7 +203,7 @@ export class RunningMember implements Program<Wire> {
   }
 
   #setMembers(members: readonly Member[]): void {
-    this.#mail.setMembers(members);
+    this.#raftTransport.setMembers(members);
     if (members.length > 0) this.#options.observer.membersAre(this.#machine.id, this.status().applied, members);
   }
 
@@ -222,13 +222,13 @@ export class RunningMember implements Program<Wire> {
     } else if (timer === RETRY_TIMER || timer === CHECKPOINT_TIMER) {
       this.#disk.onTimer(timer);
     } else {
-      this.#mail.onTimer(timer);
+      this.#raftTransport.onTimer(timer);
     }
   }
 
   #onMessage(from: number, wire: Wire): void {
     if (wire.kind === 'ask') this.#onAsk(from, wire.call, wire.ask);
-    else this.#mail.take(from, wire);
+    else this.#raftTransport.take(from, wire);
   }
 
   #onRaft(message: Message): void {
@@ -365,7 +365,7 @@ export class RunningMember implements Program<Wire> {
     if (message.type === 'MsgVoteResp' && !message.reject) {
       this.#options.observer.votes(message.from, message.term, message.to);
     }
-    this.#mail.send(message);
+    this.#raftTransport.send(message);
   }
 
   /** A leader that cannot write leaves the lead to one that can. */

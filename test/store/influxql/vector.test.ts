@@ -27,12 +27,12 @@ beforeAll(async () => {
   for (let start = 0; start < POINTS; start += 500) {
     await sendLines(server.url, 'v', lines.slice(start, start + 500).join('\n'));
     // Some of it in files, some in memory.
-    if (start === 1_500) await fetchUpkeep('compact');
+    if (start === 1_500) await fetchMaintenance('compact');
   }
 });
 afterAll(() => server.stop());
 
-async function fetchUpkeep(what: string): Promise<void> {
+async function fetchMaintenance(what: string): Promise<void> {
   const { url } = server;
   const authorization = `Basic ${Buffer.from('operator:correct horse').toString('base64')}`;
   expect((await fetch(`${url}/store/${what}`, { method: 'POST', headers: { authorization } })).status).toBe(200);

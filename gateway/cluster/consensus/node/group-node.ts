@@ -7,8 +7,8 @@ import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
 import { forgetRaftStorage } from '../storage/index.ts';
 import { Calls } from './calls.ts';
-import { MemberLife, type ToldEffect } from './member-incarnation.ts';
-import { Mail } from './raft-transport.ts';
+import { MemberIncarnation, type ToldEffect } from './member-incarnation.ts';
+import { RaftTransport } from './raft-transport.ts';
 import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
 /** What is proposed together, so that a message that hands it to the leader stays small. */
@@ -25,10 +25,10 @@ const RETRY_MS = 2_000;
 export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #options: GroupNodeOptions;
   readonly #deps: GroupNodeDeps;
-  readonly #mail: Mail;
+  readonly #raftTransport: RaftTransport;
   readonly #calls = new Calls();
   readonly #stopping = new AbortController();
-  #life: MemberLife | undefined;
+  #life: MemberIncarnation | undefined;
   /** In an earlier life of this process. */
   #hasTakenPart = false;
   /** From one life to the next. */
@@ -41,7 +41,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     super();
     this.#options = options;
     this.#deps = deps;
-    this.#mail = new Mail({
+    this.#raftTransport = new RaftTransport({
       name: options.name,
       addresses: options.addresses ?? new Map(),
       clock: deps.clock,
@@ -64,7 +64,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
 
   /** Opens what is on disk. Rejects with RAFT_STORAGE_DAMAGED; and with DATA_LOCKED, DISK_FULL or DISK_FAILED, and goes on trying. */
   async start(): Promise<void> {
-    this.#mail.start();
+    this.#raftTransport.start();
     const begun = this.#begin();
     this.#changing = begun
       .catch(async (error: unknown) => {
@@ -77,7 +77,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#stopping.abort();
-    this.#mail.stop();
+    this.#raftTransport.stop();
     this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping, and will not know whether it was done.');
     await this.#changing;
     await this.#life?.end();
@@ -170,8 +170,14 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   async #begin(others?: readonly Member[]): Promise<void> {
-    const life = await MemberLife.open({
-      ...{ options: this.#options, deps: this.#deps, mail: this.#mail, others, hasTakenPart: this.#hasTakenPart },
+    const life = await MemberIncarnation.open({
+      ...{
+        options: this.#options,
+        deps: this.#deps,
+        raftTransport: this.#raftTransport,
+        others,
+        hasTakenPart: this.#hasTakenPart,
+      },
       tell: (effect) => this.#onEffect(effect),
       onLostDisk: (error) => this.emit('outside', error),
       onRemoved: () => this.#onRemoved(),

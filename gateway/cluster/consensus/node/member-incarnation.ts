@@ -7,7 +7,7 @@ import { openRaftStorage, type RaftStorage } from '../storage/index.ts';
 import { Boot } from './boot.ts';
 import { DiskQueue } from './disk-queue.ts';
 import { Pace } from './pace.ts';
-import type { Mail } from './raft-transport.ts';
+import type { RaftTransport } from './raft-transport.ts';
 import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
 const TICK_MS = 15;
@@ -18,10 +18,10 @@ const CHECKPOINT_AGAIN_MS = 2_000;
 /** What the member cannot do alone; `persist`, `checkpoint` and `send` it carries out itself. */
 export type ToldEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
 
-export interface MemberLifeOptions {
+export interface MemberIncarnationOptions {
   options: GroupNodeOptions;
   deps: GroupNodeDeps;
-  mail: Mail;
+  raftTransport: RaftTransport;
   /** The others of the group that this member was in before, to be asked instead of those of the configuration. */
   others: readonly Member[] | undefined;
   /** This process has taken part before, so an empty disk is one that was lost. */
@@ -41,8 +41,8 @@ export interface MemberLifeOptions {
  * A member from when its disk is opened until that is given up again: gives its replica time, messages and confirmations of the disk, and
  * carries out what it says. Whatever the replica does happens in one turn of the event loop; only the disk and the network take longer.
  */
-export class MemberLife {
-  readonly #options: MemberLifeOptions;
+export class MemberIncarnation {
+  readonly #options: MemberIncarnationOptions;
   readonly #storage: RaftStorage;
   readonly #disk: DiskQueue;
   readonly #pace: Pace;
@@ -56,12 +56,12 @@ export class MemberLife {
   #checkpointing: Promise<void> = Promise.resolve();
 
   /** Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED. */
-  static async open(given: MemberLifeOptions): Promise<MemberLife> {
+  static async open(given: MemberIncarnationOptions): Promise<MemberIncarnation> {
     const { clock, fs = nodeLogFs } = given.deps;
-    return new MemberLife(given, await openRaftStorage(given.options.directory, { clock, fs }));
+    return new MemberIncarnation(given, await openRaftStorage(given.options.directory, { clock, fs }));
   }
 
-  private constructor(given: MemberLifeOptions, storage: RaftStorage) {
+  private constructor(given: MemberIncarnationOptions, storage: RaftStorage) {
     const { options, deps, onDiskFailed } = given;
     this.#options = given;
     this.#storage = storage;
@@ -91,7 +91,7 @@ export class MemberLife {
 
   /** Rejects as the disk does. */
   async start(): Promise<void> {
-    const { options, deps, others, hasTakenPart, mail, onLostDisk, onRemoved, onDiskFailed } = this.#options;
+    const { options, deps, others, hasTakenPart, raftTransport, onLostDisk, onRemoved, onDiskFailed } = this.#options;
     const { clock, transport, machine, diskOf } = deps;
     const { name, directory, initialMembers } = options;
     this.#boot = await Boot.open({
@@ -100,7 +100,7 @@ export class MemberLife {
       emptyState: () => machine.snapshot(),
       membersNow: () => this.#replica?.status.members,
       hasLeader: () => (this.#replica?.status.lead ?? 0) !== 0,
-      onMembers: (members) => mail.learn(members),
+      onMembers: (members) => raftTransport.learn(members),
       hasRecovered: () => this.#replica?.hasRecovered ?? false,
       onReady: (id) => this.#takePart(id),
       onRemoved: (id) => {
@@ -108,7 +108,7 @@ export class MemberLife {
       },
       onFailed: (error) => this.#unlessOver(() => onDiskFailed(error)),
     });
-    mail.setMembers(this.#boot.members);
+    raftTransport.setMembers(this.#boot.members);
     this.#boot.start();
   }
 
@@ -165,7 +165,7 @@ export class MemberLife {
 
   /** This member knows who it is, and what it knew when it stopped. */
   #takePart(id: NodeId): void {
-    const { options, deps, mail, tell } = this.#options;
+    const { options, deps, raftTransport, tell } = this.#options;
     const { random, machine, duties, log } = deps;
     const { tickMs = TICK_MS, electionTicks = ELECTION_TICKS, heartbeatTicks = HEARTBEAT_TICKS } = options;
     const { leaseReads = false, checkpointEntries = 10_000 } = options;
@@ -185,7 +185,7 @@ export class MemberLife {
     if (snapshot !== undefined) tell({ type: 'restored', index: snapshot.metadata.index });
     const { members } = this.#replica.status;
     this.#members = members;
-    mail.setMembers(members.length > 0 ? members : boot.members);
+    raftTransport.setMembers(members.length > 0 ? members : boot.members);
     // A group of one need not wait for anybody.
     if (members.length === 1 && members[0]?.id === id) this.step({ type: 'stand' });
     this.#armTick();
@@ -207,10 +207,10 @@ export class MemberLife {
   }
 
   #carryOut(effect: ReplicaEffect): void {
-    const { mail, tell } = this.#options;
+    const { raftTransport, tell } = this.#options;
     switch (effect.type) {
       case 'send':
-        mail.send(effect.message);
+        raftTransport.send(effect.message);
         return;
       case 'persist':
         this.#disk.write(effect.batch);
@@ -220,7 +220,7 @@ export class MemberLife {
         return;
       case 'members':
         this.#tellRemoved(effect.members);
-        mail.setMembers(effect.members);
+        raftTransport.setMembers(effect.members);
         break;
     }
     tell(effect);

@@ -13,7 +13,7 @@ const SNAPSHOT_BYTES_MAX = 1024 ** 3;
 /** So long the connection with one that was taken out stays, for it to be told. */
 const FAREWELL_MS = 5_000;
 
-export interface MailOptions {
+export interface RaftTransportOptions {
   name: string;
   /** In place of the members' own, by name. */
   addresses: ReadonlyMap<string, string>;
@@ -26,8 +26,8 @@ export interface MailOptions {
 }
 
 /** Raft's messages over the transport between gateways: ids become names, and a snapshot is sent as a stream. */
-export class Mail {
-  readonly #options: MailOptions;
+export class RaftTransport {
+  readonly #options: RaftTransportOptions;
   readonly #stops: (() => void)[] = [];
   /** Connections that are to end, by name. */
   readonly #farewells = new Map<string, Timer>();
@@ -36,7 +36,7 @@ export class Mail {
   /** By what id each has spoken: one that is being taken in answers, and votes, before it knows the book of members. */
   readonly #heard = new Map<NodeId, string>();
 
-  constructor(options: MailOptions) {
+  constructor(options: RaftTransportOptions) {
     this.#options = options;
   }
 

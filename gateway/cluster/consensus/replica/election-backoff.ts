@@ -9,7 +9,7 @@ const DOUBLINGS_MAX = 4;
  * disks that take a good part of it for each sync every election would come to nothing otherwise. The others' disks may also be slower than
  * the one here: so a candidate waits twice as long after each election that came to nothing.
  */
-export class VotePatience {
+export class ElectionBackoff {
   #ticks = 0;
 
   /** `vainElections`: of a candidate, how many came to nothing before this one. */

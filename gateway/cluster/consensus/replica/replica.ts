@@ -11,7 +11,7 @@ import {
   type Role,
 } from '../raft/index.ts';
 import { Attendance } from './attendance.ts';
-import { VotePatience } from './election-backoff.ts';
+import { ElectionBackoff } from './election-backoff.ts';
 import { GroupState } from './group-state.ts';
 import { HeldChanges } from './held-changes.ts';
 import { LeasePromise } from './lease-promise.ts';
@@ -37,7 +37,7 @@ const INFLIGHT_BYTES_MAX = 16 * MIB;
 const UNCOMMITTED_BYTES_MAX = 64 * MIB;
 const RETRY_ELECTIONS = 2;
 /** So many election time-outs a leader waits for the first answers of the others, and for the one that it hands over to: the way or the disks may be slow. */
-const LEADER_PATIENCE = 8;
+const LEADER_TIMEOUT_FACTOR = 8;
 /** Clocks of two members that run unlike by more than this part of the lease make a lease read stale. */
 const LEASE_DRIFT = 0.1;
 
@@ -74,7 +74,7 @@ export class Replica {
   readonly #persistence: Persistence;
   readonly #requests: Requests;
   readonly #succession: Succession;
-  readonly #patience = new VotePatience();
+  readonly #electionBackoff = new ElectionBackoff();
   readonly #attendance = new Attendance();
   readonly #held = new HeldChanges();
   /** Undefined when no leader leases its reads. */
@@ -240,8 +240,8 @@ export class Replica {
     this.#tick += 1;
     const isWritingVote = this.#role !== 'StateLeader' && this.#persistence.isWritingVote;
     const vainElections = this.#role === 'StateCandidate' ? this.#term - this.#settledTerm - 1 : 0;
-    const ticks = this.#patience.countOf(electionTicks ?? 1, isWritingVote, vainElections);
-    this.#raft.tick(this.#isPatient ? ticks / LEADER_PATIENCE : ticks);
+    const ticks = this.#electionBackoff.countOf(electionTicks ?? 1, isWritingVote, vainElections);
+    this.#raft.tick(this.#isPatient ? ticks / LEADER_TIMEOUT_FACTOR : ticks);
     this.#group.takeCheckpoint();
     const mayStand = this.#lead === NONE && this.#role === 'StateFollower';
     if (this.#succession.isDue(this.#tick) && mayStand) this.#raft.campaign();

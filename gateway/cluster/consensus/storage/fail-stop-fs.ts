@@ -7,7 +7,7 @@ const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();
  * The log takes blocks that cannot be read for damage, and cuts them off at its end. Where others count on what is there it has to be read
  * again, perhaps later: so nothing is changed any more once a read has failed.
  */
-export class WaryFs implements LogFs {
+export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
   /** Why something could not be read. */
   failure: unknown;

@@ -4,7 +4,7 @@ import type { Clock } from '../../../../core/time/index.ts';
 import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
 import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';
 import type { PersistBatch, Recovered } from '../replica/index.ts';
-import { WaryFs } from './fail-stop-fs.ts';
+import { FailStopFs } from './fail-stop-fs.ts';
 import { finishForgetting, LOG_FOLDER, readFormerId } from './forget.ts';
 import { damaged, decodeRecord, encodeRecord, type LogRecord } from './records.ts';
 import { Replay } from './replay.ts';
@@ -43,7 +43,7 @@ export interface RaftStorage {
  */
 export async function openRaftStorage(directory: string, deps: { clock: Clock; fs?: LogFs }): Promise<RaftStorage> {
   const { clock } = deps;
-  const fs = new WaryFs(deps.fs ?? nodeLogFs);
+  const fs = new FailStopFs(deps.fs ?? nodeLogFs);
   await fs.makeDirectory(directory);
   await finishForgetting(directory, fs);
   const options = { directory: join(directory, LOG_FOLDER), segmentBytes: SEGMENT_BYTES, bytesMax: LOG_BYTES_MAX };

@@ -12,7 +12,7 @@ export interface SyncConfig {
   /** Between two pulls, each from one peer, in ms; half of it random. */
   pullIntervalMs: number;
   /** How long a delta that came too early waits before what it lacks is asked for, in ms. */
-  gapPatienceMs: number;
+  gapTimeoutMs: number;
   /** How long after its start a replica that writes waits for all others to say what they know of its writes, before it tells its own, in ms. */
   silenceMsMax: number;
   /** Deltas that wait for others; beyond, the oldest goes, and is asked for again. */
@@ -23,7 +23,7 @@ export interface SyncConfig {
 
 export const SYNC_DEFAULTS = {
   pullIntervalMs: 2_000,
-  gapPatienceMs: 200,
+  gapTimeoutMs: 200,
   silenceMsMax: 2_000,
   heldMax: 64,
   entriesPerStep: 4_000,

@@ -248,8 +248,8 @@ export class SyncNode {
   }
 
   #tick(nowMs: number, effects: SyncEffect[]): void {
-    const { gapPatienceMs, pullIntervalMs } = this.#config;
-    for (const from of this.#incoming.giveUp(nowMs - gapPatienceMs)) this.#ask(from, nowMs, effects);
+    const { gapTimeoutMs, pullIntervalMs } = this.#config;
+    for (const from of this.#incoming.giveUp(nowMs - gapTimeoutMs)) this.#ask(from, nowMs, effects);
     for (const [name, { hasSpoken }] of this.#peers) if (!hasSpoken) this.#ask(name, nowMs, effects);
     if (nowMs < this.#nextPullMs) return;
     this.#nextPullMs = nowMs + pullIntervalMs * (0.5 + this.#deps.random.next() / 2);
@@ -260,7 +260,7 @@ export class SyncNode {
   /** Not again before an answer had its time: two that lack something of each other would answer questions by questions. */
   #ask(to: string, nowMs: number, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
-    if (peer === undefined || nowMs - peer.askedMs < this.#config.gapPatienceMs) return;
+    if (peer === undefined || nowMs - peer.askedMs < this.#config.gapTimeoutMs) return;
     peer.askedMs = nowMs;
     this.#sendDigest(to, true, effects);
   }

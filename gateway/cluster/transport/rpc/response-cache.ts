@@ -11,7 +11,7 @@ interface Kept {
  * The answers to one peer that it may not have got: a request that comes again gets the same one. An answer goes when the
  * peer says that it has it, and by age; never to make room.
  */
-export class Answers {
+export class ResponseCache {
   readonly #clock: Clock;
   readonly #limits: RpcLimits;
   /** In the order in which they were finished. */

@@ -6,7 +6,7 @@ import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Method } from './method.ts';
-import { Answers } from './response-cache.ts';
+import { ResponseCache } from './response-cache.ts';
 import { type AnswerFrame, encodeRpc, errorFrame, type RequestFrame, type RpcFrame } from './wire.ts';
 
 export interface CallContext {
@@ -40,7 +40,7 @@ interface Running {
 
 interface Caller {
   running: Map<string, Running>;
-  answers: Answers;
+  answers: ResponseCache;
 }
 
 /**
@@ -143,7 +143,7 @@ export class RpcServer {
   #callerOf(peer: PeerId): Caller {
     const known = this.#callers.get(peer);
     if (known !== undefined) return known;
-    const caller = { running: new Map(), answers: new Answers(this.#options.clock, this.#options.limits) };
+    const caller = { running: new Map(), answers: new ResponseCache(this.#options.clock, this.#options.limits) };
     this.#callers.set(peer, caller);
     return caller;
   }

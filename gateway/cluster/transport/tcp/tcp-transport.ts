@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { Strangers } from '../../../../core/net/connections/index.ts';
+import { PreAuthConnections } from '../../../../core/net/connections/index.ts';
 import { listenError } from '../../../../core/process/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../../core/time/index.ts';
@@ -58,7 +58,7 @@ export class TcpTransport implements Transport {
   readonly #peers = new Map<PeerId, KnownPeer>();
   readonly #links = new Map<PeerId, PeerLink>();
   readonly #served = new Map<PeerId, ServedPeer>();
-  readonly #strangers: Strangers<Connection, Connection>;
+  readonly #preAuth: PreAuthConnections<Connection, Connection>;
   #server: Server | undefined;
   #address: { host: string; port: number } | undefined;
   #state: 'new' | 'started' | 'stopped' = 'new';
@@ -66,7 +66,7 @@ export class TcpTransport implements Transport {
   constructor(options: TcpTransportOptions) {
     this.#options = options;
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits };
-    this.#strangers = new Strangers(this.#limits.strangersMax);
+    this.#preAuth = new PreAuthConnections(this.#limits.strangersMax);
     this.hlc = options.hlc ?? ownHlc(options);
   }
 
@@ -99,8 +99,8 @@ export class TcpTransport implements Transport {
     this.#state = 'stopped';
     for (const link of this.#links.values()) link.stop();
     for (const served of this.#served.values()) served.close();
-    for (const stranger of this.#strangers.all()) {
-      stranger.abandon(new LatticeError('RPC_UNREACHABLE', 'The transport has been stopped.'));
+    for (const unauthenticated of this.#preAuth.all()) {
+      unauthenticated.abandon(new LatticeError('RPC_UNREACHABLE', 'The transport has been stopped.'));
     }
     const server = this.#server;
     if (server?.listening !== true) return;
@@ -204,7 +204,7 @@ export class TcpTransport implements Transport {
   #accept(socket: Socket): void {
     const { own, clock, log } = this.#options;
     const connection = new Connection(socket, clock, this.#counters, socket.remoteAddress ?? '');
-    const leaving = this.#strangers.add(connection, connection, connection.remoteAddress);
+    const leaving = this.#preAuth.add(connection, connection, connection.remoteAddress);
     if (leaving !== undefined) {
       this.#counters.strangersTurnedAway += 1;
       leaving.abandon(
@@ -221,11 +221,11 @@ export class TcpTransport implements Transport {
       clock,
       timeoutMs: this.#limits.handshakeTimeoutMs,
       onEstablished: (identity) => {
-        this.#strangers.delete(connection);
+        this.#preAuth.delete(connection);
         this.#serve(peerIdOf(identity, own.site), connection);
       },
       onFailed: (error) => {
-        this.#strangers.delete(connection);
+        this.#preAuth.delete(connection);
         this.#counters.handshakesFailed += 1;
         log.debug({ from: connection.remoteAddress, code: error.code }, `turned away: ${error.message}`);
       },

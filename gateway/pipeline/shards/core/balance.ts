@@ -15,7 +15,7 @@ const STEP_UP = 0.05;
 const BUSY_LOOKS = 3;
 const CALM_LOOKS = 6;
 /** By so much at most the calm before a step up grows; with a look every 10 s that is 64 minutes. */
-const PATIENCE_MAX = 64;
+const BACKOFF_MAX = 64;
 
 /** Busy from the first bound on, calm below the second; what lies between is neither. */
 const LOOP_LAG_MS = { busy: 200, calm: 50 };
@@ -29,12 +29,12 @@ export interface Balance {
   busyLooks: number;
   calmLooks: number;
   /** How many times the usual calm it needs before it gets weight back. */
-  patience: number;
+  backoff: number;
   /** The last step was up: if it is too busy now, that was too much. */
   isTrying: boolean;
 }
 
-export const NEW_BALANCE: Balance = { factor: 1, busyLooks: 0, calmLooks: 0, patience: 1, isTrying: false };
+export const NEW_BALANCE: Balance = { factor: 1, busyLooks: 0, calmLooks: 0, backoff: 1, isTrying: false };
 
 export type LoadState = 'busy' | 'calm' | 'between';
 
@@ -66,7 +66,7 @@ export function lookAtLoads(
 }
 
 function step(before: Balance, state: LoadState): Balance {
-  const { factor, busyLooks, calmLooks, patience, isTrying } = before;
+  const { factor, busyLooks, calmLooks, backoff, isTrying } = before;
   const still = { ...before, busyLooks: 0, calmLooks: 0 };
   switch (state) {
     case 'busy':
@@ -74,11 +74,11 @@ function step(before: Balance, state: LoadState): Balance {
       return {
         ...still,
         factor: rounded(Math.max(FACTOR_MIN, factor - STEP_DOWN)),
-        patience: isTrying ? Math.min(PATIENCE_MAX, patience * 2) : patience,
+        backoff: isTrying ? Math.min(BACKOFF_MAX, backoff * 2) : backoff,
         isTrying: false,
       };
     case 'calm':
-      if (calmLooks + 1 < CALM_LOOKS * patience) return { ...still, calmLooks: calmLooks + 1 };
+      if (calmLooks + 1 < CALM_LOOKS * backoff) return { ...still, calmLooks: calmLooks + 1 };
       // The whole weight, and calm with it for as long: what was is over.
       if (factor === 1) return NEW_BALANCE;
       return { ...still, factor: rounded(Math.min(1, factor + STEP_UP)), isTrying: true };

@@ -1,5 +1,5 @@
 import { identityOf, isProbe, parseMeshTopic, parseSenml, type ReadingJson } from '../../../../core/protocol/index.ts';
-import type { Ledger } from '../../accounting/index.ts';
+import type { DedupIndex } from '../../accounting/index.ts';
 import type { MirroredMessage } from './record.ts';
 
 /** Clocks of gateways differ, and a message reaches one of them before the other. */
@@ -16,13 +16,13 @@ export type Coverage =
   | 'skipped';
 
 export interface CoverageDeps {
-  ledger: Pick<Ledger, 'isSettled'>;
+  dedupIndex: Pick<DedupIndex, 'isSettled'>;
   /** What came to the owner of the shard before has been stored, ms by the wall time of the mesh; undefined before it has said so. */
   settledMs: (shard: number) => number | undefined;
 }
 
 /** Whether a message that another gateway owns still has to be kept. */
-export function coverageOf(message: MirroredMessage, nowMs: number, { ledger, settledMs }: CoverageDeps): Coverage {
+export function coverageOf(message: MirroredMessage, nowMs: number, { dedupIndex, settledMs }: CoverageDeps): Coverage {
   const source = parseMeshTopic(message.topic);
   if (source === undefined || isProbe(source.device)) return 'covered';
   const isOld = nowMs - message.receivedMs > PASSED_MS;
@@ -34,7 +34,7 @@ export function coverageOf(message: MirroredMessage, nowMs: number, { ledger, se
   const { site, device } = source;
   // Of a range its ends speak for it: gaps are declared whole.
   const ends = from === to ? [from] : [from, to];
-  if (ends.every((seq) => ledger.isSettled({ site, device, boot, seq }))) return 'covered';
+  if (ends.every((seq) => dedupIndex.isSettled({ site, device, boot, seq }))) return 'covered';
   // Of numbers that the owner refused, or knows no more, it will never say anything. That it has stored later ones alone means nothing: after an
   // outage of the store new readings go first, and all that waits beside them would be stored by two gateways.
   return isOld && isSettledByTime ? 'skipped' : 'open';

@@ -5,7 +5,7 @@ import { TakenOver } from './taken-over.ts';
 
 const READ_BYTES = 256 * 1024;
 /** Looked at in one go of tidying, so that it does not hold up what comes in. */
-const TIDY_RECORDS_MAX = 20_000;
+const TRIM_RECORDS_MAX = 20_000;
 
 export interface StandByLogCounters {
   /** Messages that were kept, since the start. */
@@ -26,7 +26,7 @@ export class StandByLog {
   readonly #pending = new Set<Promise<number>>();
   /** Records below it need not be kept. */
   #firstOpen: number;
-  #isTidying = false;
+  #isTrimming = false;
   readonly counters: StandByLogCounters = { mirrored: 0, dropped: 0 };
 
   /** `cursor`: remembers over restarts what need not be kept: its segment is on the disk for longer. */
@@ -84,12 +84,12 @@ export class StandByLog {
   }
 
   /** Lets go of what need not be kept: all before the first message of which `needsKeeping` says that it has to stay. */
-  async tidy(needsKeeping: (message: MirroredMessage) => Promise<boolean> | boolean): Promise<void> {
-    if (this.#isTidying) return;
-    this.#isTidying = true;
+  async trim(needsKeeping: (message: MirroredMessage) => Promise<boolean> | boolean): Promise<void> {
+    if (this.#isTrimming) return;
+    this.#isTrimming = true;
     try {
       this.#firstOpen = Math.max(this.#firstOpen, this.#dropped());
-      const end = Math.min(this.#log.durablePosition, this.#firstOpen + TIDY_RECORDS_MAX);
+      const end = Math.min(this.#log.durablePosition, this.#firstOpen + TRIM_RECORDS_MAX);
       while (this.#firstOpen < end) {
         const records = await this.#log.read(this.#firstOpen, READ_BYTES);
         if (!(await this.#pass(records, needsKeeping))) break;
@@ -99,7 +99,7 @@ export class StandByLog {
       this.#cursor.advance(this.#firstOpen);
       await this.#log.trim(this.#firstOpen);
     } finally {
-      this.#isTidying = false;
+      this.#isTrimming = false;
     }
   }
 

@@ -1,5 +1,5 @@
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import type { Ledger } from '../../accounting/index.ts';
+import type { DedupIndex } from '../../accounting/index.ts';
 import { encodeWatermark } from './content.ts';
 import type { Watermarks } from './watermarks.ts';
 
@@ -18,7 +18,7 @@ interface Published {
 }
 
 export interface PublisherOptions {
-  ledger: Pick<Ledger, 'fates' | 'version' | 'devicesIn'>;
+  dedupIndex: Pick<DedupIndex, 'fates' | 'version' | 'devicesIn'>;
   watermarks: Pick<Watermarks, 'publish'>;
   /** Whether another gateway has to do with the shard. */
   isWanted: (shard: number) => boolean;
@@ -48,12 +48,12 @@ export class WatermarkPublisher {
 
   /** Bytes that it took. */
   #publish(shard: number, settledMs: number, nowMs: number): number {
-    const { ledger, watermarks, isWanted } = this.#options;
+    const { dedupIndex, watermarks, isWanted } = this.#options;
     if (!isWanted(shard)) return 0;
-    const version = ledger.version(shard);
+    const version = dedupIndex.version(shard);
     const before = this.#published.get(shard);
     const isNew = before?.version !== version;
-    if (before === undefined && version === 0 && ledger.devicesIn(shard) === 0) {
+    if (before === undefined && version === 0 && dedupIndex.devicesIn(shard) === 0) {
       // There is nothing to tell but the time, and that later.
       this.#published.set(shard, { version, changedMs: Number.NEGATIVE_INFINITY, settledMs });
       return 0;
@@ -61,7 +61,7 @@ export class WatermarkPublisher {
     const isTimeOpen = before !== undefined && before.settledMs < before.changedMs + AGAIN_MS;
     const isTimeDue = before !== undefined && settledMs >= before.settledMs + TIME_MS;
     if (!isNew && !isTimeDue && !(isTimeOpen && settledMs >= before.changedMs + AGAIN_MS)) return 0;
-    const bytes = encodeWatermark({ settledMs, devices: ledger.fates(shard) });
+    const bytes = encodeWatermark({ settledMs, devices: dedupIndex.fates(shard) });
     this.#published.set(shard, { version, changedMs: isNew ? nowMs : before.changedMs, settledMs });
     if (bytes === undefined) {
       this.tooLarge++;

@@ -1,25 +1,25 @@
 import { describe, expect, it } from 'vitest';
 import { RouteTable } from '../../../../broker/mqtt/fast-path/route-table.ts';
-import type { CleanReceiver, Switchboard } from '../../../../broker/mqtt/server/index.ts';
+import type { CleanReceiver, MessageRouter } from '../../../../broker/mqtt/server/index.ts';
 
 /** A switchboard whose answers are counted. */
-function fakeSwitchboard() {
+function fakeMessageRouter() {
   const asked: string[] = [];
-  const switchboard = {
+  const messageRouter = {
     version: 0,
     recipientsOf: (topic: string) => {
       asked.push(topic);
       return { clean: [] as CleanReceiver[], hasKept: true };
     },
   };
-  return { switchboard, asked, routes: new RouteTable(switchboard as unknown as Switchboard) };
+  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter) };
 }
 
 const bytesOf = (text: string): Uint8Array => Buffer.from(`..${text}..`);
 
 describe('the routes', () => {
   it('are found by the bytes of a topic, wherever these stand', () => {
-    const { routes } = fakeSwitchboard();
+    const { routes } = fakeMessageRouter();
     const topics = Array.from({ length: 500 }, (_, index) => `mesh/v1/home/d${index}/ä`);
     for (const topic of topics) {
       const bytes = bytesOf(topic);
@@ -34,7 +34,7 @@ describe('the routes', () => {
   });
 
   it('do not change with the bytes that they were made of', () => {
-    const { routes } = fakeSwitchboard();
+    const { routes } = fakeMessageRouter();
     const bytes = bytesOf('a/b');
     routes.add('a/b', bytes, 2, 5);
     bytes.fill(0);
@@ -42,20 +42,20 @@ describe('the routes', () => {
   });
 
   it('are asked for again when a subscription has changed, and not before', () => {
-    const { routes, switchboard, asked } = fakeSwitchboard();
+    const { routes, messageRouter, asked } = fakeMessageRouter();
     const route = routes.add('a/b', bytesOf('a/b'), 2, 5);
     if (route === undefined) throw new Error('no route');
     routes.refresh(route);
     routes.refresh(route);
     expect(asked).toEqual(['a/b']);
     expect(route.hasKept).toBe(true);
-    switchboard.version += 1;
+    messageRouter.version += 1;
     routes.refresh(route);
     expect(asked).toEqual(['a/b', 'a/b']);
   });
 
   it('are bounded in number, and in how many share a hash', () => {
-    const { routes } = fakeSwitchboard();
+    const { routes } = fakeMessageRouter();
     let present = 0;
     for (let index = 0; index < 40_000; index++) {
       const bytes = bytesOf(`t/${index}`);

@@ -92,7 +92,7 @@ describe('strictDuplex', () => {
       if (bytes[start] === 0xc0) stream.outbox.write(packet(0xd0));
       return bytes[start] === 0xc0;
     };
-    stream.useLane({ take, chunkDone: () => true });
+    stream.useInterceptor({ take, chunkDone: () => true });
     client.write(Buffer.concat([connect(), packet(0xc0)]));
     await eventually(() => expect(received()).toEqual(connect()));
     const answer = collect(client);

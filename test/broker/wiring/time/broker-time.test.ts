@@ -4,17 +4,17 @@ import { brokerConfigSchema } from '../../../../broker/config/config.ts';
 import { BrokerTime } from '../../../../broker/wiring/time/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { UdpAnswers } from '../../../../gateway/clock-sync/devices/index.ts';
+import { UdpResponder } from '../../../../gateway/clock-sync/devices/index.ts';
 import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 const SITE_KEY = 'a site key of some length';
 const MESH_MS = 1_000_000_000_000;
-let answers: UdpAnswers;
+let answers: UdpResponder;
 let time: BrokerTime | undefined;
 
 beforeEach(async () => {
-  answers = new UdpAnswers({
+  answers = new UdpResponder({
     ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port: 0 }, clock: systemClock },
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.5, kind: 'absolute' }),
   });

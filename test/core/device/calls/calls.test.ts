@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
   builtInMethods,
-  CallDesk,
   type CallRecords,
+  CallServer,
   DeviceCaller,
   MemoryCallRecords,
   type Method,
@@ -14,15 +14,15 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-function deskWith(methods: Record<string, Method>, records: CallRecords = new MemoryCallRecords()) {
+function callServerWith(methods: Record<string, Method>, records: CallRecords = new MemoryCallRecords()) {
   const replies: DeviceReply[] = [];
   const clock = new VirtualClock();
-  const desk = new CallDesk({
+  const callServer = new CallServer({
     ...{ methods, records, clock, nowMs: () => 1_000 },
     answer: async (reply) => void replies.push(reply),
   });
-  const ask = (command: object): Promise<void> => desk.take(Buffer.from(JSON.stringify(command)));
-  return { desk, replies, ask, clock };
+  const ask = (command: object): Promise<void> => callServer.take(Buffer.from(JSON.stringify(command)));
+  return { callServer, replies, ask, clock };
 }
 
 describe('the desk of a device', () => {
@@ -30,7 +30,7 @@ describe('the desk of a device', () => {
     let times = 0;
     const gate = Promise.withResolvers<void>();
     const open = method(z.strictObject({}), async () => gate.promise.then(() => ++times), { hasEffect: true });
-    const { ask, replies } = deskWith({ open });
+    const { ask, replies } = callServerWith({ open });
     const both = [ask({ id: 'a', method: 'open' }), ask({ id: 'a', method: 'open' })];
     gate.resolve();
     await Promise.all(both);
@@ -51,7 +51,7 @@ describe('the desk of a device', () => {
       noteBegun: async () => {},
       noteAnswer: async () => {},
     };
-    const { ask, replies } = deskWith({ open }, records);
+    const { ask, replies } = callServerWith({ open }, records);
     await ask({ id: 'a', method: 'open' });
     await ask({ id: 'b', method: 'open', notAfter: 900 });
     expect(replies).toMatchObject([{ code: 'DEVICE_CALL_INTERRUPTED' }, { code: 'DEVICE_CALL_LATE' }]);
@@ -62,7 +62,7 @@ describe('the desk of a device', () => {
 
   it('says what it does not know, what does not fit, and what went wrong', async () => {
     const set: [string, boolean, number | undefined][] = [];
-    const { ask, replies } = deskWith(
+    const { ask, replies } = callServerWith(
       builtInMethods({
         identify: () => ({ name: 'pump' }),
         read: () => {
@@ -90,7 +90,7 @@ describe('the desk of a device', () => {
 
   it('takes no more than it can keep in view', async () => {
     const wait = method(z.strictObject({}), () => new Promise(() => {}));
-    const { ask, replies } = deskWith({ wait });
+    const { ask, replies } = callServerWith({ wait });
     for (let id = 0; id < 16; id++) void ask({ id: `${id}`, method: 'wait' });
     await ask({ id: 'more', method: 'wait' });
     expect(replies).toMatchObject([{ id: 'more', code: 'DEVICE_BUSY' }]);
@@ -99,7 +99,7 @@ describe('the desk of a device', () => {
   it('ends the device only when its answer is out, or nobody acknowledges it', async () => {
     const events: string[] = [];
     const clock = new VirtualClock();
-    const desk = new CallDesk({
+    const callServer = new CallServer({
       methods: builtInMethods({ identify: () => ({}), reboot: async () => void events.push('reboot') }),
       records: new MemoryCallRecords(),
       clock,
@@ -109,11 +109,11 @@ describe('the desk of a device', () => {
         return new Promise(() => {});
       },
     });
-    void desk.take(Buffer.from('{"id":"r","method":"reboot","notAfter":1}'));
+    void callServer.take(Buffer.from('{"id":"r","method":"reboot","notAfter":1}'));
     await turn();
     expect(events).toEqual(['answer']);
     clock.advance(2_000);
-    await desk.stop();
+    await callServer.stop();
     expect(events).toEqual(['answer', 'reboot']);
   });
 });

@@ -106,7 +106,7 @@ describe('a client that roams', () => {
   });
 
   it('with patience tries the broker that was lost alone for that long, but not one that turns it away', () => {
-    const { clock, roaming } = setUp({ patienceMs: 5_000 });
+    const { clock, roaming } = setUp({ failoverDelayMs: 5_000 });
     roaming.connected(roaming.next());
     clock.advance(60_000);
     roaming.ended('failed');

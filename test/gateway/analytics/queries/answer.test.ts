@@ -89,7 +89,7 @@ describe('a question to one gateway', () => {
       note(north1, 'oven', 20 + 10 * minute);
       note(north2, 'freezer', -2 * minute);
       note(north2, 'room', 20 + (minute > 12 ? 1 : 0));
-      for (const gateway of [north1, north2]) gateway.gatherer.tidy();
+      for (const gateway of [north1, north2]) gateway.gatherer.compact();
       clock.advance(MINUTE_MS);
     }
     tell();

@@ -127,7 +127,7 @@ describe('a gateway that counts', () => {
     for (let minute = 0; minute < 200; minute++) {
       await a.take(nextReading('thermo', minute));
       a.gatherer.flush();
-      a.gatherer.tidy();
+      a.gatherer.compact();
       clock.advance(MINUTE_MS);
     }
     expect(countAt(a)).toBe(200);
@@ -136,7 +136,7 @@ describe('a gateway that counts', () => {
     const cells = a.state.sizes.entries - a.state.sizes.removals;
     expect(cells).toBeLessThan(2 * (70 + 15) + 10);
     clock.advance(25 * HOUR_MS);
-    a.gatherer.tidy();
+    a.gatherer.compact();
     expect(countAt(a)).toBe(0);
     expect(a.state.sizes.entries - a.state.sizes.removals).toBeLessThan(10);
   });
@@ -147,7 +147,7 @@ describe('a gateway that counts', () => {
       for (let minute = 0; minute < hours * 60; minute++) {
         await a.take(nextReading());
         a.gatherer.flush();
-        a.gatherer.tidy();
+        a.gatherer.compact();
         clock.advance(MINUTE_MS);
       }
       return a.state.sizes.entries;
@@ -172,7 +172,7 @@ describe('a gateway that counts', () => {
     }
     a.gatherer.flush();
     expect(countAt(a)).toBe(40);
-    a.gatherer.tidy();
+    a.gatherer.compact();
     expect(countAt(a)).toBe(40);
   });
 
@@ -218,7 +218,7 @@ it('comes to the same at every gateway, in whatever order and however often they
           values.push(step.value);
         } else if (step.kind === 'flush') {
           gateway.gatherer.flush();
-          gateway.gatherer.tidy();
+          gateway.gatherer.compact();
         } else {
           gateway.tell(gateways[step.to] as CountingGateway);
         }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeTimeAnswer, encodeTimeQuestion } from '../../../../core/clock-sync/mesh-time/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { MqttAnswers } from '../../../../gateway/clock-sync/devices/index.ts';
+import { MqttResponder } from '../../../../gateway/clock-sync/devices/index.ts';
 
 const MESH_MS = 1_763_800_000_000;
 const topic = 'mesh/v1/home/pi/time';
@@ -11,14 +11,14 @@ const asked = Buffer.from(encodeTimeQuestion(question));
 function answers() {
   const clock = new VirtualClock();
   clock.advance(500);
-  const made = new MqttAnswers({
+  const made = new MqttResponder({
     ...{ name: 'gateway-1', gateways: ['gateway-1', 'gateway-2'], clock },
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.25, kind: 'relative' }),
   });
   return { made, clock };
 }
 
-describe('MqttAnswers', () => {
+describe('MqttResponder', () => {
   it('answers on the topic `now` with when the question came and when the answer left', () => {
     const { made, clock } = answers();
     const answer = made.answer(topic, asked, clock.monotonicMs() - 3);

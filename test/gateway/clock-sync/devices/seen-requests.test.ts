@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { SeenQuestions } from '../../../../gateway/clock-sync/devices/seen-requests.ts';
+import { SeenRequests } from '../../../../gateway/clock-sync/devices/seen-requests.ts';
 
 it('SeenQuestions knows the latest, and forgets the oldest at its bound', () => {
-  const seen = new SeenQuestions();
+  const seen = new SeenRequests();
   expect(seen.admit('pi', '0')).toBe(true);
   expect(seen.admit('pi', '0')).toBe(false);
   expect(seen.admit('pi2', '0')).toBe(true);

@@ -12,7 +12,7 @@ import {
 } from '../../../../core/clock-sync/mesh-time/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { UdpAnswers } from '../../../../gateway/clock-sync/devices/index.ts';
+import { UdpResponder } from '../../../../gateway/clock-sync/devices/index.ts';
 import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';
 
@@ -23,12 +23,12 @@ const passwordOf = (device: string): string => derivedPassword(SITE_KEY, 'device
 const keyOf = (device: string) => timePacketKey(passwordOf(device));
 const idOf = (number: number): string => number.toString(16).padStart(16, '0');
 
-let answers: UdpAnswers;
+let answers: UdpResponder;
 let socket: Socket;
 const clients: UdpTime[] = [];
 
-const serve = async (port = 0): Promise<UdpAnswers> => {
-  const made = new UdpAnswers({
+const serve = async (port = 0): Promise<UdpResponder> => {
+  const made = new UdpResponder({
     ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port }, clock: systemClock },
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.5, kind: 'absolute' }),
   });
@@ -67,7 +67,7 @@ function client(ports: (number | undefined)[], password = passwordOf('pi')): Udp
   return made;
 }
 
-describe('UdpAnswers', () => {
+describe('UdpResponder', () => {
   it('outlives a question that claims to come from port 0', async () => {
     const bind = vi.spyOn(Socket.prototype, 'bind');
     const others = await serve();

@@ -7,21 +7,21 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { signEntry } from '../../../../gateway/cluster/audit-log/entry.ts';
 import {
-  addLedgerAuthor,
-  beginLedger,
+  type AuditEntry,
+  type AuditLogOptions,
+  addAuditAuthor,
+  auditedTransaction,
+  auditLogError,
+  auditLogLines,
+  beginAuditLog,
   checkedAppend,
   createSigningKey,
-  type LedgerEntry,
-  type LedgerOptions,
-  ledgerError,
-  ledgeredTransaction,
-  ledgerLines,
-  revokeLedgerAuthor,
+  revokeAuditAuthor,
   type Trust,
-  verifyLedger,
-  verifyLedgerBytes,
-  verifyLedgerFile,
-  verifyLedgerOf,
+  verifyAuditLog,
+  verifyAuditLogBytes,
+  verifyAuditLogFile,
+  verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
@@ -46,22 +46,22 @@ const TRUST: Trust = { rootKey: ROOT.key.publicKey };
 function site() {
   const store = new MemorySite();
   const group = memoryCoordinator(store);
-  const options: LedgerOptions = { group, clock: new VirtualClock(1_700_000_000_000.25), author: ROOT };
+  const options: AuditLogOptions = { group, clock: new VirtualClock(1_700_000_000_000.25), author: ROOT };
   return { store, group, options, anna: { ...options, author: ANNA } };
 }
 
 /** A ledger by two authors. */
 async function written(count = 20) {
   const made = site();
-  await beginLedger(made.options);
-  await addLedgerAuthor(made.options, ANNA.name, ANNA.key.publicKey);
+  await beginAuditLog(made.options);
+  await addAuditAuthor(made.options, ANNA.name, ANNA.key.publicKey);
   for (let i = 3; i <= count; i++) {
     const by = i % 2 === 0 ? made.options : made.anna;
-    await ledgeredTransaction(by, { act: 'config.set', details: { key: `k${i}`, note: 'grün', value: i / 3 } });
+    await auditedTransaction(by, { act: 'config.set', details: { key: `k${i}`, note: 'grün', value: i / 3 } });
   }
   const lines: string[] = [];
-  for await (const line of ledgerLines(made.group)) lines.push(line);
-  return { ...made, lines, entries: lines.map((line) => JSON.parse(line) as LedgerEntry) };
+  for await (const line of auditLogLines(made.group)) lines.push(line);
+  return { ...made, lines, entries: lines.map((line) => JSON.parse(line) as AuditEntry) };
 }
 
 /** What is asked of the group for an entry. */
@@ -72,8 +72,8 @@ async function appended(): Promise<Transaction> {
     asked.push(one);
     return group.transaction(one);
   };
-  await beginLedger(options);
-  await ledgeredTransaction({ ...options, group: { ...group, transaction } }, { act: 'set', details: { a: 1 } });
+  await beginAuditLog(options);
+  await auditedTransaction({ ...options, group: { ...group, transaction } }, { act: 'set', details: { a: 1 } });
   return asked[0]!;
 }
 
@@ -85,15 +85,15 @@ describe('a ledger', () => {
   it('holds together, in the group, as entries and as a file', async () => {
     const { group, lines, entries } = await written();
     const whole = { ok: true, count: 20, headHash: entries.at(-1)!.hash };
-    expect(await verifyLedgerOf(group, TRUST)).toEqual(whole);
-    expect(verifyLedger(entries, TRUST)).toEqual(whole);
+    expect(await verifyAuditLogOf(group, TRUST)).toEqual(whole);
+    expect(verifyAuditLog(entries, TRUST)).toEqual(whole);
     expect(entries.every(({ atMs }) => Number.isInteger(atMs))).toBe(true);
     const folder = await mkdtemp(join(tmpdir(), 'ledger-'));
     try {
       const file = join(folder, 'audit.ndjson');
       await writeFile(file, lines.map((line) => `${line}\n`).join(''));
-      expect(await verifyLedgerFile(file, { ...TRUST, headHash: whole.headHash })).toEqual(whole);
-      await expect(verifyLedgerFile(join(folder, 'none'), TRUST)).rejects.toMatchObject({ code: 'DATA_UNUSABLE' });
+      expect(await verifyAuditLogFile(file, { ...TRUST, headHash: whole.headHash })).toEqual(whole);
+      await expect(verifyAuditLogFile(join(folder, 'none'), TRUST)).rejects.toMatchObject({ code: 'DATA_UNUSABLE' });
     } finally {
       await rm(folder, { recursive: true });
     }
@@ -107,7 +107,7 @@ describe('a ledger', () => {
     for (let i = 0; i < bytes.length; i++) {
       const was = bytes[i]!;
       bytes[i] = was ^ (1 << random.below(8));
-      const verdict = await verifyLedgerBytes(inOne(bytes), TRUST);
+      const verdict = await verifyAuditLogBytes(inOne(bytes), TRUST);
       expect(verdict, `byte ${i} became ${bytes[i]}`).toMatchObject({ ok: false, count: place - 1, bad: { place } });
       bytes[i] = was;
       if (was === 0x0a) place++;
@@ -121,15 +121,15 @@ describe('a ledger', () => {
     async function* bytewise(): AsyncIterable<Uint8Array> {
       for (let i = 0; i < bytes.length; i += 7) yield bytes.subarray(i, i + 7);
     }
-    expect(await verifyLedgerBytes(bytewise(), TRUST)).toMatchObject({ ok: true, count: 20 });
-    expect(await verifyLedgerBytes(inOne(bytes.subarray(0, -1)), TRUST)).toMatchObject({ bad: { place: 20 } });
+    expect(await verifyAuditLogBytes(bytewise(), TRUST)).toMatchObject({ ok: true, count: 20 });
+    expect(await verifyAuditLogBytes(inOne(bytes.subarray(0, -1)), TRUST)).toMatchObject({ bad: { place: 20 } });
   });
 
   it('shows a member that was added by the name of __proto__, which parsers leave out', async () => {
     const { lines } = await written();
     for (const text of ['"details":{', '"details":{"__proto__":{"by":"eve"},']) {
       const changed = lines.with(4, lines[4]!.replace('"details":{', text));
-      const verdict = await verifyLedgerBytes(inOne(Buffer.from(`${changed.join('\n')}\n`)), TRUST);
+      const verdict = await verifyAuditLogBytes(inOne(Buffer.from(`${changed.join('\n')}\n`)), TRUST);
       expect(verdict).toMatchObject(text === '"details":{' ? { ok: true } : { bad: { place: 5, reason: 'hash' } });
     }
   });
@@ -153,51 +153,51 @@ describe('a ledger', () => {
   it('shows that its end is missing when the newest hash is known', async () => {
     const { entries } = await written();
     const cut = entries.slice(0, 15);
-    expect(verifyLedger(cut, TRUST)).toMatchObject({ ok: true, count: 15 });
-    const verdict = verifyLedger(cut, { ...TRUST, headHash: entries.at(-1)!.hash });
+    expect(verifyAuditLog(cut, TRUST)).toMatchObject({ ok: true, count: 15 });
+    const verdict = verifyAuditLog(cut, { ...TRUST, headHash: entries.at(-1)!.hash });
     expect(verdict).toMatchObject({ ok: false, count: 15, bad: { place: 16, reason: 'head' } });
-    expect(verifyLedger([], TRUST)).toMatchObject({ ok: false, bad: { place: 1, reason: 'genesis' } });
+    expect(verifyAuditLog([], TRUST)).toMatchObject({ ok: false, bad: { place: 1, reason: 'genesis' } });
   });
 
   it('shows entries left out, doubled and moved', async () => {
     const { entries } = await written();
-    expect(verifyLedger(entries.toSpliced(6, 1), TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
-    expect(verifyLedger(entries.toSpliced(6, 0, entries[5]!), TRUST)).toMatchObject({
+    expect(verifyAuditLog(entries.toSpliced(6, 1), TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
+    expect(verifyAuditLog(entries.toSpliced(6, 0, entries[5]!), TRUST)).toMatchObject({
       bad: { place: 7, reason: 'order' },
     });
     const moved = entries.with(6, entries[7]!).with(7, entries[6]!);
-    expect(verifyLedger(moved, TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
+    expect(verifyAuditLog(moved, TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
   });
 
   it('shows another root, a stranger and a forged signature, and names the entry in its error', async () => {
     const { entries } = await written();
     const other = createSigningKey();
-    expect(verifyLedger(entries, { rootKey: other.publicKey })).toMatchObject({ bad: { place: 1 } });
+    expect(verifyAuditLog(entries, { rootKey: other.publicKey })).toMatchObject({ bad: { place: 1 } });
     const { hash: _, signature: __, ...last } = entries.at(-1)!;
-    const forged = verifyLedger([...entries.slice(0, 19), signEntry(last, other)], TRUST);
+    const forged = verifyAuditLog([...entries.slice(0, 19), signEntry(last, other)], TRUST);
     expect(forged).toMatchObject({ ok: false, count: 19, bad: { place: 20, reason: 'signature' } });
     const stranger = signEntry({ ...last, author: 'eve' }, other);
-    expect(verifyLedger([...entries.slice(0, 19), stranger], TRUST)).toMatchObject({
+    expect(verifyAuditLog([...entries.slice(0, 19), stranger], TRUST)).toMatchObject({
       bad: { place: 20, reason: 'unknown-author' },
     });
-    const error = ledgerError(forged as never);
+    const error = auditLogError(forged as never);
     expect(error).toMatchObject({ code: 'LEDGER_INVALID', message: expect.stringContaining('Entry 20') });
   });
 
   it('refuses a revoked author, and shows an entry of one', async () => {
     const { options, anna, group, entries } = await written();
-    expect(await revokeLedgerAuthor(options, 'anna')).toMatchObject({ succeeded: true });
-    expect(await revokeLedgerAuthor(options, 'anna')).toEqual({ succeeded: false });
-    expect(await revokeLedgerAuthor(options, 'nobody')).toEqual({ succeeded: false });
-    await expect(ledgeredTransaction(anna, { act: 'late', details: {} })).rejects.toMatchObject({
+    expect(await revokeAuditAuthor(options, 'anna')).toMatchObject({ succeeded: true });
+    expect(await revokeAuditAuthor(options, 'anna')).toEqual({ succeeded: false });
+    expect(await revokeAuditAuthor(options, 'nobody')).toEqual({ succeeded: false });
+    await expect(auditedTransaction(anna, { act: 'late', details: {} })).rejects.toMatchObject({
       code: 'COORDINATION_REJECTED',
     });
-    expect(await verifyLedgerOf(group, TRUST)).toMatchObject({ ok: true, count: 21 });
-    const all: LedgerEntry[] = [...entries];
-    for await (const line of ledgerLines(group, 21)) all.push(JSON.parse(line));
+    expect(await verifyAuditLogOf(group, TRUST)).toMatchObject({ ok: true, count: 21 });
+    const all: AuditEntry[] = [...entries];
+    for await (const line of auditLogLines(group, 21)) all.push(JSON.parse(line));
     const previousHash = all.at(-1)!.hash;
     const late = { sequence: 22, atMs: 0, author: 'anna', act: 'late', details: {}, previousHash };
-    expect(verifyLedger([...all, signEntry(late, ANNA.key)], TRUST)).toMatchObject({
+    expect(verifyAuditLog([...all, signEntry(late, ANNA.key)], TRUST)).toMatchObject({
       bad: { place: 22, reason: 'revoked-author' },
     });
   });
@@ -210,10 +210,10 @@ describe('appending', () => {
     const group = memoryCoordinator(store, async () => {
       for (let turns = random.below(6); turns > 0; turns--) await Promise.resolve();
     });
-    const options: LedgerOptions = { group, clock: new VirtualClock(1_700_000_000_000.25), author: ROOT };
-    await Promise.all([beginLedger(options), beginLedger(options)]);
+    const options: AuditLogOptions = { group, clock: new VirtualClock(1_700_000_000_000.25), author: ROOT };
+    await Promise.all([beginAuditLog(options), beginAuditLog(options)]);
     const acts = Array.from({ length: 40 }, (_, i) =>
-      ledgeredTransaction(
+      auditedTransaction(
         options,
         { act: 'set', details: { i } },
         { operations: [{ op: 'put', key: `k${i}`, value: '' }] },
@@ -221,16 +221,16 @@ describe('appending', () => {
     );
     const entered = (await Promise.all(acts)).map((one) => (one.succeeded ? one.entry.sequence : 0));
     expect([...entered].sort((a, b) => a - b)).toEqual(Array.from({ length: 40 }, (_, i) => i + 2));
-    expect(await verifyLedgerOf(group, TRUST)).toMatchObject({ ok: true, count: 41 });
+    expect(await verifyAuditLogOf(group, TRUST)).toMatchObject({ ok: true, count: 41 });
     expect(store.range({ prefix: 'k' })).toHaveLength(40);
   });
 
   it('enters once what was carried out though the answer was lost', async () => {
     const { store, options } = site();
-    await beginLedger(options);
+    await beginAuditLog(options);
     let lost = 3;
     const plain = memoryCoordinator(store);
-    const lossy: LedgerOptions['group'] = {
+    const lossy: AuditLogOptions['group'] = {
       get: plain.get,
       transaction: async (transaction) => {
         const result = await plain.transaction(transaction);
@@ -242,35 +242,35 @@ describe('appending', () => {
       compare: [{ key: 'k', target: 'version', op: '=', value: 0 } as const],
       operations: [{ op: 'put', key: 'k', value: 'v' } as const],
     };
-    const result = await ledgeredTransaction({ ...options, group: lossy }, { act: 'set', details: {} }, guarded);
+    const result = await auditedTransaction({ ...options, group: lossy }, { act: 'set', details: {} }, guarded);
     expect(result).toMatchObject({ succeeded: true, entry: { sequence: 2 } });
     expect(store.keys.get('k')?.version).toBe(1);
-    expect(await verifyLedgerOf(plain, TRUST)).toMatchObject({ ok: true, count: 2 });
+    expect(await verifyAuditLogOf(plain, TRUST)).toMatchObject({ ok: true, count: 2 });
   });
 
   it('enters nothing when a comparison does not hold', async () => {
     const { store, group, options } = site();
-    await beginLedger(options);
+    await beginAuditLog(options);
     const compare = [{ key: 'k', target: 'version', op: '>', value: 0 } as const];
     const operations = [{ op: 'put', key: 'other', value: 'v' } as const];
-    const result = await ledgeredTransaction(options, { act: 'set', details: {} }, { compare, operations });
+    const result = await auditedTransaction(options, { act: 'set', details: {} }, { compare, operations });
     expect(result).toEqual({ succeeded: false });
     expect(store.keys.has('other')).toBe(false);
-    expect(await verifyLedgerOf(group, TRUST)).toMatchObject({ ok: true, count: 1 });
+    expect(await verifyAuditLogOf(group, TRUST)).toMatchObject({ ok: true, count: 1 });
   });
 
   it('refuses before there is a ledger, from strangers, and what is no act', async () => {
     const { options, anna } = site();
     const rejected = { code: 'COORDINATION_REJECTED' };
-    await expect(ledgeredTransaction(options, { act: 'set', details: {} })).rejects.toMatchObject(rejected);
-    await beginLedger(options);
-    await expect(ledgeredTransaction(anna, { act: 'set', details: {} })).rejects.toMatchObject(rejected);
+    await expect(auditedTransaction(options, { act: 'set', details: {} })).rejects.toMatchObject(rejected);
+    await beginAuditLog(options);
+    await expect(auditedTransaction(anna, { act: 'set', details: {} })).rejects.toMatchObject(rejected);
     for (const act of ['', 'ledger.genesis', 'ledger.author.add', 'ledger.author.revoke']) {
-      await expect(ledgeredTransaction(options, { act, details: {} }), act).rejects.toMatchObject(rejected);
+      await expect(auditedTransaction(options, { act, details: {} }), act).rejects.toMatchObject(rejected);
     }
     const large = { act: 'set', details: { text: 'x'.repeat(70_000) } };
-    await expect(ledgeredTransaction(options, large)).rejects.toMatchObject(rejected);
-    await expect(addLedgerAuthor(options, 'eve', 'no key')).rejects.toMatchObject(rejected);
-    await expect(beginLedger(anna)).rejects.toMatchObject({ code: 'LEDGER_INVALID' });
+    await expect(auditedTransaction(options, large)).rejects.toMatchObject(rejected);
+    await expect(addAuditAuthor(options, 'eve', 'no key')).rejects.toMatchObject(rejected);
+    await expect(beginAuditLog(anna)).rejects.toMatchObject({ code: 'LEDGER_INVALID' });
   });
 });

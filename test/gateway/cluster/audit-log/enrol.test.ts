@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import {
+  auditedTransaction,
   createSigningKey,
   enrolAuthor,
-  ledgeredTransaction,
-  revokeLedgerAuthor,
+  revokeAuditAuthor,
   siteRootKey,
-  verifyLedgerOf,
+  verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
@@ -20,11 +20,11 @@ test('authors who hold the site key enrol in any order, also twice, and their ac
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const authors = [author('gateway-1'), author('gateway-2'), author('operator')];
   await Promise.all([...authors, ...authors].map((one) => enrolAuthor(options, SITE_KEY, one)));
-  for (const one of authors) await ledgeredTransaction({ ...options, author: one }, { act: 'config.set', details: {} });
+  for (const one of authors) await auditedTransaction({ ...options, author: one }, { act: 'config.set', details: {} });
   const rootKey = siteRootKey(SITE_KEY).publicKey;
-  const verdict = await verifyLedgerOf(options.group, { rootKey });
+  const verdict = await verifyAuditLogOf(options.group, { rootKey });
   expect(verdict).toMatchObject({ ok: true });
-  const foreign = await verifyLedgerOf(options.group, { rootKey: siteRootKey('another key').publicKey });
+  const foreign = await verifyAuditLogOf(options.group, { rootKey: siteRootKey('another key').publicKey });
   expect(foreign).toMatchObject({ ok: false, count: 0 });
 });
 
@@ -41,7 +41,7 @@ test('nobody takes the place of the root, or takes it away, so that others can a
   const operator = author('operator');
   await enrolAuthor(options, SITE_KEY, operator);
   await expect(enrolAuthor(options, SITE_KEY, author('site'))).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
-  const revoked = revokeLedgerAuthor({ ...options, author: operator }, 'site');
+  const revoked = revokeAuditAuthor({ ...options, author: operator }, 'site');
   await expect(revoked).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
   await enrolAuthor(options, SITE_KEY, author('gateway-9'));
 });
@@ -50,15 +50,17 @@ test('who was revoked cannot enrol again with the same key, and can with a new o
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const [stolen, operator] = [author('gateway-1'), author('operator')];
   for (const one of [stolen, operator]) await enrolAuthor(options, SITE_KEY, one);
-  expect(await revokeLedgerAuthor({ ...options, author: operator }, 'gateway-1')).toMatchObject({ succeeded: true });
+  expect(await revokeAuditAuthor({ ...options, author: operator }, 'gateway-1')).toMatchObject({ succeeded: true });
   await expect(enrolAuthor(options, SITE_KEY, stolen)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
-  const late = ledgeredTransaction({ ...options, author: stolen }, { act: 'config.set', details: {} });
+  const late = auditedTransaction({ ...options, author: stolen }, { act: 'config.set', details: {} });
   await expect(late).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
   const renewed = author('gateway-1');
   await enrolAuthor(options, SITE_KEY, renewed);
   await expect(enrolAuthor(options, SITE_KEY, stolen)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
-  await ledgeredTransaction({ ...options, author: renewed }, { act: 'config.set', details: {} });
-  expect(await verifyLedgerOf(options.group, { rootKey: siteRootKey(SITE_KEY).publicKey })).toMatchObject({ ok: true });
+  await auditedTransaction({ ...options, author: renewed }, { act: 'config.set', details: {} });
+  expect(await verifyAuditLogOf(options.group, { rootKey: siteRootKey(SITE_KEY).publicKey })).toMatchObject({
+    ok: true,
+  });
 });
 
 test('a key that was revoked signs nothing more, under whatever other name it is known', async () => {
@@ -67,8 +69,8 @@ test('a key that was revoked signs nothing more, under whatever other name it is
   // The account of a data folder was given another name; the key in it stays.
   const renamed = { name: 'anna-2', key: anna.key };
   for (const one of [anna, renamed, operator]) await enrolAuthor(options, SITE_KEY, one);
-  expect(await revokeLedgerAuthor({ ...options, author: operator }, 'anna')).toMatchObject({ succeeded: true });
-  const late = ledgeredTransaction({ ...options, author: renamed }, { act: 'config.set', details: {} });
+  expect(await revokeAuditAuthor({ ...options, author: operator }, 'anna')).toMatchObject({ succeeded: true });
+  const late = auditedTransaction({ ...options, author: renamed }, { act: 'config.set', details: {} });
   await expect(late).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
   await expect(enrolAuthor(options, SITE_KEY, renamed)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
 });

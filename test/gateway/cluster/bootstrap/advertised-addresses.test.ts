@@ -3,8 +3,8 @@ import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import {
-  ToldAddresses,
-  type ToldAddressesOptions,
+  AdvertisedAddresses,
+  type AdvertisedAddressesOptions,
 } from '../../../../gateway/cluster/bootstrap/advertised-addresses.ts';
 
 const turns = async (): Promise<void> => {
@@ -22,10 +22,10 @@ it('tells and learns addresses, warns once while they cannot be had, and not whe
   };
   const put = async (key: string, value: string) => void told.set(key, value);
   const clock = new VirtualClock();
-  const start = (): ToldAddresses => {
-    const addresses = new ToldAddresses({
+  const start = (): AdvertisedAddresses => {
+    const addresses = new AdvertisedAddresses({
       ...{ name: 'a', members: ['a', 'b', 'c'], clock },
-      coordinator: { range, put } as unknown as ToldAddressesOptions['coordinator'],
+      coordinator: { range, put } as unknown as AdvertisedAddressesOptions['coordinator'],
       transport: { address: { host: '0.0.0.0', port: 7 }, setPeer: (peer) => `${peers.push(peer)}` },
       log: pino({ level: 'warn' }, { write: (line) => warned.push(line) }),
     });

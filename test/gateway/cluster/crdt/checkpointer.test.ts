@@ -1,6 +1,6 @@
 import pino from 'pino';
 import { expect, test } from 'vitest';
-import { Keeper } from '../../../../gateway/cluster/crdt/checkpointer.ts';
+import { Checkpointer } from '../../../../gateway/cluster/crdt/checkpointer.ts';
 import type { StateStore } from '../../../../gateway/cluster/crdt/storage/index.ts';
 
 test('a new name comes to the disk also when a checkpoint in the old one was under way', async () => {
@@ -12,17 +12,17 @@ test('a new name comes to the disk also when a checkpoint in the old one was und
     },
     checkpoint: () => new Promise<void>((resolve) => ends.push(resolve)),
   };
-  const keeper = new Keeper({
+  const checkpointer = new Checkpointer({
     ...{ store: store as unknown as StateStore, log: pino({ level: 'silent' }) },
     ...{ counters: { persistFailures: 0, checkpoints: 0 }, durable: () => new Map(), flushed: async () => {} },
   });
-  keeper.checkpointWhenDue();
+  checkpointer.checkpointWhenDue();
   store.isLogLong = false;
-  keeper.renamed();
-  keeper.checkpointWhenDue();
+  checkpointer.renamed();
+  checkpointer.checkpointWhenDue();
   expect(ends).toHaveLength(1);
   ends[0]?.();
   ends.push(() => {});
-  keeper.checkpointWhenDue();
+  checkpointer.checkpointWhenDue();
   expect(ends).toHaveLength(3);
 });

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { chunkHash } from '../../../../core/device/artifacts/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { ChunkFiles } from '../../../../gateway/devices/artifacts/chunk-files.ts';
-import { Keeper } from '../../../../gateway/devices/artifacts/chunk-reconciler.ts';
+import { ChunkReconciler } from '../../../../gateway/devices/artifacts/chunk-reconciler.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -18,20 +18,20 @@ it('keeps a chunk that somebody asks for while it is about to be let go', async 
   const [asked, unasked] = [randomBytes(10), randomBytes(10)];
   for (const bytes of [asked, unasked]) await files.write(chunkHash(bytes), bytes);
   const clock = new VirtualClock();
-  const keeper: Keeper = new Keeper({
+  const reconciler: ChunkReconciler = new ChunkReconciler({
     ...{ own: 'gateway-1', copies: 2, gateways: () => ['gateway-1'], files, clock, log: pino({ level: 'silent' }) },
     exchange: { heldBy: async () => new Set() },
     fetch: async () => undefined,
     catalogue: {
       list: async ({ isFresh = false } = {}) => {
         // An upload begins while the others are asked: it is told that the chunk is here.
-        if (isFresh) keeper.noteAsked([chunkHash(asked)]);
+        if (isFresh) reconciler.noteAsked([chunkHash(asked)]);
         return [];
       },
     },
   });
-  await keeper.look();
+  await reconciler.look();
   clock.advance(HOUR_MS);
-  await keeper.look();
+  await reconciler.look();
   expect(files.names()).toEqual([chunkHash(asked)]);
 });

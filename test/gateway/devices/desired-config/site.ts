@@ -1,11 +1,11 @@
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import {
-  beginLedger,
+  type AuditEntry,
+  auditLogLines,
+  beginAuditLog,
   createSigningKey,
-  type LedgerEntry,
-  ledgerLines,
-  verifyLedgerOf,
+  verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { Fleet } from '../../../../gateway/devices/desired-config/index.ts';
@@ -15,15 +15,15 @@ export const SCOPE = 'home/leader';
 
 /** The ledger of a site, begun by ROOT, and what is written through it. */
 export async function openSite(name: string, group: Coordinator) {
-  await beginLedger({ group, clock: systemClock, author: ROOT });
+  await beginAuditLog({ group, clock: systemClock, author: ROOT });
   return {
     group,
     fleet: new Fleet({ site: name, group, clock: systemClock, random: seededRandom(name), changeTimeoutMs: 2_000 }),
-    async acts(): Promise<LedgerEntry[]> {
-      const entries: LedgerEntry[] = [];
-      for await (const line of ledgerLines(group, 2)) entries.push(JSON.parse(line));
+    async acts(): Promise<AuditEntry[]> {
+      const entries: AuditEntry[] = [];
+      for await (const line of auditLogLines(group, 2)) entries.push(JSON.parse(line));
       return entries;
     },
-    verdict: () => verifyLedgerOf(group, { rootKey: ROOT.key.publicKey }),
+    verdict: () => verifyAuditLogOf(group, { rootKey: ROOT.key.publicKey }),
   };
 }

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { beginLedger, createSigningKey, HEAD_KEY } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog, createSigningKey, HEAD_KEY } from '../../../../gateway/cluster/audit-log/index.ts';
 import { NOTES_PREFIX } from '../../../../gateway/devices/desired-config/index.ts';
-import { LedgerNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';
+import { AuditNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
 test('a note of another site that no entry takes does not keep the others waiting', async () => {
@@ -11,7 +11,7 @@ test('a note of another site that no entry takes does not keep the others waitin
   const group = memoryCoordinator(store);
   const clock = new VirtualClock();
   const author = { name: 'root', key: createSigningKey() };
-  await beginLedger({ group, clock, author });
+  await beginAuditLog({ group, clock, author });
   const from = { site: 'plant', gateway: 'gateway-1' };
   const large = { from, changes: [{ device: 'pump', settings: { text: 'x'.repeat(100_000) } }] };
   const small = { from, changes: [{ device: 'pump', settings: { mode: 'eco' } }] };
@@ -19,7 +19,7 @@ test('a note of another site that no entry takes does not keep the others waitin
     ([id, note]) => ({ op: 'put', key: `${NOTES_PREFIX}${id}`, value: JSON.stringify(note) }) as const,
   );
   await group.transaction({ compare: [], success, failure: [] });
-  const notes = new LedgerNotes({ group, author, clock, log: pino({ level: 'silent' }) });
+  const notes = new AuditNotes({ group, author, clock, log: pino({ level: 'silent' }) });
   notes.start();
   for (let looks = 0; looks < 3; looks++) {
     clock.advance(1_000);

@@ -3,7 +3,7 @@ import { createSigningKey } from '../../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { beginLedger, ledgerLines } from '../../../../gateway/cluster/audit-log/index.ts';
+import { auditLogLines, beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { type SiteGroup, Transactor } from '../../../../gateway/cluster/transactions/index.ts';
 import { Fleet } from '../../../../gateway/devices/desired-config/index.ts';
 import { rollOut } from '../../../../gateway/devices/multi-site/roll-out.ts';
@@ -22,7 +22,7 @@ async function twoSites() {
     ['other', other],
   ]);
   const author = { name: 'root', key: createSigningKey() };
-  await beginLedger({ group, clock, author });
+  await beginAuditLog({ group, clock, author });
   const transactor = new Transactor({ sites, decision: 'two-phase', clock, random });
   const fleet = new Fleet({ site: 'own', group: { ...group, watch: () => expect.fail() }, clock, random });
   const { signal } = new AbortController();
@@ -51,7 +51,7 @@ async function twoSites() {
     },
     async entries(): Promise<number> {
       let count = 0;
-      for await (const _ of ledgerLines(group)) count++;
+      for await (const _ of auditLogLines(group)) count++;
       return count;
     },
   };

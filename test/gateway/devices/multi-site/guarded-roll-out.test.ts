@@ -3,7 +3,7 @@ import { createSigningKey } from '../../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
-import { beginLedger } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import {
   preparedKey,
   Recovery,
@@ -35,7 +35,7 @@ test('a roll-out to another site can be halted though that site goes away in the
     ['other', remote],
   ]);
   const author = { name: 'root', key: createSigningKey() };
-  await beginLedger({ group, clock, author });
+  await beginAuditLog({ group, clock, author });
   await group.transaction({ compare: [], success: [{ op: 'put', key: PROGRESS, value: 'telling' }], failure: [] });
   const guard = [unchanged(PROGRESS, await group.get(PROGRESS))];
   const transactor = new Transactor({ sites, decision: 'two-phase', clock, random, limits: LIMITS });

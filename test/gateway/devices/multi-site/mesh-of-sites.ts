@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { beginLedger, createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog, createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
 import { parseAddress } from '../../../../gateway/cluster/transport/index.ts';
 import { type OtherSite, Sites } from '../../../../gateway/devices/multi-site/index.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
@@ -45,7 +45,7 @@ export class MeshOfSites {
     await Promise.all(
       names.map(async (site) => {
         const { coordinator } = await mesh.group(site).leader();
-        await beginLedger({ group: coordinator, clock: systemClock, author: AUTHOR });
+        await beginAuditLog({ group: coordinator, clock: systemClock, author: AUTHOR });
       }),
     );
     return mesh;

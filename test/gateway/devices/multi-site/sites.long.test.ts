@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../core/errors/index.ts';
-import { ledgerLines } from '../../../../gateway/cluster/audit-log/index.ts';
+import { auditLogLines } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import type { Settings } from '../../../../gateway/devices/desired-config/index.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -65,7 +65,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     const at = await start(['a', 'b'], decision, { gateways: 1 });
     const entriesOf = async (site: string): Promise<unknown[]> => {
       const entries: unknown[] = [];
-      for await (const line of ledgerLines(one(at, site).coordinator, 2)) entries.push(JSON.parse(line));
+      for await (const line of auditLogLines(one(at, site).coordinator, 2)) entries.push(JSON.parse(line));
       return entries;
     };
     await at.sitesOf('a').rollOut(changes(['a'], { mode: 'eco' }), 'ann');

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { beginLedger } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { type SiteGroup, Transactor } from '../../../../gateway/cluster/transactions/index.ts';
 import { desiredIn, desiredKey, Fleet } from '../../../../gateway/devices/desired-config/index.ts';
 import { rollOut } from '../../../../gateway/devices/multi-site/roll-out.ts';
@@ -22,7 +22,7 @@ test('a roll-out reaches devices of another site of which much is desired alread
   const value = JSON.stringify({ version: 1, settings: { notes: 'x'.repeat(6_000) } });
   for (const name of names) await other.put(desiredKey('other', name), value);
   const author = { name: 'root', key: createSigningKey() };
-  await beginLedger({ group, clock, author });
+  await beginAuditLog({ group, clock, author });
   await createRollout(group, {
     ...{ name: 'shim', version: 2, devices: names.map((name) => `other/${name}`), waves: [50], failingMax: 0 },
     ...{ patienceMs: 60_000, by: 'ann', startedAtMs: 1 },

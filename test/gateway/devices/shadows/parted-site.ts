@@ -3,7 +3,7 @@ import pino from 'pino';
 import { parseMeshTopic } from '../../../../core/protocol/index.ts';
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { beginLedger, createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog, createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
 import { SharedState } from '../../../../gateway/cluster/crdt/index.ts';
 import { ShadowService, type Shadows } from '../../../../gateway/devices/shadows/index.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
@@ -37,7 +37,7 @@ export class PartedSite {
   static async start(): Promise<PartedSite> {
     const site = new PartedSite(await RaftSite.start(3));
     const { coordinator } = await site.#site.leader();
-    await beginLedger({ group: coordinator, clock: systemClock, author: AUTHOR });
+    await beginAuditLog({ group: coordinator, clock: systemClock, author: AUTHOR });
     await Promise.all(site.#site.all.map((member) => site.#open(member)));
     const names = [...site.#gateways.keys()];
     for (const [name, { shared }] of site.#gateways) {

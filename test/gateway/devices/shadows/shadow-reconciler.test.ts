@@ -8,7 +8,7 @@ import { createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts
 import { DocRef } from '../../../../gateway/cluster/crdt/index.ts';
 import { type Change, succession } from '../../../../gateway/devices/desired-config/index.ts';
 import { ShadowRecords } from '../../../../gateway/devices/shadows/records.ts';
-import { Settler } from '../../../../gateway/devices/shadows/shadow-reconciler.ts';
+import { ShadowReconciler } from '../../../../gateway/devices/shadows/shadow-reconciler.ts';
 import { replicaNamed } from '../../cluster/crdt/replicas.ts';
 
 test('what waits is agreed on once a change over several sites that held the device was given up', async () => {
@@ -18,7 +18,7 @@ test('what waits is agreed on once a change over several sites that held the dev
   records.wait('home/lamp', 'on', { value: true, base: 0, by: 'ann' });
   const clock = new VirtualClock();
   let isHeld = true;
-  const settler = new Settler({
+  const reconciler = new ShadowReconciler({
     ...{ site: 'home', shared, records, clock, log: pino({ level: 'silent' }) },
     author: { name: 'root', key: createSigningKey() },
     fleet: {
@@ -36,7 +36,7 @@ test('what waits is agreed on once a change over several sites that held the dev
       return () => {};
     },
   });
-  settler.start();
+  reconciler.start();
   for (const held of [true, true, false, false]) {
     isHeld = held;
     clock.advance(500);
@@ -44,5 +44,5 @@ test('what waits is agreed on once a change over several sites that held the dev
   }
   expect(records.agreed('home/lamp')).toMatchObject({ version: 1, settings: { on: true } });
   expect(records.waiting('home/lamp').size).toBe(0);
-  await settler.stop();
+  await reconciler.stop();
 });

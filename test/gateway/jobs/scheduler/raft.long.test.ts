@@ -3,9 +3,9 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { beginLedger } from '../../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { fillJobMetrics, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
-import { currentMap, MapKeeper } from '../../../../gateway/pipeline/shards/index.ts';
+import { currentMap, MapReconciler } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
 import { ROOT, SCOPE } from '../../devices/desired-config/site.ts';
@@ -29,10 +29,10 @@ function leadershipOf({ group }: SiteMember) {
 it('a site of three: its leader runs the jobs and divides the shards, and the next leader goes on', async () => {
   const site = await RaftSite.start(3);
   const runs: { gateway: string; token: number }[] = [];
-  const parts = new Map<string, { runner: JobRunner; keeper: MapKeeper }>();
+  const parts = new Map<string, { runner: JobRunner; reconciler: MapReconciler }>();
   try {
     const first = await site.leader();
-    await beginLedger({ group: first.coordinator, clock: systemClock, author: ROOT });
+    await beginAuditLog({ group: first.coordinator, clock: systemClock, author: ROOT });
     for (const member of site.all) {
       const { name: gateway, coordinator, group } = member;
       const deps = {
@@ -48,18 +48,18 @@ it('a site of three: its leader runs the jobs and divides the shards, and the ne
         },
       };
       const runner = new JobRunner({ ...deps, jobs: [job], coordinator, gateway });
-      const keeper = new MapKeeper({
+      const reconciler = new MapReconciler({
         ...deps,
         group: coordinator,
         author: ROOT,
         suspicions: new TestSuspicions(),
         retryMs: 50,
       });
-      group.on('members', (members) => keeper.setMembers(members.map(({ name }) => name)));
-      keeper.setMembers((group.status?.members ?? []).map(({ name }) => name));
+      group.on('members', (members) => reconciler.setMembers(members.map(({ name }) => name)));
+      reconciler.setMembers((group.status?.members ?? []).map(({ name }) => name));
       runner.start();
-      keeper.start();
-      parts.set(gateway, { runner, keeper });
+      reconciler.start();
+      parts.set(gateway, { runner, reconciler });
     }
     await eventually(() => expect(runs.length).toBeGreaterThan(0));
     const { coordinator: other } = site.all.find(({ name }) => name !== first.name)!;
@@ -84,7 +84,7 @@ it('a site of three: its leader runs the jobs and divides the shards, and the ne
     fillJobMetrics(registry, parts.get(second.name)!.runner);
     expect(await registry.metrics()).toMatch(/job_events_total\{job="tick",event="succeeded"\} [1-9]/);
   } finally {
-    await Promise.all([...parts.values()].flatMap(({ runner, keeper }) => [runner.stop(), keeper.stop()]));
+    await Promise.all([...parts.values()].flatMap(({ runner, reconciler }) => [runner.stop(), reconciler.stop()]));
     await site.stop();
   }
 });

@@ -2,12 +2,12 @@ import { pino } from 'pino';
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import {
-  beginLedger,
+  auditedTransaction,
+  beginAuditLog,
   createSigningKey,
-  ledgeredTransaction,
   type Verdict,
 } from '../../../../gateway/cluster/audit-log/index.ts';
-import { type Job, ledgerVerifyJob, storeUsageJob } from '../../../../gateway/jobs/scheduler/index.ts';
+import { auditVerifyJob, type Job, storeUsageJob } from '../../../../gateway/jobs/scheduler/index.ts';
 import { asFencedStore, createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import { ask, PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
@@ -31,8 +31,8 @@ describe('ledger-verify', () => {
     const site = new MemorySite();
     const group = memoryCoordinator(site);
     const options = { group, clock: new VirtualClock(), author: root };
-    await beginLedger(options);
-    for (let n = 2; n <= 5; n++) await ledgeredTransaction(options, { act: 'config.set', details: { n } });
+    await beginAuditLog(options);
+    for (let n = 2; n <= 5; n++) await auditedTransaction(options, { act: 'config.set', details: { n } });
     const verdicts: Verdict[] = [];
     const publish = (verdict: Verdict): unknown => verdicts.push(verdict);
     return { site, group, verdicts, publish };
@@ -40,7 +40,7 @@ describe('ledger-verify', () => {
 
   it('publishes that the ledger holds together', async () => {
     const { group, verdicts, publish } = await ledger();
-    const job = ledgerVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
+    const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     expect(await runOf(job, 1)).toMatch(/^5 entries, head [0-9a-f]{64}$/);
     expect(verdicts).toMatchObject([{ ok: true, count: 5 }]);
   });
@@ -49,7 +49,7 @@ describe('ledger-verify', () => {
     const { site, group, verdicts, publish } = await ledger();
     const [key, found] = [...site.keys].find(([, { value }]) => value.includes('"n":3'))!;
     site.keys.set(key, { ...found, value: found.value.replace('"n":3', '"n":4') });
-    const job = ledgerVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
+    const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     await expect(runOf(job, 1)).rejects.toMatchObject({
       code: 'LEDGER_INVALID',
       message: expect.stringContaining('Entry 3 is bad (hash)'),
@@ -59,9 +59,9 @@ describe('ledger-verify', () => {
 
   it('ends when the lead does, and has no verdict then or without a ledger', async () => {
     const { group, verdicts, publish } = await ledger();
-    const job = ledgerVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
+    const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     await expect(runOf(job, 1, AbortSignal.abort())).rejects.toThrow();
-    expect(await runOf(ledgerVerifyJob({ schedule: SCHEDULE, group, trust: () => undefined, publish }), 1)).toBe(
+    expect(await runOf(auditVerifyJob({ schedule: SCHEDULE, group, trust: () => undefined, publish }), 1)).toBe(
       'no ledger',
     );
     expect(verdicts).toEqual([]);

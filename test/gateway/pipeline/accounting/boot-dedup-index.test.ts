@@ -1,42 +1,42 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BootLedger } from '../../../../gateway/pipeline/accounting/boot-dedup-index.ts';
+import { BootDedupIndex } from '../../../../gateway/pipeline/accounting/boot-dedup-index.ts';
 
-describe('BootLedger', () => {
+describe('BootDedupIndex', () => {
   it('stays bounded when a device skips numbers, and its counts stay right', () => {
-    const ledger = new BootLedger();
-    for (let seq = 2; seq <= 2_000; seq += 2) expect(ledger.take(seq)).toBe(true);
-    expect(ledger.snapshot('b').taken.length).toBeLessThanOrEqual(64);
-    expect(ledger.count()).toMatchObject({ sent: 2_000, taken: 1_000, dropped: 0, missing: 1_000 });
+    const dedupIndex = new BootDedupIndex();
+    for (let seq = 2; seq <= 2_000; seq += 2) expect(dedupIndex.take(seq)).toBe(true);
+    expect(dedupIndex.snapshot('b').taken.length).toBeLessThanOrEqual(64);
+    expect(dedupIndex.count()).toMatchObject({ sent: 2_000, taken: 1_000, dropped: 0, missing: 1_000 });
   });
 
   it('does not call a number taken that is too old to tell', () => {
-    const ledger = new BootLedger();
-    for (let seq = 2; seq <= 2_000; seq += 2) ledger.take(seq);
-    expect(ledger.has(3)).toBe(false);
-    expect(ledger.take(3)).toBe(false);
-    expect(ledger.count().taken).toBe(1_000);
+    const dedupIndex = new BootDedupIndex();
+    for (let seq = 2; seq <= 2_000; seq += 2) dedupIndex.take(seq);
+    expect(dedupIndex.has(3)).toBe(false);
+    expect(dedupIndex.take(3)).toBe(false);
+    expect(dedupIndex.count().taken).toBe(1_000);
   });
 
   it('does not count a jump of a million numbers as readings lost', () => {
-    const ledger = new BootLedger();
-    for (const seq of [1, 2, 4, 900_000_000_000, 900_000_000_001]) expect(ledger.take(seq)).toBe(true);
-    expect(ledger.count()).toMatchObject({ sent: 6, taken: 5, dropped: 0, missing: 1 });
-    expect(ledger.has(900_000_000_001)).toBe(true);
+    const dedupIndex = new BootDedupIndex();
+    for (const seq of [1, 2, 4, 900_000_000_000, 900_000_000_001]) expect(dedupIndex.take(seq)).toBe(true);
+    expect(dedupIndex.count()).toMatchObject({ sent: 6, taken: 5, dropped: 0, missing: 1 });
+    expect(dedupIndex.has(900_000_000_001)).toBe(true);
   });
 
   it('counts what was dropped once, however many gaps there are and however often one is declared', () => {
-    const [ledger, other] = [new BootLedger(), new BootLedger()];
+    const [dedupIndex, other] = [new BootDedupIndex(), new BootDedupIndex()];
     for (let seq = 1; seq <= 400; seq++) {
-      if (seq % 4 !== 0) ledger.take(seq);
+      if (seq % 4 !== 0) dedupIndex.take(seq);
       else {
-        ledger.declareDropped(seq, seq);
+        dedupIndex.declareDropped(seq, seq);
         // A stand-by tells what it was told before.
-        ledger.merge(other.fates('b'));
-        other.merge(ledger.fates('b'));
+        dedupIndex.merge(other.fates('b'));
+        other.merge(dedupIndex.fates('b'));
       }
     }
-    expect(ledger.count()).toMatchObject({ sent: 400, taken: 300, dropped: 100, missing: 0 });
+    expect(dedupIndex.count()).toMatchObject({ sent: 400, taken: 300, dropped: 100, missing: 0 });
   });
 
   it('keeps the account, none of it below nought, whatever comes, and whatever another gateway tells', () => {
@@ -46,26 +46,29 @@ describe('BootLedger', () => {
       fc.tuple(seq, fc.integer({ min: 0, max: 20 })).map(([from, more]) => ({ kind: 'drop', from, to: from + more })),
       fc.constant({ kind: 'tell' }),
     );
-    const happen = (ledger: BootLedger, it: { kind: string; seq?: number; from?: number; to?: number }): void => {
-      if (it.kind === 'take') ledger.take(it.seq as number);
-      else if (it.kind === 'giveUp') ledger.giveUp(it.seq as number);
-      else if (it.kind === 'drop') ledger.declareDropped(it.from as number, it.to as number);
+    const happen = (
+      dedupIndex: BootDedupIndex,
+      it: { kind: string; seq?: number; from?: number; to?: number },
+    ): void => {
+      if (it.kind === 'take') dedupIndex.take(it.seq as number);
+      else if (it.kind === 'giveUp') dedupIndex.giveUp(it.seq as number);
+      else if (it.kind === 'drop') dedupIndex.declareDropped(it.from as number, it.to as number);
       // A gateway settles what it has taken.
-      else if (ledger.has(it.seq as number)) ledger.settle(it.seq as number, it.kind as 'stored' | 'rejected');
+      else if (dedupIndex.has(it.seq as number)) dedupIndex.settle(it.seq as number, it.kind as 'stored' | 'rejected');
     };
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.boolean(), event), { maxLength: 400 }), (events) => {
-        const ledgers = [new BootLedger(), new BootLedger()];
+        const dedupIndexes = [new BootDedupIndex(), new BootDedupIndex()];
         events.forEach(([first, it], index) => {
           const [own, other] = first ? [0, 1] : [1, 0];
-          if (it.kind === 'tell') ledgers[own]!.merge(JSON.parse(JSON.stringify(ledgers[other]!.fates('b'))));
-          else happen(ledgers[own]!, it);
+          if (it.kind === 'tell') dedupIndexes[own]!.merge(JSON.parse(JSON.stringify(dedupIndexes[other]!.fates('b'))));
+          else happen(dedupIndexes[own]!, it);
           if (index % 50 === 49) {
-            ledgers[own] = BootLedger.restore(JSON.parse(JSON.stringify(ledgers[own]!.snapshot('b'))));
+            dedupIndexes[own] = BootDedupIndex.restore(JSON.parse(JSON.stringify(dedupIndexes[own]!.snapshot('b'))));
           }
         });
-        for (const ledger of ledgers) {
-          const { sent, taken, dropped, missing, stored, rejected, buffered } = ledger.count();
+        for (const dedupIndex of dedupIndexes) {
+          const { sent, taken, dropped, missing, stored, rejected, buffered } = dedupIndex.count();
           expect(sent).toBe(taken + dropped + missing);
           expect(Math.min(taken, dropped, missing, stored, rejected, buffered)).toBeGreaterThanOrEqual(0);
         }
@@ -93,7 +96,7 @@ describe('the account of a life whose shard moves', () => {
         const stored = Math.min(given.stored, taken);
         const told = Math.min(given.told, stored);
         const keptFrom = Math.min(given.keptFrom, taken + 1);
-        const [one, other] = [new BootLedger(), new BootLedger()];
+        const [one, other] = [new BootDedupIndex(), new BootDedupIndex()];
         for (let seq = 1; seq <= taken; seq++) one.take(seq);
         for (let seq = 1; seq <= stored; seq++) {
           one.settle(seq, 'stored');
@@ -117,8 +120,8 @@ describe('the account of a life whose shard moves', () => {
   });
 
   it('does not count what waits in its buffer as buffered when another gateway has stored it meanwhile', () => {
-    const [one, other] = [new BootLedger(), new BootLedger()];
-    for (const ledger of [one, other]) for (const seq of [1, 2, 3]) ledger.take(seq);
+    const [one, other] = [new BootDedupIndex(), new BootDedupIndex()];
+    for (const dedupIndex of [one, other]) for (const seq of [1, 2, 3]) dedupIndex.take(seq);
     one.settle(1, 'stored');
     one.settle(2, 'rejected');
     other.merge(one.fates('b'));
@@ -126,15 +129,15 @@ describe('the account of a life whose shard moves', () => {
   });
 
   it('shows as lost what the buffer should have and has not', () => {
-    const ledger = new BootLedger();
-    for (const seq of [1, 2, 3]) ledger.take(seq);
-    ledger.settle(1, 'stored');
-    ledger.noteDrained();
-    expect(ledger.count()).toMatchObject({ taken: 3, stored: 1, buffered: 0 });
+    const dedupIndex = new BootDedupIndex();
+    for (const seq of [1, 2, 3]) dedupIndex.take(seq);
+    dedupIndex.settle(1, 'stored');
+    dedupIndex.noteDrained();
+    expect(dedupIndex.count()).toMatchObject({ taken: 3, stored: 1, buffered: 0 });
   });
 
   it('takes over where a device was met in mid-life', () => {
-    const [one, other] = [new BootLedger(), new BootLedger()];
+    const [one, other] = [new BootDedupIndex(), new BootDedupIndex()];
     for (const seq of [5_000_000, 5_000_001]) {
       one.take(seq);
       one.settle(seq, 'stored');

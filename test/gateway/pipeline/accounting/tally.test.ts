@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { isClosed } from '../../../../cli/views/accounting-line.ts';
 import {
-  Ledger,
+  DedupIndex,
   ownAccount,
   shardAccounts,
   Tally,
@@ -12,13 +12,13 @@ const device = { site: 's', device: 'd', boot: 'b' };
 const NOTHING = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
 
 function setUp(taken: number) {
-  const ledger = new Ledger();
+  const dedupIndex = new DedupIndex();
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered: NOTHING });
-  for (let seq = 1; seq <= taken; seq++) ledger.take({ ...device, seq });
+  for (let seq = 1; seq <= taken; seq++) dedupIndex.take({ ...device, seq });
   const settle = (seqs: number[], fate: 'stored' | 'rejected'): void => {
-    for (const seq of seqs) ledger.settle({ ...device, seq }, fate);
+    for (const seq of seqs) dedupIndex.settle({ ...device, seq }, fate);
   };
-  return { ledger, tally, settle, account: () => wholeAccount(ledger, tally, { received: taken, refused: 0 }) };
+  return { dedupIndex, tally, settle, account: () => wholeAccount(dedupIndex, tally, { received: taken, refused: 0 }) };
 }
 
 describe('the account', () => {
@@ -31,26 +31,30 @@ describe('the account', () => {
   });
 
   it('calls lost what was taken and is neither buffered nor settled when the buffer is drained', () => {
-    const { ledger, tally, settle, account } = setUp(10);
+    const { dedupIndex, tally, settle, account } = setUp(10);
     settle([1, 2, 3, 4, 5, 6, 7], 'stored');
-    ledger.noteDrained();
+    dedupIndex.noteDrained();
     tally.noteDrained();
     expect(account()).toMatchObject({ stored: 7, buffered: 0, lost: 3 });
   });
 
   it('counts readings without a number, which stay with the gateway that took them', () => {
-    const { ledger, tally, account } = setUp(2);
+    const { dedupIndex, tally, account } = setUp(2);
     for (let i = 0; i < 3; i++) tally.takeUnnumbered();
     tally.settle('stored', false);
     tally.settle('rejected', false);
     expect(account()).toMatchObject({ sent: 5, unnumbered: 3, stored: 1, rejected: 1, buffered: 3, lost: 0 });
-    expect(ownAccount(ledger, tally, { received: 0, refused: 0 })).toMatchObject({ sent: 3, stored: 1, buffered: 1 });
+    expect(ownAccount(dedupIndex, tally, { received: 0, refused: 0 })).toMatchObject({
+      sent: 3,
+      stored: 1,
+      buffered: 1,
+    });
     expect(tally.written).toEqual({ stored: 1, rejected: 1 });
   });
 
   it('is told for each shard by itself', () => {
-    const { ledger } = setUp(4);
-    const accounts = shardAccounts(ledger, Array(64).keys());
+    const { dedupIndex } = setUp(4);
+    const accounts = shardAccounts(dedupIndex, Array(64).keys());
     const [own, ...more] = accounts.filter(({ devices }) => devices > 0);
     expect(more).toEqual([]);
     expect(own?.account).toMatchObject({ sent: 4, buffered: 4 });

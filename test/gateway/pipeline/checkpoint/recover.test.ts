@@ -59,7 +59,7 @@ const NOTHING = { sent: 0, taken: 0, dropped: 0, stored: 0, rejected: 0, buffere
 
 async function accountAfterRecovery() {
   const recovered = await recover(progressFile, log, SILENT);
-  const account = wholeAccount(recovered.ledger, recovered.tally, { received: 0, refused: 0 });
+  const account = wholeAccount(recovered.dedupIndex, recovered.tally, { received: 0, refused: 0 });
   return { ...recovered, account, replicatedPosition: recovered.replication.settled.floor };
 }
 
@@ -81,7 +81,7 @@ describe('recover', () => {
   it('goes on from what an earlier version saved, which knew only how many were stored', async () => {
     await append(1, 100);
     const boots = [{ boot: 'b', taken: [[1, 60]], dropped: [], floor: 0, takenBelow: 0, droppedBelow: 0, skipped: 0 }];
-    const ledger = {
+    const dedupIndex = {
       ...{ unsequenced: 5, duplicates: 2, folded: { sent: 9, taken: 8, dropped: 1 } },
       devices: [{ key: 's/d', closed: [], boots }],
     };
@@ -92,7 +92,7 @@ describe('recover', () => {
       stored: 50,
       rejected: 2,
       buffered: 20,
-      ledger,
+      ledger: dedupIndex,
     };
     writeFileSync(progressFile, JSON.stringify(first));
     const { account, takenPosition } = await accountAfterRecovery();

@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
-import { Ledger } from '../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 
@@ -19,7 +19,7 @@ it('saves more seldom what takes long, and at once when it has to', async () => 
       ...{
         version: 3,
         takenPosition: ++takenPosition,
-        ledger: new Ledger().snapshot(),
+        ledger: new DedupIndex().snapshot(),
       },
       replication: { storesNeeded: 1, settled: { floor: 0, ranges: [] }, targets: {} },
       ...{ written: { stored: 0, rejected: 0 }, touched: [] },

@@ -5,10 +5,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import type { Readable } from '../../../../gateway/pipeline/buffer/index.ts';
-import { discard, KeptLetters, replay } from '../../../../gateway/pipeline/dead-letters/index.ts';
+import { DeadLetterStore, discard, replay } from '../../../../gateway/pipeline/dead-letters/index.ts';
 
 let directory: string;
-let letters: KeptLetters;
+let letters: DeadLetterStore;
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'lattice-letters-'));
@@ -19,8 +19,8 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const open = (bytesMax?: number): Promise<KeptLetters> =>
-  KeptLetters.open({ directory, clock: systemClock, ...(bytesMax === undefined ? {} : { bytesMax }) });
+const open = (bytesMax?: number): Promise<DeadLetterStore> =>
+  DeadLetterStore.open({ directory, clock: systemClock, ...(bytesMax === undefined ? {} : { bytesMax }) });
 
 function reading(seq: number): Readable {
   const of = { site: 'home', device: 'd', boot: 'b', seq, tsMs: 1_800_000_000_000, timeQuality: 'sync' as const };

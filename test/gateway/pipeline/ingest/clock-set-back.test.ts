@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
-import { Ledger, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
 
@@ -13,7 +13,7 @@ it('shows the newest values of a device also when the clock was ahead and has be
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
   const intake = new Intake(
-    { clock, log: new MemoryLog(), ledger: new Ledger(), tally, registry, onRefused: () => {} },
+    { clock, log: new MemoryLog(), dedupIndex: new DedupIndex(), tally, registry, onRefused: () => {} },
     0,
   );
   const take = (seq: number, temperature: number, keptMs?: number): Promise<void> =>

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
-import { Ledger, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { decodeRecord, type Readable, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
@@ -12,7 +12,7 @@ const TOPIC = '$shard/7/mesh/v1/home/d1/state';
 
 function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => true } = {}) {
   const log = new MemoryLog();
-  const ledger = new Ledger();
+  const dedupIndex = new DedupIndex();
   const registry = new DeviceRegistry(() => {});
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
@@ -21,7 +21,7 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
     {
       ...{ clock, knowsTime },
       log,
-      ledger,
+      dedupIndex,
       tally,
       registry,
       onRefused: ({ topic, error }) => refused.push({ topic, code: error.code }),
@@ -30,12 +30,12 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
   );
   const take = (payload: unknown, topic = TOPIC): Promise<void> =>
     intake.take(topic, Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload)));
-  return { tally, log, ledger, registry, refused, intake, take };
+  return { tally, log, dedupIndex, registry, refused, intake, take };
 }
 
 describe('Intake', () => {
   it('resolves only when the reading is durable', async () => {
-    const { log, take, ledger } = setUp();
+    const { log, take, dedupIndex } = setUp();
     log.isHeld = true;
     let isTaken = false;
     const taken = take({ ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 }).then(() => {
@@ -43,10 +43,10 @@ describe('Intake', () => {
     });
     await Promise.resolve();
     expect(isTaken).toBe(false);
-    expect(ledger.totals().taken).toBe(0);
+    expect(dedupIndex.totals().taken).toBe(0);
     log.release();
     await taken;
-    expect(ledger.totals().taken).toBe(1);
+    expect(dedupIndex.totals().taken).toBe(1);
   });
 
   it('tells which sensors are unavailable, also when a reading says nothing else', async () => {
@@ -61,7 +61,7 @@ describe('Intake', () => {
   });
 
   it('takes what a device has kept, many readings in a message, and none of it for news', async () => {
-    const { take, ledger, registry, refused } = setUp();
+    const { take, dedupIndex, registry, refused } = setUp();
     await take({ ts: NOW_MS, boot: 'b', seq: 4, temperature: 20 });
     const kept = [
       { bn: 'home/d1/', bt: NOW_MS / 1_000 - 60, boot: 'b', seq: 1, n: 'temperature', v: 10 },
@@ -73,7 +73,7 @@ describe('Intake', () => {
     await take(kept, topic);
     expect(registry.get('home', 'd1')?.metrics).toEqual({ temperature: 20 });
     expect(refused).toEqual(Array(2).fill({ topic: 'mesh/v1/home/d1/state', code: 'READING_SCHEMA' }));
-    expect(ledger.totals()).toMatchObject({ sent: 4, taken: 3, dropped: 1, missing: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ sent: 4, taken: 3, dropped: 1, missing: 0 });
   });
 
   it('refuses what should be kept readings and is none, and acknowledges it', async () => {
@@ -85,13 +85,13 @@ describe('Intake', () => {
   });
 
   it('leaves out a reading that came before, and acknowledges it', async () => {
-    const { log, take, ledger } = setUp();
+    const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     await take(reading);
     await take(reading);
     expect(log.nextPosition).toBe(1);
-    expect(ledger.totals()).toMatchObject({ sent: 1, taken: 1 });
-    expect(ledger.duplicates).toBe(1);
+    expect(dedupIndex.totals()).toMatchObject({ sent: 1, taken: 1 });
+    expect(dedupIndex.duplicates).toBe(1);
   });
 
   it('does not acknowledge a duplicate before the first of its kind is durable', async () => {
@@ -111,26 +111,26 @@ describe('Intake', () => {
   });
 
   it('takes a reading again whose first append failed', async () => {
-    const { log, take, ledger } = setUp();
+    const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     log.failure = new LatticeError('DISK_FULL', 'no space');
     await expect(take(reading)).rejects.toMatchObject({ code: 'DISK_FULL' });
-    expect(ledger.totals().taken).toBe(0);
+    expect(dedupIndex.totals().taken).toBe(0);
     log.failure = undefined;
     await take(reading);
-    expect(ledger.totals()).toMatchObject({ taken: 1 });
-    expect(ledger.duplicates).toBe(0);
+    expect(dedupIndex.totals()).toMatchObject({ taken: 1 });
+    expect(dedupIndex.duplicates).toBe(0);
   });
 
   it('takes a reading again that the log refused at once', async () => {
-    const { log, take, ledger } = setUp();
+    const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     const { appendFor } = log;
     log.appendFor = (waiter) => waiter.refused(new LatticeError('LOG_FULL', 'too much waits'));
     await expect(take(reading)).rejects.toMatchObject({ code: 'LOG_FULL' });
     log.appendFor = appendFor;
     await take(reading);
-    expect(ledger.totals()).toMatchObject({ taken: 1 });
+    expect(dedupIndex.totals()).toMatchObject({ taken: 1 });
   });
 
   it.each([
@@ -160,14 +160,14 @@ describe('Intake', () => {
   it('refuses no stamp before it knows the time, and none of what was kept by then', async () => {
     const clock = new VirtualClock(NOW_MS - 86_400_000);
     let isKnown = false;
-    const { intake, take, refused, ledger } = setUp({ clock, knowsTime: () => isKnown });
+    const { intake, take, refused, dedupIndex } = setUp({ clock, knowsTime: () => isKnown });
     await take({ ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 });
     const keptMs = clock.wallMs();
     isKnown = true;
     clock.setWallMs(NOW_MS);
     await intake.take(TOPIC, Buffer.from(JSON.stringify({ ts: NOW_MS, boot: 'b', seq: 2, temperature: 20 })), keptMs);
     expect(refused).toEqual([]);
-    expect(ledger.totals()).toMatchObject({ taken: 2, dropped: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ taken: 2, dropped: 0 });
     await take({ ts: NOW_MS + 3_600_000, boot: 'b', seq: 3, temperature: 20 });
     expect(refused).toMatchObject([{ code: 'READING_STAMP_FUTURE' }]);
   });
@@ -192,16 +192,16 @@ describe('Intake', () => {
   });
 
   it('declares gaps in the account, and refuses a malformed one', async () => {
-    const { take, ledger, refused } = setUp();
+    const { take, dedupIndex, refused } = setUp();
     await take({ boot: 'b', seq: 5, temperature: 1 });
     await take({ boot: 'b', fromSeq: 1, toSeq: 4, cause: 'SHIM_RING_FULL' }, 'mesh/v1/home/d1/gap');
-    expect(ledger.totals()).toMatchObject({ sent: 5, dropped: 4, missing: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ sent: 5, dropped: 4, missing: 0 });
     await take({ boot: 'b' }, 'mesh/v1/home/d1/gap');
     expect(refused).toEqual([{ topic: 'mesh/v1/home/d1/gap', code: 'READING_SCHEMA' }]);
   });
 
   it('keeps what brokers gave up for each other, as a point of its own', async () => {
-    const { take, log, ledger, refused } = setUp();
+    const { take, log, dedupIndex, refused } = setUp();
     const gap = { node: 'b1', to: 'b2', cause: 'age', count: 12, fromMs: NOW_MS - 2_000, toMs: NOW_MS };
     await take(gap, '$shard/3/mesh/v1/home/b1/linkgap');
     const [stored] = await log.read(0, 10_000);
@@ -213,7 +213,7 @@ describe('Intake', () => {
       fields: { count: 12, durationMs: 2_000 },
       timeNs: BigInt(NOW_MS) * 1_000_000n,
     });
-    expect(ledger.totals()).toMatchObject({ sent: 0, dropped: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ sent: 0, dropped: 0 });
     await take(gap, 'mesh/v1/home/d1/linkgap');
     expect(refused).toEqual([{ topic: 'mesh/v1/home/d1/linkgap', code: 'READING_SCHEMA' }]);
   });
@@ -251,10 +251,10 @@ describe('what a device may not do', () => {
   });
 
   it('declare a gap that ends before it begins', async () => {
-    const { take, refused, ledger } = setUp();
+    const { take, refused, dedupIndex } = setUp();
     await take({ boot: 'b', fromSeq: 9, toSeq: 1, cause: 'X' }, 'mesh/v1/home/d1/gap');
     expect(refused).toHaveLength(1);
-    expect(ledger.totals().dropped).toBe(0);
+    expect(dedupIndex.totals().dropped).toBe(0);
   });
 });
 
@@ -264,11 +264,11 @@ describe('a refused reading that has a number', () => {
     ['NaN', '{"boot":"b","seq":2,"temperature":NaN}'],
     ['a stamp in the far future', `{"boot":"b","seq":2,"ts":${NOW_MS + 9e9},"temperature":1}`],
   ])('is declared dropped and not missing: %s', async (_name, payload) => {
-    const { take, ledger } = setUp();
+    const { take, dedupIndex } = setUp();
     await take({ boot: 'b', seq: 1, temperature: 1 });
     await take(payload);
     await take({ boot: 'b', seq: 3, temperature: 1 });
-    expect(ledger.totals()).toMatchObject({ sent: 3, taken: 2, dropped: 1, missing: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ sent: 3, taken: 2, dropped: 1, missing: 0 });
   });
 });
 
@@ -284,11 +284,11 @@ describe('readings without stamp and number', () => {
 
 describe('a probe', () => {
   it('is buffered like any reading, and is no part of the account or the fleet', async () => {
-    const { log, take, ledger, registry, tally } = setUp();
+    const { log, take, dedupIndex, registry, tally } = setUp();
     await take({ ts: NOW_MS, probe: 7 }, 'mesh/v1/home/lattice-doctor-broker-1-1/state');
     expect(log.nextPosition).toBe(1);
     expect(tally.unnumbered.taken).toBe(0);
-    expect(ledger.totals()).toMatchObject({ sent: 0, taken: 0 });
+    expect(dedupIndex.totals()).toMatchObject({ sent: 0, taken: 0 });
     expect(registry.size).toBe(0);
     expect(registry.get('home', 'lattice-doctor-broker-1-1')?.metrics).toEqual({ probe: 7 });
   });

@@ -11,7 +11,7 @@ import { wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
 import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
-import { BufferBounds } from '../../../../gateway/pipeline/overflow/index.ts';
+import { BufferLimits } from '../../../../gateway/pipeline/overflow/index.ts';
 import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
 
 const SILENT = pino({ level: 'silent' });
@@ -68,10 +68,10 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const log = await openLog({ directory: join(directory, 'buffer'), bytesMax, segmentBytes }, { clock });
   const path = join(directory, 'progress.json');
   const recovered = await recover(path, log, SILENT);
-  const { ledger, tally } = recovered;
+  const { dedupIndex, tally } = recovered;
   const registry = { noteReading: () => {}, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
   const intake: Intake = new Intake(
-    { clock, log, ledger, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
+    { clock, log, dedupIndex, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
     recovered.takenPosition,
   );
   const replicator = new Replicator({
@@ -84,18 +84,18 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
       const { site, device, boot, seq } = record.reading;
       const isNumbered = boot !== undefined && seq !== undefined;
       tally.settle(fate, isNumbered);
-      if (isNumbered) ledger.settle({ site, device, boot, seq }, fate);
+      if (isNumbered) dedupIndex.settle({ site, device, boot, seq }, fate);
     },
     ...{ keepRejected: async () => {}, onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },
   });
   const current = () => ({
     ...{ version: 3 as const, takenPosition: intake.takenPosition, replication: replicator.progress() },
-    ...{ ledger: ledger.snapshot(), written: { ...tally.written }, unnumbered: { ...tally.unnumbered } },
+    ...{ ledger: dedupIndex.snapshot(), written: { ...tally.written }, unnumbered: { ...tally.unnumbered } },
     touched: recovered.touched.snapshot(),
   });
   const saver = new ProgressSaver({ path, buffer: log, log: SILENT, clock, current });
-  const care = new BufferBounds({
-    ...{ gateway: 'gateway-1', bounds, log, clock, knowsTime, ledger, tally, intake, replicator },
+  const care = new BufferLimits({
+    ...{ gateway: 'gateway-1', bounds, log, clock, knowsTime, dedupIndex, tally, intake, replicator },
     save: () => saver.save(),
     freeBytes: async () => {
       const { bavail, bsize } = await statfs(directory);
@@ -107,7 +107,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   return {
     ...{ log, intake, replicator, care },
     save: () => saver.save(),
-    account: () => wholeAccount(ledger, tally, intake.counters),
+    account: () => wholeAccount(dedupIndex, tally, intake.counters),
     stop: async () => {
       await replicator.stop();
       await saver.save();

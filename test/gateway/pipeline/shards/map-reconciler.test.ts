@@ -4,7 +4,13 @@ import type { ShardMap } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type Coordinator, claimFence } from '../../../../gateway/cluster/coordination/index.ts';
-import { currentMap, MapKeeper, reportKey, SHARDS_KEY, weightKey } from '../../../../gateway/pipeline/shards/index.ts';
+import {
+  currentMap,
+  MapReconciler,
+  reportKey,
+  SHARDS_KEY,
+  weightKey,
+} from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
@@ -26,10 +32,10 @@ afterEach(async () => {
 });
 
 /** A keeper whose lead, and whose view of who is dead, a test gives and takes. */
-function openKeeper(name: string, over: Coordinator = group) {
+function openReconciler(name: string, over: Coordinator = group) {
   const suspicions = new TestSuspicions();
   let tell: (token: number | undefined) => void = () => {};
-  const keeper = new MapKeeper({
+  const reconciler = new MapReconciler({
     ...{ group: over, scope: SCOPE, author: ROOT, suspicions, clock: systemClock, random: seededRandom(name) },
     ...{ log: pino({ level: 'silent' }), retryMs: 20, balanceMs: 30 },
     onLeadership(listener) {
@@ -37,9 +43,9 @@ function openKeeper(name: string, over: Coordinator = group) {
       return () => {};
     },
   });
-  keeper.start();
-  stops.push(() => keeper.stop());
-  return { keeper, suspicions, lead: (token: number | undefined) => tell(token) };
+  reconciler.start();
+  stops.push(() => reconciler.stop());
+  return { reconciler, suspicions, lead: (token: number | undefined) => tell(token) };
 }
 
 async function mapThat(fits: (map: ShardMap) => void): Promise<ShardMap> {
@@ -51,9 +57,9 @@ const owners = ({ shards }: ShardMap): string[] => [...new Set(shards.map(({ own
 
 describe('the keeper of the map of shards', () => {
   it('writes one for the members, by the leader alone, each in the ledger', async () => {
-    const [a, b] = [openKeeper('a'), openKeeper('b')];
-    a.keeper.setMembers(['g2', 'g1']);
-    b.keeper.setMembers(['g1', 'g2']);
+    const [a, b] = [openReconciler('a'), openReconciler('b')];
+    a.reconciler.setMembers(['g2', 'g1']);
+    b.reconciler.setMembers(['g1', 'g2']);
     expect(await currentMap(group)).toBeUndefined();
     a.lead(3);
     const first = await mapThat((map) => expect(map).toMatchObject({ epoch: 1, members: ['g1', 'g2'], term: 3 }));
@@ -61,15 +67,15 @@ describe('the keeper of the map of shards', () => {
     expect(owners(first)).toEqual(['g1', 'g2']);
     a.lead(undefined);
     b.lead(4);
-    b.keeper.setMembers(['g1', 'g2', 'g3']);
+    b.reconciler.setMembers(['g1', 'g2', 'g3']);
     const second = await mapThat((map) =>
       expect(map).toMatchObject({ epoch: 2, members: ['g1', 'g2', 'g3'], term: 4 }),
     );
     expect(second.shards.map(({ owner }) => owner)).toEqual(first.shards.map(({ owner }) => owner));
     // An old leader that does not know of the new one, and sees other members.
     a.lead(3);
-    a.keeper.setMembers(['g1']);
-    await a.keeper.stop();
+    a.reconciler.setMembers(['g1']);
+    await a.reconciler.stop();
     expect(await currentMap(group)).toEqual(second);
     expect((await home.acts()).map(({ act, details }) => [act, details['epoch']])).toEqual([
       ['fleet.shards.map', 1],
@@ -79,11 +85,11 @@ describe('the keeper of the map of shards', () => {
   });
 
   it('hands shards over to a gateway that has reported ready for them', async () => {
-    const { keeper, lead } = openKeeper('a');
-    keeper.setMembers(['g1', 'g2']);
+    const { reconciler, lead } = openReconciler('a');
+    reconciler.setMembers(['g1', 'g2']);
     lead(1);
     await mapThat((map) => expect(map.epoch).toBe(1));
-    keeper.setMembers(['g1', 'g2', 'g3']);
+    reconciler.setMembers(['g1', 'g2', 'g3']);
     const asked = await mapThat((map) => expect(map.epoch).toBe(2));
     const ready = asked.shards.flatMap(({ next }, shard) => (next === 'g3' ? [shard] : []));
     await group.put(reportKey('g3'), 'no report');
@@ -93,8 +99,8 @@ describe('the keeper of the map of shards', () => {
   });
 
   it('takes the shards of the dead away at once', async () => {
-    const { keeper, suspicions, lead } = openKeeper('a');
-    keeper.setMembers(['g1', 'g2', 'g3']);
+    const { reconciler, suspicions, lead } = openReconciler('a');
+    reconciler.setMembers(['g1', 'g2', 'g3']);
     lead(1);
     const before = await mapThat((map) => expect(map.epoch).toBe(1));
     suspicions.suspect('g2');
@@ -108,8 +114,8 @@ describe('the keeper of the map of shards', () => {
   });
 
   it('goes by the weights that are set, and by the load that is reported', async () => {
-    const { keeper, lead } = openKeeper('a');
-    keeper.setMembers(['g1', 'g2']);
+    const { reconciler, lead } = openReconciler('a');
+    reconciler.setMembers(['g1', 'g2']);
     lead(1);
     await mapThat((map) => expect(map.weights).toEqual({}));
     await group.put(weightKey('g2'), '0.5');
@@ -123,8 +129,8 @@ describe('the keeper of the map of shards', () => {
 
   it('goes on from what an earlier version wrote, which knew of members only', async () => {
     await group.put(SHARDS_KEY, JSON.stringify({ epoch: 7, members: ['g1'], term: 2 }));
-    const { keeper, lead } = openKeeper('a');
-    keeper.setMembers(['g1']);
+    const { reconciler, lead } = openReconciler('a');
+    reconciler.setMembers(['g1']);
     lead(5);
     await mapThat((map) => expect([map.epoch, map.shards.length]).toEqual([8, 64]));
   });
@@ -140,11 +146,11 @@ describe('the keeper of the map of shards', () => {
     for (const name of ['get', 'range', 'watch'] as const) {
       Object.assign(delayed, { [name]: (group[name] as (...args: unknown[]) => unknown).bind(group) });
     }
-    const { keeper, lead } = openKeeper('slow', delayed);
-    keeper.setMembers(['g1']);
+    const { reconciler, lead } = openReconciler('slow', delayed);
+    reconciler.setMembers(['g1']);
     lead(8);
     await eventually(async () => expect((await group.get('lattice/fences/home%2Fleader'))?.value).toMatch(/9$/));
-    await keeper.stop();
+    await reconciler.stop();
     expect(await currentMap(group)).toBeUndefined();
     expect(await home.acts()).toEqual([]);
   });

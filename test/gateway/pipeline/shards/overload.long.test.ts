@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ShardMap } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
-import { currentMap, LoadMeter, MapKeeper, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
+import { currentMap, LoadMeter, MapReconciler, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
@@ -20,7 +20,7 @@ const WEAK = { name: 'g1', shardsMax: 16 };
 const BALANCE_MS = 10_000;
 
 let store: MemoryStore;
-let keeper: MapKeeper;
+let reconciler: MapReconciler;
 let clock: VirtualClock;
 const group = (): MemoryCoordinator => new MemoryCoordinator(store);
 
@@ -28,7 +28,7 @@ beforeEach(async () => {
   store = new MemoryStore(systemClock);
   clock = new VirtualClock();
   await openSite('home', group());
-  keeper = new MapKeeper({
+  reconciler = new MapReconciler({
     ...{ group: group(), scope: SCOPE, author: ROOT, suspicions: new TestSuspicions(), clock },
     ...{ random: seededRandom('overload'), log: pino({ level: 'silent' }), balanceMs: BALANCE_MS },
     onLeadership: (listener) => {
@@ -36,11 +36,11 @@ beforeEach(async () => {
       return () => {};
     },
   });
-  keeper.start();
-  keeper.setMembers(GATEWAYS);
+  reconciler.start();
+  reconciler.setMembers(GATEWAYS);
 });
 afterEach(async () => {
-  await keeper.stop();
+  await reconciler.stop();
   store.stop();
 });
 

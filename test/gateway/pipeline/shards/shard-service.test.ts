@@ -8,7 +8,7 @@ import { encodeShardMap, type ShardMap, shardOf } from '../../../../core/protoco
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
-import { Ledger, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import {
   loadMap,
   nextMap,
@@ -68,14 +68,14 @@ async function start(gateway: string, savedMap?: ShardMap, roomFor = () => true)
   const group = new MemoryCoordinator(store);
   const log = await openLog({ directory: join(directory, 'standby') }, { clock: systemClock });
   const standBy = new StandByLog(log, await log.cursor('open'));
-  const ledger = new Ledger();
+  const dedupIndex = new DedupIndex();
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const watermarks = new TestWatermarks();
   const taken: string[] = [];
   const wanted: { shards: readonly number[]; again: readonly number[] }[] = [];
   const lost: number[] = [];
   const service = new ShardService({
-    ...{ gateway, members: MEMBERS, mapFile: join(directory, 'shards.json'), savedMap, group, ledger, standBy },
+    ...{ gateway, members: MEMBERS, mapFile: join(directory, 'shards.json'), savedMap, group, dedupIndex, standBy },
     ...{ clock: systemClock, meshClock: systemClock, random: seededRandom(gateway), log: pino({ level: 'silent' }) },
     tally: new Tally({ written: { stored: 0, rejected: 0 }, unnumbered }),
     watermarks: () => watermarks,
@@ -98,7 +98,7 @@ async function start(gateway: string, savedMap?: ShardMap, roomFor = () => true)
   stops.push(stop);
   const keep = (seq: number): Promise<void> =>
     service.keep(SHARD, 'mesh/v1/home/d1/state', Buffer.from(JSON.stringify({ boot: 'b', seq })));
-  return { group, service, ledger, watermarks, taken, wanted, lost, keep, stop };
+  return { group, service, dedupIndex, watermarks, taken, wanted, lost, keep, stop };
 }
 
 /** The map that a leader would write. */
@@ -126,7 +126,7 @@ describe('what a gateway does by the map of shards', () => {
     const { group, service, watermarks, keep, taken, wanted } = await start(standBy, first);
     expect(service.isKeptOnly(SHARD)).toBe(true);
     for (const seq of [1, 2, 3]) await keep(seq);
-    const stored = new Ledger();
+    const stored = new DedupIndex();
     for (const seq of [1, 2]) {
       stored.take({ ...DEVICE, boot: 'b', seq });
       stored.settle({ ...DEVICE, boot: 'b', seq }, 'stored');
@@ -207,10 +207,10 @@ describe('what a gateway does by the map of shards', () => {
   });
 
   it('counts a watermark that it does not understand, and believes nothing of it', async () => {
-    const { service, ledger, watermarks } = await start(standBy, first);
+    const { service, dedupIndex, watermarks } = await start(standBy, first);
     watermarks.tell(owner, SHARD, Buffer.from('{"v":1,"settledMs":0,"devices":[{"key":1}]}'));
     expect(service.status().watermarksRefused).toBe(1);
-    expect(ledger.totals().sent).toBe(0);
-    expect(ledger.devicesIn(SHARD)).toBe(0);
+    expect(dedupIndex.totals().sent).toBe(0);
+    expect(dedupIndex.devicesIn(SHARD)).toBe(0);
   });
 });

@@ -1,5 +1,5 @@
 import { Raft } from '../../../../gateway/cluster/consensus/raft/raft.ts';
-import { VotePatience } from '../../../../gateway/cluster/consensus/replica/election-backoff.ts';
+import { ElectionBackoff } from '../../../../gateway/cluster/consensus/replica/election-backoff.ts';
 import { PLAIN } from './aim.ts';
 import { type PlantedBug, replace } from './plant.ts';
 
@@ -27,7 +27,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
     name: 'time-outs run on while a vote is being written',
     profile: 'calm',
     scenario: { ...PLAIN, diskSlowness: 300, slowDisks: 3 },
-    plant: () => replace(VotePatience.prototype, 'countOf', () => (electionTicks) => electionTicks),
+    plant: () => replace(ElectionBackoff.prototype, 'countOf', () => (electionTicks) => electionTicks),
   },
   {
     name: 'a candidate with a fast disk does not wait longer for those of others',
@@ -35,10 +35,10 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
     scenario: { ...PLAIN, diskSlowness: 1_500, slowDisks: 2 },
     plant: () =>
       replace(
-        VotePatience.prototype,
+        ElectionBackoff.prototype,
         'countOf',
         (right) =>
-          function (this: VotePatience, electionTicks, isWritingVote) {
+          function (this: ElectionBackoff, electionTicks, isWritingVote) {
             return right.call(this, electionTicks, isWritingVote, 0);
           },
       ),

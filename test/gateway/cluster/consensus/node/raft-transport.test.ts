@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
-import { Mail } from '../../../../../gateway/cluster/consensus/node/raft-transport.ts';
+import { RaftTransport } from '../../../../../gateway/cluster/consensus/node/raft-transport.ts';
 import type { Peer, Transport } from '../../../../../gateway/cluster/transport/index.ts';
 
 it('members are reached where they are by now, and else where the group has agreed on', () => {
   const peers: Peer[] = [];
   const transport = { setPeer: (peer: Peer) => peers.push(peer) } as unknown as Transport;
   const nothing = (): void => {};
-  const mail = new Mail({
+  const raftTransport = new RaftTransport({
     ...{ name: 'g1', addresses: new Map([['g2', '10.0.0.2:9002']]), transport, clock: new VirtualClock() },
     ...{ onMessage: nothing, onUnreachable: nothing, onDead: nothing, onSnapshotSent: nothing },
   });
-  mail.setMembers(
+  raftTransport.setMembers(
     ['g1', 'g2', 'g3'].map((name, at) => ({ id: at + 1, name, address: `127.0.0.1:${8001 + at}`, role: 'voter' })),
   );
   expect(peers).toEqual([

@@ -144,7 +144,7 @@ export class Bench {
   nowMs = 0;
   /** Whether a message is lost. */
   isLost: (message: Message) => boolean = () => false;
-  #mail: Message[] = [];
+  #inTransit: Message[] = [];
 
   constructor(ids: readonly NodeId[], options: Partial<ReplicaOptions> = {}, seed = 'bench') {
     this.#options = options;
@@ -184,7 +184,7 @@ export class Bench {
 
   /** Delivers until nobody has anything to say. */
   settle(): void {
-    for (let message = this.#mail.shift(); message !== undefined; message = this.#mail.shift()) {
+    for (let message = this.#inTransit.shift(); message !== undefined; message = this.#inTransit.shift()) {
       if (this.members.has(message.to) && !this.isLost(message)) this.step(message.to, { type: 'message', message });
       if (message.type === 'MsgSnap' && this.members.has(message.from)) {
         this.step(message.from, { type: 'snapshotSent', to: message.to, ok: !this.isLost(message) });
@@ -255,7 +255,7 @@ export class Bench {
   }
 
   #carryOut(member: BenchMember, effect: ReplicaEffect): void {
-    if (effect.type === 'send') this.#mail.push(effect.message);
+    if (effect.type === 'send') this.#inTransit.push(effect.message);
     else if (effect.type === 'persist' && member.isDiskStuck) member.stuck.push(effect.batch);
     else if (effect.type === 'persist') this.#write(member, effect.batch);
     else if (effect.type === 'checkpoint') member.checkpointing.push(effect.snapshot);

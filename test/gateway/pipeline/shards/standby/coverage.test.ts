@@ -1,24 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import { Ledger } from '../../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex } from '../../../../../gateway/pipeline/accounting/index.ts';
 import { coverageOf } from '../../../../../gateway/pipeline/shards/standby/index.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const life = { site: 'home', device: 'd1', boot: 'b1' };
 
 function setUp(settledMs?: number) {
-  const ledger = new Ledger();
-  const deps = { ledger, settledMs: () => settledMs };
+  const dedupIndex = new DedupIndex();
+  const deps = { dedupIndex, settledMs: () => settledMs };
   const of = (payload: object | string, agoMs = 0, topic = 'mesh/v1/home/d1/state') => {
     const bytes = Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
     return coverageOf({ shard: 1, topic, payload: bytes, receivedMs: NOW_MS - agoMs }, NOW_MS, deps);
   };
   const store = (...seqs: number[]): void => {
     for (const seq of seqs) {
-      ledger.take({ ...life, seq });
-      ledger.settle({ ...life, seq }, 'stored');
+      dedupIndex.take({ ...life, seq });
+      dedupIndex.settle({ ...life, seq }, 'stored');
     }
   };
-  return { ledger, of, store };
+  return { dedupIndex, of, store };
 }
 
 describe('whether a message of another owner has to be kept', () => {
@@ -52,10 +52,10 @@ describe('whether a message of another owner has to be kept', () => {
   });
 
   it('takes a declared gap for covered when the numbers are known', () => {
-    const { ledger, of } = setUp();
+    const { dedupIndex, of } = setUp();
     const gap = (text: object | string) => of(text, 0, 'mesh/v1/home/d1/gap');
     expect(gap({ boot: 'b1', fromSeq: 2, toSeq: 5, cause: 'full' })).toBe('open');
-    ledger.declareDropped(life, 2, 5);
+    dedupIndex.declareDropped(life, 2, 5);
     expect(gap({ boot: 'b1', fromSeq: 2, toSeq: 5, cause: 'full' })).toBe('covered');
     expect(gap('{"boot":')).toBe('open');
   });

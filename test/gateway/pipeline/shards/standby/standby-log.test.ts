@@ -57,7 +57,7 @@ describe('the log of what others own', () => {
 
   it('remembers over a restart what need not be kept, though its file is there still', async () => {
     for (const text of ['a', 'b', 'c']) await standBy.keep(message(1, text));
-    await standBy.tidy(({ payload }) => Buffer.from(payload).toString() === 'c');
+    await standBy.trim(({ payload }) => Buffer.from(payload).toString() === 'c');
     await standBy.close();
     await open();
     expect([await handedOver(1), standBy.records]).toEqual([['c'], 1]);
@@ -76,7 +76,7 @@ describe('the log of what others own', () => {
     await standBy.keep(message(2, 'stays'));
     await standBy.keep(message(1, 'a'));
     expect(await handedOver(1)).toEqual(['a']);
-    await standBy.tidy(({ shard }) => shard === 2);
+    await standBy.trim(({ shard }) => shard === 2);
     await standBy.keep(message(1, 'b'));
     expect(await handedOver(1)).toEqual(['b']);
     await standBy.close();
@@ -93,10 +93,10 @@ describe('the log of what others own', () => {
 
   it('lets go of all before the first that has to stay', async () => {
     for (const text of ['1', '2', '3', '4']) await standBy.keep(message(1, text));
-    await standBy.tidy(({ payload }) => Buffer.from(payload).toString() === '3');
+    await standBy.trim(({ payload }) => Buffer.from(payload).toString() === '3');
     expect(standBy.records).toBe(2);
     expect(await handedOver(1)).toEqual(['3', '4']);
-    await standBy.tidy(() => false);
+    await standBy.trim(() => false);
     expect(standBy.records).toBe(0);
     expect(await handedOver(1)).toEqual([]);
   });
@@ -106,7 +106,7 @@ describe('the log of what others own', () => {
     await open(256 * 1024);
     const text = 'x'.repeat(8_000);
     for (let n = 0; n < 60; n++) await standBy.keep(message(1, text));
-    await standBy.tidy(() => true);
+    await standBy.trim(() => true);
     expect(standBy.counters.dropped).toBeGreaterThan(10);
     expect(standBy.counters.dropped + standBy.records).toBe(60);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
-import { Ledger } from '../../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex } from '../../../../../gateway/pipeline/accounting/index.ts';
 import { coverageOf } from '../../../../../gateway/pipeline/shards/standby/index.ts';
 import {
   decodeWatermark,
@@ -77,13 +77,13 @@ describe('what a watermark says', () => {
   const life = { site: 'home', device: 'd1', boot: 'b1' };
 
   it('comes back as it was, and nothing of another form is believed', () => {
-    const ledger = new Ledger();
-    ledger.take({ ...life, seq: 2 });
-    ledger.settle({ ...life, seq: 2 }, 'stored');
-    const shard = [...Array(64).keys()].find((each) => ledger.devicesIn(each) > 0) as number;
-    const watermark = { settledMs: 5, devices: ledger.fates(shard) };
+    const dedupIndex = new DedupIndex();
+    dedupIndex.take({ ...life, seq: 2 });
+    dedupIndex.settle({ ...life, seq: 2 }, 'stored');
+    const shard = [...Array(64).keys()].find((each) => dedupIndex.devicesIn(each) > 0) as number;
+    const watermark = { settledMs: 5, devices: dedupIndex.fates(shard) };
     expect(decodeWatermark(encodeWatermark(watermark)!)).toMatchObject(watermark);
-    const other = new Ledger();
+    const other = new DedupIndex();
     other.merge(shard, watermark.devices);
     other.merge((shard + 1) % 64, watermark.devices);
     expect(other.totals()).toMatchObject({ sent: 2, taken: 1, stored: 1, missing: 1 });
@@ -93,15 +93,15 @@ describe('what a watermark says', () => {
   });
 
   it('is told when something was settled, and once more when time has passed it', () => {
-    const ledger = new Ledger();
+    const dedupIndex = new DedupIndex();
     const told: number[] = [];
     let isWanted = false;
     const watermarks = { publish: (shard: number) => told.push(shard) };
-    const publisher = new WatermarkPublisher({ ledger, watermarks, isWanted: () => isWanted });
+    const publisher = new WatermarkPublisher({ dedupIndex, watermarks, isWanted: () => isWanted });
     publisher.round(NOW_MS, NOW_MS);
     expect(told).toEqual([]);
-    ledger.take({ ...life, seq: 1 });
-    ledger.settle({ ...life, seq: 1 }, 'stored');
+    dedupIndex.take({ ...life, seq: 1 });
+    dedupIndex.settle({ ...life, seq: 1 }, 'stored');
     publisher.round(NOW_MS, NOW_MS);
     expect(told).toEqual([]);
     isWanted = true;
@@ -112,17 +112,17 @@ describe('what a watermark says', () => {
   });
 
   it('lets stand-bys forget what its owner has refused, though nothing more is settled', () => {
-    const ledger = new Ledger();
+    const dedupIndex = new DedupIndex();
     const settled = new Map<number, number>();
     const publish = (shard: number, bytes: Uint8Array) => settled.set(shard, decodeWatermark(bytes)?.settledMs ?? 0);
-    const publisher = new WatermarkPublisher({ ledger, watermarks: { publish }, isWanted: () => true });
-    ledger.take({ ...life, seq: 1 });
-    ledger.settle({ ...life, seq: 1 }, 'stored');
+    const publisher = new WatermarkPublisher({ dedupIndex, watermarks: { publish }, isWanted: () => true });
+    dedupIndex.take({ ...life, seq: 1 });
+    dedupIndex.settle({ ...life, seq: 1 }, 'stored');
     const shards = [...Array(64).keys()];
-    const ofDevice = shards.find((shard) => ledger.devicesIn(shard) > 0) as number;
+    const ofDevice = shards.find((shard) => dedupIndex.devicesIn(shard) > 0) as number;
     const refused = { topic: 'mesh/v1/home/d1/state', payload: Buffer.from('garbage'), receivedMs: NOW_MS + 10_000 };
     for (let ms = 0; ms <= 60_000; ms += 500) publisher.round(NOW_MS + ms, NOW_MS + ms);
-    const deps = { ledger: new Ledger(), settledMs: (shard: number) => settled.get(shard) };
+    const deps = { dedupIndex: new DedupIndex(), settledMs: (shard: number) => settled.get(shard) };
     // Also in a shard of which nobody has heard anything else.
     for (const shard of [ofDevice, (ofDevice + 1) % 64]) {
       expect(coverageOf({ ...refused, shard }, NOW_MS + 60_000, deps)).toBe('covered');
