@@ -1,2 +1,3 @@
 export { storeConfigSchema } from './config.ts';
+export { runStore } from './main.ts';
 export { type StoreService, startStore } from './service.ts';

@@ -2,7 +2,8 @@ import { pino } from 'pino';
 import { loadConfig } from '../core/config/index.ts';
 import { hostService } from '../core/process/index.ts';
 import { systemClock } from '../core/time/index.ts';
-import { startStore, storeConfigSchema } from './index.ts';
+import { storeConfigSchema } from './config.ts';
+import { startStore } from './service.ts';
 
 /**
  * Runs the embedded store as this process until it is told to stop; resolves with the exit code. The parent is told

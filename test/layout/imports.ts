@@ -1,0 +1,46 @@
+import { globSync, readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
+
+export const ROOT = join(import.meta.dirname, '../..');
+
+/** Both paths are relative to the repository root. */
+export interface Import {
+  from: string;
+  to: string;
+}
+
+const SOURCES = '{broker,cli,core,dashboards,device-sim,firmware-shim,gateway,store}/**/*.ts';
+const RELATIVE_IMPORT = /\b(?:from|import)[\s(]+'(\.[^']*)'/g;
+
+/** The relative imports of one file: static, type-only, dynamic and re-exports. */
+export function importsOf(from: string, source: string): Import[] {
+  return [...source.matchAll(RELATIVE_IMPORT)].map(([, path]) => ({ from, to: posix.join(from, '..', path!) }));
+}
+
+export function sourceImports(): Import[] {
+  return globSync(SOURCES, { cwd: ROOT }).flatMap((file) => importsOf(file, readFileSync(join(ROOT, file), 'utf8')));
+}
+
+/** The deepest folder that contains both ends of an import, and the two entries of that folder that it connects. */
+export function siblingsOf({ from, to }: Import): { parent: string; importer: string; imported: string } {
+  const [a, b] = [from.split('/'), to.split('/')];
+  const depth = a.findIndex((name, index) => name !== b[index]);
+  return { parent: a.slice(0, depth).join('/'), importer: a[depth]!, imported: b[depth]! };
+}
+
+/** The imports that leave a folder and lead back into it through the folders and files beside it, at any depth. */
+export function cyclicImports(imports: readonly Import[]): Import[] {
+  const edges = imports.map((original) => {
+    const { parent, importer, imported } = siblingsOf(original);
+    return { original, tail: posix.join(parent, importer), head: posix.join(parent, imported) };
+  });
+  const outgoing = Map.groupBy(edges, ({ tail }) => tail);
+  const reachableFrom = (start: string): Set<string> => {
+    const reached = new Set([start]);
+    for (const entry of reached) for (const { head } of outgoing.get(entry) ?? []) reached.add(head);
+    return reached;
+  };
+  return edges
+    .filter(({ original, tail, head }) => tail !== original.from && reachableFrom(head).has(tail))
+    .map(({ original }) => original);
+}

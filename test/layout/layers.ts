@@ -1,0 +1,45 @@
+import { type Import, siblingsOf } from './imports.ts';
+
+/**
+ * The folders of each part, lowest layer first. A folder imports only from lower layers.
+ * biome.json has the rule between parts. It cannot express this one, because it matches import paths without resolving them.
+ */
+const LAYERS: Record<string, readonly (readonly string[])[]> = {
+  core: [
+    ['bytes', 'errors', 'random'],
+    ['command', 'config', 'files', 'protocol', 'time'],
+    ['auth', 'clock-sync', 'process', 'wal'],
+    ['accounts', 'net'],
+    ['gateway-client', 'store-client'],
+    ['device', 'local-mesh'],
+  ],
+  broker: [
+    ['topic-filters'],
+    ['federation', 'persistence'],
+    ['config', 'load-balancing', 'session-migration'],
+    ['mqtt'],
+    ['bridge', 'monitoring'],
+    ['wiring'],
+  ],
+  gateway: [
+    ['cluster', 'outputs'],
+    ['clock-sync', 'devices', 'jobs'],
+    ['pipeline'],
+    ['analytics'],
+    ['api'],
+    ['wiring'],
+  ],
+  store: [['line-protocol'], ['engine'], ['influxql'], ['group', 'rollups'], ['http']],
+  cli: [['arguments', 'clients'], ['views'], ['commands']],
+};
+
+/** Why an import breaks the layering, or undefined if it does not. */
+export function layerViolation(edge: Import): string | undefined {
+  const { parent, importer, imported } = siblingsOf(edge);
+  const layers = LAYERS[parent];
+  if (layers === undefined || importer.endsWith('.ts') || imported.endsWith('.ts')) return undefined;
+  const layerOf = (folder: string): number => layers.findIndex((layer) => layer.includes(folder));
+  const unlisted = [importer, imported].find((folder) => layerOf(folder) < 0);
+  if (unlisted !== undefined) return `${parent}/${unlisted} has no layer`;
+  return layerOf(imported) < layerOf(importer) ? undefined : `${parent}/${imported} is not below ${parent}/${importer}`;
+}

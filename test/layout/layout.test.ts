@@ -1,0 +1,47 @@
+import { globSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import biome from '../../biome.json' with { type: 'json' };
+import { cyclicImports, importsOf, ROOT, sourceImports } from './imports.ts';
+import { layerViolation } from './layers.ts';
+
+function expandBraces(glob: string): string[] {
+  const braces = /\{([^{}]*)\}/.exec(glob);
+  return braces ? braces[1]!.split(',').flatMap((choice) => expandBraces(glob.replace(braces[0], choice))) : [glob];
+}
+
+describe('the source tree', () => {
+  it('has no import cycle between folders', () => {
+    const imports = sourceImports();
+    expect(imports).toContainEqual({ from: 'broker/index.ts', to: 'broker/main.ts' });
+    expect(cyclicImports(imports)).toEqual([]);
+  });
+
+  // Biome silently skips a rule whose folder was moved.
+  it('has a file for every path that a lint rule names', () => {
+    const globs = biome.overrides.flatMap(({ includes }) => includes).flatMap(expandBraces);
+    const matches = (glob: string) => globSync(glob.replace(/^!/, ''), { cwd: ROOT, exclude: ['node_modules'] });
+    expect(globs.filter((glob) => matches(glob).length === 0)).toEqual([]);
+  });
+});
+
+describe('the import checks', () => {
+  it.each([
+    "import type { A } from '../a/other.ts';",
+    "export { a } from '../a/other.ts';",
+    "import '../a/other.ts';",
+    "await import(\n  '../a/other.ts'\n);",
+  ])('find a cycle closed by %j', (source) => {
+    const forward = { from: 'part/a/deep/one.ts', to: 'part/b/one.ts' };
+    expect(cyclicImports([forward])).toEqual([]);
+    expect(cyclicImports([forward, ...importsOf('part/b/two.ts', source)])).toHaveLength(2);
+  });
+
+  it.each([
+    ['gateway/cluster/a.ts', undefined],
+    ['gateway/devices/a.ts', 'gateway/devices is not below gateway/jobs'],
+    ['gateway/api/a.ts', 'gateway/api is not below gateway/jobs'],
+    ['gateway/unlisted/a.ts', 'gateway/unlisted has no layer'],
+  ])('check the layer of %s', (to, violation) => {
+    expect(layerViolation({ from: 'gateway/jobs/a.ts', to })).toBe(violation);
+  });
+});
