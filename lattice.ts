@@ -1,12 +1,13 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from 'commander';
-import { addUserCommands } from './cli/commands/accounts/command.ts';
-import type { Entered } from './cli/commands/accounts/lock-out.ts';
 import { addArtifactCommands } from './cli/commands/artifact/command.ts';
 import { addAuditCommands } from './cli/commands/audit/command.ts';
+import { addBrokerCommand } from './cli/commands/broker.ts';
+import { addConsoleCommand } from './cli/commands/console.ts';
 import { addDeadLetterCommands } from './cli/commands/dead-letter/command.ts';
 import { addDetectCommand } from './cli/commands/detect/command.ts';
 import { addDeviceCommands } from './cli/commands/device/command.ts';
+import type { Entered } from './cli/commands/device/lock-out.ts';
 import { addDoctorCommand } from './cli/commands/doctor/command.ts';
 import { addDrainCommand } from './cli/commands/drain/command.ts';
 import { addFlashCommand } from './cli/commands/flash.ts';
@@ -28,7 +29,8 @@ import { addSubCommand } from './cli/commands/sub/command.ts';
 import { addTimeCommands } from './cli/commands/time/command.ts';
 import { addTopCommand } from './cli/commands/top/command.ts';
 import { addUpCommand } from './cli/commands/up/command.ts';
-import { configOption, overrideExits, run } from './core/command/options.ts';
+import { addUserCommands } from './cli/commands/user/command.ts';
+import { overrideExits } from './core/command/options.ts';
 import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
 import { VERSION } from './core/version.ts';
 
@@ -60,23 +62,9 @@ const entered: Entered = async (data, act, deed) =>
   (await import('./cli/clients/audit-log.ts')).enteredIfHeard(data, act, deed);
 
 addUpCommand(program, import.meta.filename);
-
-program
-  .command('broker')
-  .description('run one broker')
-  .addOption(configOption())
-  .addHelpText('after', '\nExample:\n  $ lattice broker --config .lattice/config/broker-1.yaml')
-  .action(run(async ({ config }) => (await import('./broker/index.ts')).runBroker(config)));
-
+addBrokerCommand(program);
 addStoreCommands(program);
-
-program
-  .command('console')
-  .description('run the web console')
-  .addOption(configOption())
-  .addHelpText('after', '\nExample:\n  $ lattice console --config .lattice/config/console.yaml')
-  .action(run(async ({ config }) => (await import('./dashboards/index.ts')).runConsole(config)));
-
+addConsoleCommand(program);
 addSimCommand(program);
 addShimCommand(program);
 addPubCommand(program);

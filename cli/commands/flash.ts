@@ -3,7 +3,7 @@ import { dataOption, jsonOption, run, whole } from '../../core/command/options.t
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
-import type { Entered } from './accounts/lock-out.ts';
+import type { Entered } from './device/lock-out.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
 const hexDigest = (text: string): string => {
@@ -80,7 +80,7 @@ Examples:
           throw new LatticeError('USAGE', `An image and a target are needed. What could be written: ${found}.`);
         }
         if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
-        const { lockOut } = await import('./accounts/lock-out.ts');
+        const { lockOut } = await import('./device/lock-out.ts');
         const all: FlashOptions = {
           ...options,
           lockOut: (device, issuedSince) => lockOut(device, issuedSince, entered),

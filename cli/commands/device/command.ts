@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { connectionOptions, dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
-import { addDeviceAccountCommands } from '../accounts/command.ts';
-import type { Entered } from '../accounts/lock-out.ts';
+import { addDeviceAccountCommands } from './account-commands.ts';
+import type { Entered } from './lock-out.ts';
 
 /** The commands about one device. What carries them out is loaded when one is called. */
 export function addDeviceCommands(program: Command, entered: Entered): void {
@@ -65,7 +65,7 @@ Examples:
     )
     .action(
       run(async (options, name) => {
-        const { deviceLockOut } = await import('../accounts/lock-out.ts');
+        const { deviceLockOut } = await import('./lock-out.ts');
         return deviceLockOut(name, options, entered);
       }),
     );

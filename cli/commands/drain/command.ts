@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
-import type { Entered } from '../accounts/lock-out.ts';
+import type { Entered } from '../device/lock-out.ts';
 
 export function addDrainCommand(program: Command, entered: Entered): void {
   program

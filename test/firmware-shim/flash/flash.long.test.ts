@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { lockOut } from '../../../cli/commands/accounts/lock-out.ts';
+import { lockOut } from '../../../cli/commands/device/lock-out.ts';
 import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';

@@ -3,8 +3,8 @@ import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { AccountAdmin, type AccountOptions, confirmRemoval } from './admin.ts';
-import { assertDevice } from './device-list.ts';
+import { AccountAdmin, type AccountOptions, confirmRemoval } from '../../clients/account-admin.ts';
+import { assertDevice } from './list.ts';
 import type { Entered } from './lock-out.ts';
 
 export function deviceAdd(device: string, options: AccountOptions, entered: Entered): Promise<number> {

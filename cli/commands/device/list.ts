@@ -2,8 +2,8 @@ import { duration, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isProbe, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
-import { AccountAdmin, type AccountOptions, assertName } from './admin.ts';
 
 interface Device extends LiveDevice {
   /** `derived`: flashed or simulated, with a password derived from the site key and no record. */

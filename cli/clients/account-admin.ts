@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
-import { accountFilters, applyAccountMessage, readRetained } from '../../../core/accounts/index.ts';
+import { accountFilters, applyAccountMessage, readRetained } from '../../core/accounts/index.ts';
 import {
   AccountDirectory,
   type AccountRecord,
@@ -10,14 +10,14 @@ import {
   accountTopic,
   derivedPassword,
   encodeAccount,
-} from '../../../core/auth/index.ts';
-import { TerminalPrompter } from '../../../core/command/prompter.ts';
-import { loadConfig } from '../../../core/config/index.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
-import { isMeshName, isProbe } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { connectionLost, connectToBroker } from '../../clients/mqtt.ts';
+} from '../../core/auth/index.ts';
+import { TerminalPrompter } from '../../core/command/prompter.ts';
+import { loadConfig } from '../../core/config/index.ts';
+import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import { isMeshName, isProbe } from '../../core/protocol/index.ts';
+import { systemClock } from '../../core/time/index.ts';
+import { connectionLost, connectToBroker } from './mqtt.ts';
 
 export interface AccountOptions {
   data: string;

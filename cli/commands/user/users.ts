@@ -5,9 +5,9 @@ import { table } from '../../../core/command/output.ts';
 import { TerminalPrompter } from '../../../core/command/prompter.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { updateBuiltInUser } from '../../../core/local-mesh/index.ts';
-import { AccountAdmin, type AccountOptions, assertName, confirmRemoval } from './admin.ts';
-import { isDevice } from './device-list.ts';
-import type { Entered } from './lock-out.ts';
+import { AccountAdmin, type AccountOptions, assertName, confirmRemoval } from '../../clients/account-admin.ts';
+import { isDevice } from '../device/list.ts';
+import type { Entered } from '../device/lock-out.ts';
 
 interface PasswordOptions extends AccountOptions {
   password?: string | undefined;

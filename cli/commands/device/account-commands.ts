@@ -1,0 +1,47 @@
+import type { Command } from 'commander';
+import { run } from '../../../core/command/options.ts';
+import { define, yesOption } from '../../arguments/account-options.ts';
+import type { Entered } from './lock-out.ts';
+
+export function addDeviceAccountCommands(device: Command, entered: Entered): void {
+  define(
+    device,
+    'add <name>',
+    'create MQTT credentials for a device',
+    `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+
+Examples:
+  $ lattice device add kitchen
+  $ lattice device add kitchen --json`,
+  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, entered)));
+  define(
+    device,
+    'list',
+    'list registered devices and those that have published',
+    'Example:\n  $ lattice device list',
+  ).action(run(async (options) => (await import('./list.ts')).deviceList(options)));
+  define(
+    device,
+    'show <name>',
+    "show a device's account and latest values",
+    'Example:\n  $ lattice device show kitchen',
+  ).action(run(async (options, name) => (await import('./list.ts')).deviceShow(name, options)));
+  define(
+    device,
+    'rotate <name>',
+    'issue a new password and revoke the earlier ones',
+    'The device is disconnected; its persistent session is kept.\n\nExample:\n  $ lattice device rotate kitchen',
+  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, entered)));
+  define(
+    device,
+    'remove <name>',
+    "revoke a device's access and clear its live state",
+    `Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
+Its history and its shadow are kept.
+
+Example:
+  $ lattice device remove kitchen --yes`,
+  )
+    .addOption(yesOption())
+    .action(run(async (options, name) => (await import('./accounts.ts')).deviceRemove(name, options, entered)));
+}

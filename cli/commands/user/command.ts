@@ -1,0 +1,53 @@
+import { type Command, Option } from 'commander';
+import { run } from '../../../core/command/options.ts';
+import { define, yesOption } from '../../arguments/account-options.ts';
+import type { Entered } from '../device/lock-out.ts';
+
+function withPassword(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--password <text>', 'the password, 8 to 256 characters (default: generate one)').conflicts(
+        'passwordStdin',
+      ),
+    )
+    .option('--password-stdin', 'read the password from standard input, or prompt for it', false);
+}
+
+export function addUserCommands(program: Command, entered: Entered): void {
+  const user = program.command('user').description('manage the accounts of people, dashboards and integrations');
+  withPassword(
+    define(
+      user,
+      'add <name>',
+      'create a user',
+      `The account works at once for MQTT, the console, the store and the gateway API.
+
+Examples:
+  $ lattice user add grafana
+  $ lattice user add node-red --role operator --password-stdin < password.txt`,
+    ),
+  )
+    .addOption(
+      new Option('--role <role>', 'read-only or full access').choices(['reader', 'operator']).default('reader'),
+    )
+    .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, entered)));
+  define(user, 'list', 'list users and their roles', 'Example:\n  $ lattice user list').action(
+    run(async (options) => (await import('./users.ts')).userList(options)),
+  );
+  withPassword(
+    define(
+      user,
+      'passwd <name>',
+      "change a user's password and close its connections",
+      'Example:\n  $ lattice user passwd operator',
+    ),
+  ).action(run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, entered)));
+  define(
+    user,
+    'remove <name>',
+    'delete a user and close its connections',
+    'Example:\n  $ lattice user remove grafana --yes',
+  )
+    .addOption(yesOption())
+    .action(run(async (options, name) => (await import('./users.ts')).userRemove(name, options, entered)));
+}
