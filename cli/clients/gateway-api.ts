@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { duration } from '../../core/command/output.ts';
-import { fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
+import { EXIT, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import {
@@ -83,7 +83,8 @@ async function getJson(
   }
   if (status === noneCode) return undefined;
   if (status === 401) throw new LatticeError('AUTH_FAILED', `${url} refused the operator's account.`);
-  if (status === 429) throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`);
+  if (status === 429)
+    throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`, { exitCode: EXIT.unreachable });
   if (status !== 200) throw new LatticeError('UNREACHABLE', `${url} answered ${status}.`);
   return body;
 }

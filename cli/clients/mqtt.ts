@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import mqtt, { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { hostOf, hostPort } from '../../core/net/index.ts';
 
@@ -50,7 +50,7 @@ async function connectTo({ url, http, username, password }: Address): Promise<Mq
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 3) {
       if (http !== undefined && (await isAcceptingClients(http)))
-        throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`);
+        throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`, { exitCode: EXIT.unreachable });
       throw new LatticeError('UNREACHABLE', `${url} is unavailable: it is draining, or throttling logins.`, { cause });
     }
     const isRefused = cause instanceof Error && 'code' in cause && (cause.code === 4 || cause.code === 5);

@@ -6,6 +6,7 @@ export const EXIT = { ok: 0, failed: 1, usage: 2, unreachable: 3, refused: 4, lo
 /** The exit code that an error ends a command with. */
 export function exitCodeOf(error: unknown): number {
   if (!(error instanceof LatticeError)) return EXIT.failed;
+  if (error.exitCode !== undefined) return error.exitCode;
   switch (error.code) {
     case 'USAGE':
     case 'CONFIG_INVALID':
@@ -20,7 +21,6 @@ export function exitCodeOf(error: unknown): number {
     case 'COORDINATION_UNAVAILABLE':
     case 'COORDINATION_TIMEOUT':
     case 'AUTH_FAILED':
-    case 'AUTH_THROTTLED':
     case 'DEVICE_UNKNOWN':
     case 'DEVICE_OFFLINE':
     case 'DEVICE_CALL_LATE':

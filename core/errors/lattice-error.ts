@@ -3,11 +3,14 @@ import { ERROR_CODES, type ErrorCode } from './codes.ts';
 /** An error with a code from the one table, what happened in this case, and (through the table) what to do. */
 export class LatticeError extends Error {
   readonly code: ErrorCode;
+  /** Overrides the code's usual exit code, where a released command has another. */
+  declare readonly exitCode?: number;
 
-  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown }) {
+  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; exitCode?: number }) {
     super(detail, options);
     this.name = 'LatticeError';
     this.code = code;
+    if (options?.exitCode !== undefined) this.exitCode = options.exitCode;
   }
 
   /** What a person can do about it. */

@@ -14,9 +14,6 @@ import { ENTRY } from '../support/mesh.ts';
 import { fixturePath, releases } from './releases.ts';
 import { breaks, type Surface, surfaceOf } from './surface.ts';
 
-/** Released lines and their replacements. Each needs an entry under "Exceptions" in docs/compatibility.md. */
-const CORRECTED: Record<string, string> = { 'AUTH_THROTTLED exits 1': 'AUTH_THROTTLED exits 3' };
-
 let current: Surface;
 
 beforeAll(async () => {
@@ -36,8 +33,7 @@ describe.each(releases())('the public surface of %s', (release) => {
 
   it.each(Object.entries(released))('keeps its %s', (section, lines) => {
     expect(lines).not.toEqual([]);
-    const expected = lines.map((line) => CORRECTED[line] ?? line);
-    expect(breaks(expected, current[section] ?? [])).toEqual([]);
+    expect(breaks(lines, current[section] ?? [])).toEqual([]);
   });
 });
 
