@@ -24,6 +24,7 @@ const UNITS = Object.entries({
   ms: /Ms(?![a-z])/,
   s: /[a-z]S(?![a-z])/,
   bytes: /[bB]ytes/,
+  hours: /Hours$|[a-z]H$/,
   days: /[dD]ays/,
   ppm: /[pP]pm/,
 });
@@ -56,7 +57,7 @@ function keyTable(fields: Field[]): string {
   const rows = fields.map(({ path, schema, isRequired, only }) => {
     // A default given in words replaces the computed one, which may depend on the machine.
     const [meaning, worded] = schema.description!.split(/ Default: (.*?)\.?$/);
-    const unit = UNITS.find(([, pattern]) => pattern.test(path.split('.').at(-1)!))?.[0] ?? '';
+    const unit = UNITS.find(([, pattern]) => pattern.test(path.split(/\.(?!min$|max$)/).at(-1)!))?.[0] ?? '';
     const scope = only.length > 0 ? ` For ${only.map(code).join(', ')}.` : '';
     const fallback = isRequired ? 'required' : (worded ?? defaultText(schema.default, unit));
     return [code(path), `${meaning}${scope}`, typeOf(schema), fallback, unit];

@@ -44,8 +44,9 @@ function unionFields(variants: JsonSchema[], path: string): Field[] {
     const label = tag && `${tag.path.split('.').at(-1)}: ${tag.schema.const}`;
     return fields.map((field) => ({ field, labels: label === undefined || field === tag ? [] : [label] }));
   });
-  return [...Map.groupBy(all, ({ field }) => JSON.stringify(field)).values()].map((same) => {
-    const { field } = same[0]!;
+  const isTagged = all.some(({ field }) => field.schema.const !== undefined);
+  return [...Map.groupBy(all, ({ field }) => (isTagged ? JSON.stringify(field) : field.path)).values()].map((same) => {
+    const { field } = same.at(-1)!;
     const isRestricted = same.length < variants.length && field.only.length === 0;
     return isRestricted ? { ...field, only: same.flatMap(({ labels }) => labels) } : field;
   });
@@ -55,7 +56,8 @@ function unionFields(variants: JsonSchema[], path: string): Field[] {
 export function typeOf(schema: unknown): string {
   if (!isSchema(schema)) return 'any';
   const variants = schema.anyOf ?? schema.oneOf;
-  if (variants !== undefined) return [...new Set(variants.map(typeOf))].join(' or ');
+  if (variants !== undefined)
+    return [...new Set(variants.flatMap((variant) => variant.anyOf ?? variant).map(typeOf))].join(' or ');
   const values = schema.const === undefined ? schema.enum : [schema.const];
   if (values !== undefined) return values.map(code).join(', ');
   const { minimum, maximum, exclusiveMinimum: above, exclusiveMaximum: below, minLength, pattern, format } = schema;
@@ -65,7 +67,7 @@ export function typeOf(schema: unknown): string {
     below !== undefined && `< ${below}`,
     range(minLength === 1 ? undefined : minLength, schema.maxLength, ' characters'),
     range(schema.minItems, schema.maxItems, ''),
-    format ?? (pattern && code(pattern)),
+    pattern ? code(pattern) : format,
   ].filter(Boolean);
   const suffix = limits.length > 0 ? ` (${limits.join(', ')})` : '';
   if (schema.prefixItems) return `[${schema.prefixItems.map(typeOf).join(', ')}]`;

@@ -1,0 +1,26 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { brokenLinks, invalidCommands, invalidYaml, missingPaths } from './checks.ts';
+import { commandTree } from './command-tree.ts';
+
+const cwd = join(import.meta.dirname, '..', '..');
+// A source archive has no git index.
+const files = existsSync(join(cwd, '.git'))
+  ? execFileSync('git', ['ls-files', '-z'], { cwd, encoding: 'utf8' }).split('\0')
+  : globSync(['**', '.*', '.ci/*'], { cwd, exclude: ['node_modules', 'dist', '.lattice', '.artifacts'] });
+const repository = new Map(
+  files.map((file) => [file, file.endsWith('.md') ? readFileSync(join(cwd, file), 'utf8') : '']),
+);
+const commands = commandTree();
+
+it.each(files.filter((file) => file.endsWith('.md')))('%s has valid links, paths, commands and YAML', (file) => {
+  const text = repository.get(file)!;
+  expect({
+    links: brokenLinks(file, repository),
+    paths: missingPaths(file, repository),
+    commands: invalidCommands(text, commands),
+    yaml: invalidYaml(text),
+  }).toEqual({ links: [], paths: [], commands: [], yaml: [] });
+});
