@@ -376,7 +376,7 @@ class RunningBroker implements Broker {
     try {
       await this.#server.expireSessions();
     } catch (error) {
-      log.warn({ error }, 'sessions could not be expired; trying again in a minute');
+      log.warn({ error }, 'session expiry failed; retrying in a minute');
     }
   }
 }

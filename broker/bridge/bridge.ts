@@ -174,7 +174,7 @@ export class Bridge {
         onUp();
         this.#state = 'up';
         this.#reason = undefined;
-        this.#log.info('the bridge is up');
+        this.#log.info('bridge connected');
         this.#outbox?.open(channel);
         this.#sendRetained();
         // The other broker answers with what it retains. Were that older than what waits here, each end would get the other's value.
@@ -204,7 +204,7 @@ export class Bridge {
     const isNews = state !== this.#state || reason !== this.#reason;
     this.#state = state;
     this.#reason = reason;
-    if (isNews) this.#log.warn({ code: codeOf(error), reason }, 'the bridge does not work as configured');
+    if (isNews) this.#log.warn({ code: codeOf(error), reason }, 'bridge error');
   }
 
   /** The first one of each kind, and then one in a minute at most; the counters have them all. */
@@ -213,6 +213,6 @@ export class Bridge {
     if (nowMs - (this.#droppedLoggedMs.get(cause) ?? Number.NEGATIVE_INFINITY) < DROP_LOG_INTERVAL_MS) return;
     this.#droppedLoggedMs.set(cause, nowMs);
     const code = cause === 'loop' ? 'BRIDGE_LOOP' : 'PUBLISH_REFUSED';
-    this.#log.warn({ code, topic, reason, count: this.#counters[cause] }, 'a message for the other broker was dropped');
+    this.#log.warn({ code, topic, reason, count: this.#counters[cause] }, 'dropped a message for the remote broker');
   }
 }

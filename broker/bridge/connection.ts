@@ -113,7 +113,7 @@ export class BridgeConnection {
       const granted = packet?.cmd === 'suback' ? packet.granted : [];
       const refused = subscriptions.filter((_, at) => typeof granted[at] !== 'number' || granted[at] >= 0x80);
       const filters = refused.map(({ topic }) => topic).join(', ');
-      onWithheld(new LatticeError('BRIDGE_REFUSED', `${config.url} does not let the bridge subscribe to ${filters}.`));
+      onWithheld(new LatticeError('BRIDGE_REFUSED', `${config.url} rejected the bridge's subscription to ${filters}.`));
     });
   }
 

@@ -13,22 +13,22 @@ export function connectFault(error: Error, { url, protocolVersion, username }: B
     new LatticeError('BRIDGE_REFUSED', `${url} ${what}`, { cause: error });
   if (typeof code !== 'number') {
     // Node gives an AggregateError without a text when every address of a host refused.
-    const reason = messageOf(error) || String(code ?? 'no answer');
+    const reason = messageOf(error) || String(code ?? 'no response');
     return new LatticeError('BRIDGE_DOWN', `${url}: ${reason}.`, { cause: error });
   }
   if (UNACCEPTABLE_VERSION.includes(code)) return new UnacceptableVersion(url, protocolVersion, error);
   if (BAD_CREDENTIALS.includes(code)) {
-    if (username === undefined) return refused('wants a user name and a password; the bridge has none.');
-    return refused(`does not accept the user name "${username}" with this password, or gives it no right to connect.`);
+    if (username === undefined) return refused('requires a username and password; the bridge has none.');
+    return refused(`rejected the login of "${username}": wrong username or password, or not authorized.`);
   }
-  if (BAD_CLIENT_ID.includes(code)) return refused('does not accept the client id of the bridge.');
-  return refused(`refuses the connection: ${error.message}.`);
+  if (BAD_CLIENT_ID.includes(code)) return refused('rejected the client id of the bridge.');
+  return refused(`refused the connection: ${error.message}.`);
 }
 
 /** BRIDGE_REFUSED because of the protocol's version, which a bridge of MQTT 3.1.1 can answer by leaving the bridge bit out. */
 export class UnacceptableVersion extends LatticeError {
   constructor(url: string, protocolVersion: 4 | 5, cause: Error) {
     const spoken = protocolVersion === 5 ? 'MQTT 5; set protocolVersion: 4' : 'MQTT 3.1.1';
-    super('BRIDGE_REFUSED', `${url} does not speak ${spoken}.`, { cause });
+    super('BRIDGE_REFUSED', `${url} does not support ${spoken}.`, { cause });
   }
 }

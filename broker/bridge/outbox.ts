@@ -163,13 +163,13 @@ export class Outbox implements SessionConsumer {
     const mayFlood = channel.carriesPath || marks?.origin === undefined;
     if (path.length > HOPS_MAX || (!dup && !breaker.mayLeave({ topic, payload, retain, mayFlood }, monotonicMs()))) {
       counters.loop += 1;
-      onDropped('loop', topic, `"${topic}" goes round in a circle`);
+      onDropped('loop', topic, `loop detected on "${topic}"`);
       this.#settle(delivery);
       return;
     }
     if (Buffer.byteLength(remoteTopic) + payload.length > channel.bytesMax) {
       counters.refused += 1;
-      onDropped('refused', topic, `it takes packets of up to ${channel.bytesMax} bytes`);
+      onDropped('refused', topic, `the remote packet size limit is ${channel.bytesMax} bytes`);
       this.#settle(delivery);
       return;
     }

@@ -8,7 +8,7 @@ const MIB = 1_024 * KIB;
 const prefix = z
   .string()
   .max(512)
-  .refine((text) => !/[+#\0]/.test(text), 'a prefix has no wildcards')
+  .refine((text) => !/[+#\0]/.test(text), 'a prefix must not contain wildcards')
   .default('');
 
 /** `#` alone and at the end, `+` alone in its level (MQTT 3.1.1, 4.7.1). */
@@ -29,10 +29,13 @@ const routeSchema = z
       .default(1)
       .describe('Highest QoS; QoS 2 messages are downgraded.'),
   })
-  .refine((route) => !`${route.localPrefix}${route.filter}`.startsWith('$'), 'what begins with $ stays in the mesh')
+  .refine(
+    (route) => !`${route.localPrefix}${route.filter}`.startsWith('$'),
+    'topics that start with $ cannot be bridged',
+  )
   .refine(
     (route) => !/^\$(SYS|share|queue)\//.test(`${route.remotePrefix}${route.filter}`),
-    'what another broker says of itself, and shared subscriptions, cannot be bridged',
+    'remote system topics and shared subscriptions cannot be bridged',
   );
 
 /** A bridge to one broker of another kind, or of another mesh. */
@@ -40,7 +43,7 @@ export const bridgeSchema = z
   .strictObject({
     id: z
       .string()
-      .refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore')
+      .refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores')
       .describe('Bridge id, unique in this broker.'),
     url: brokerUrlSchema.describe('URL of the remote broker.'),
     protocolVersion: z
@@ -64,7 +67,7 @@ export const bridgeSchema = z
         keyFile: z.string().min(1).optional().describe('PEM file of the private key.'),
       })
       .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
-        error: 'certFile and keyFile go together',
+        error: 'certFile and keyFile must be set together',
       })
       .optional()
       .describe('TLS files, read at each connect.'),
@@ -86,14 +89,14 @@ export const bridgeSchema = z
   .refine(
     ({ username, password, passwordFile }) => username !== undefined || (password ?? passwordFile) === undefined,
     {
-      error: 'a password needs a user name',
+      error: 'a password requires a username',
       path: ['username'],
     },
   );
 
 export const bridgesSchema = z
   .array(bridgeSchema)
-  .refine((bridges) => new Set(bridges.map(({ id }) => id)).size === bridges.length, 'an id stands there twice')
+  .refine((bridges) => new Set(bridges.map(({ id }) => id)).size === bridges.length, 'duplicate bridge id')
   .default([]);
 
 export type BridgeConfig = z.output<typeof bridgeSchema>;

@@ -6,7 +6,7 @@ import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { bridgesSchema } from './bridge.ts';
 
-const meshName = z.string().refine(isMeshName, 'must be 1 to 64 of letters, digits, dot, dash and underscore');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 const KIB = 1_024;
 const MIB = 1_024 * KIB;

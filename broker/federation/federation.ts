@@ -60,8 +60,9 @@ export function createFederation(options: FederationOptions): LinkFederation {
   const ids = [...config.peers, ...config.uplinks].map(({ id }) => id);
   const invalid = (detail: string): LatticeError => new LatticeError('CONFIG_INVALID', `links: ${detail}`);
   if (ids.includes(port.brokerId)) throw invalid(`"${port.brokerId}" is this broker's own id.`);
-  if (new Set(ids).size < ids.length) throw invalid('an id stands there twice.');
-  if (config.peers.length > 0 && config.uplinks.length > 0) throw invalid('a leaf has uplinks and no peers.');
+  if (new Set(ids).size < ids.length) throw invalid('duplicate broker id.');
+  if (config.peers.length > 0 && config.uplinks.length > 0)
+    throw invalid('a leaf node has uplinks and cannot also have peers.');
   return new LinkedFederation(options);
 }
 
@@ -220,13 +221,13 @@ class LinkedFederation implements LinkFederation {
 
   #objectionTo(peer: LinkIdentity): string | undefined {
     const { port, config } = this.#options;
-    if (peer.node === port.brokerId) return `${peer.node} is the id of this broker itself.`;
+    if (peer.node === port.brokerId) return `${peer.node} is this broker's own id.`;
     const link = this.#links.get(peer.node);
     if (link !== undefined) return link.objection(peer);
     if (!peer.isLeaf) return `${peer.node} is not a peer of ${port.brokerId}.`;
-    if (!config.acceptsLeaves || this.#isLeaf) return `${port.brokerId} takes no leaves.`;
+    if (!config.acceptsLeaves || this.#isLeaf) return `${port.brokerId} does not accept leaf nodes.`;
     if (this.#links.size >= LEAVES_MAX) this.#forgetLeaves();
-    return this.#links.size < LEAVES_MAX ? undefined : `${port.brokerId} has ${LEAVES_MAX} links.`;
+    return this.#links.size < LEAVES_MAX ? undefined : `${port.brokerId} has reached its limit of ${LEAVES_MAX} links.`;
   }
 
   /** Leaves that are gone make room for others. */
@@ -275,6 +276,6 @@ class LinkedFederation implements LinkFederation {
     if (this.#strangeLogged.size >= STRANGE_LOGS_MAX) this.#strangeLogged.clear();
     this.#strangeLogged.add(key);
     const { log } = this.#options;
-    log.warn({ node: claimed, from: address, code: error.code, reason: error.message }, 'a link was refused');
+    log.warn({ node: claimed, from: address, code: error.code, reason: error.message }, 'link refused');
   }
 }

@@ -70,7 +70,7 @@ export class Gossip {
     // The first, and then ever fewer: a flood of them is one fault.
     if (!Number.isInteger(Math.log2(count))) return;
     const fields = { code: 'LINK_PROTOCOL', peer, node, sequence, count };
-    this.#options.log.error(fields, 'an advertisement has a sequence that its broker cannot have reached');
+    this.#options.log.error(fields, 'link-state advertisement has an impossible sequence number');
   }
 
   #onInterest(neighbour: Neighbour, frame: InterestFrame): void {

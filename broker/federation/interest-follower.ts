@@ -77,7 +77,7 @@ export class InterestFollower {
         this.#pull(neighbour, node);
         return false;
       case 'refused':
-        log.error({ code: 'LINK_PROTOCOL', node }, 'a broker wants more filters than can be kept');
+        log.error({ code: 'LINK_PROTOCOL', node }, 'remote broker exceeded the topic filter limit');
         return false;
       default:
         return false;

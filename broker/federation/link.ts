@@ -93,7 +93,7 @@ export class Link {
   /** Why a connection that names this peer may not become the link now. */
   objection({ node, incarnation }: LinkIdentity): string | undefined {
     if (this.#neighbour === undefined || this.#incarnation === incarnation) return undefined;
-    return `${node} is linked already, in another life (${this.#incarnation}); two brokers may not share an id.`;
+    return `${node} is already linked with another incarnation (${this.#incarnation}); broker ids must be unique.`;
   }
 
   /** Takes over an authenticated connection. One that is still there broke unseen. */
@@ -132,7 +132,7 @@ export class Link {
     const connection = this.#connection;
     if (connection === undefined) return;
     connection.close();
-    this.#onClosed(connection, new LatticeError('LINK_DOWN', 'This broker has begun a new life.'));
+    this.#onClosed(connection, new LatticeError('LINK_DOWN', 'This broker started a new incarnation.'));
   }
 
   /** Notes that the peer, or this broker, refused a connection between them; a link that is up stays so. */
@@ -209,7 +209,7 @@ export class Link {
     this.#state = state;
     this.#reason = reason;
     const { log, peer } = this.#options;
-    if (error === undefined) log.info({ peer: peer.id, state }, 'the link is up');
-    else log.warn({ peer: peer.id, state, code: error.code, reason: error.message }, 'the link is not up');
+    if (error === undefined) log.info({ peer: peer.id, state }, 'link up');
+    else log.warn({ peer: peer.id, state, code: error.code, reason: error.message }, 'link down');
   }
 }

@@ -186,7 +186,7 @@ export class Neighbour {
     this.#isExcused = !this.#isExcused && nowMs - this.#tickedAtMs > limits.keepAliveMs;
     this.#tickedAtMs = nowMs;
     if (nowMs - this.#heardAtMs >= limits.silenceMsMax && !this.#isExcused) {
-      this.#fail(new LatticeError('LINK_DOWN', `Nothing was heard for ${Math.round(nowMs - this.#heardAtMs)} ms.`));
+      this.#fail(new LatticeError('LINK_DOWN', `No data received for ${Math.round(nowMs - this.#heardAtMs)} ms.`));
     } else if (nowMs - this.#pingedAtMs >= limits.keepAliveMs) {
       this.#ping();
     }
@@ -239,7 +239,9 @@ export class Neighbour {
     const bytes = body.length + FRAME_HEADER_BYTES;
     this.#uncredited += bytes;
     if (this.#uncredited > limits.creditBytes + FRAME_BYTES_MAX) {
-      throw linkProtocolError(`${this.#uncredited} bytes of data, with ${limits.creditBytes} granted.`);
+      throw linkProtocolError(
+        `Received ${this.#uncredited} bytes with a flow-control credit of ${limits.creditBytes}.`,
+      );
     }
     const done = events.onData(this, this.#decoder.decode(body));
     if (done === undefined) {
@@ -264,12 +266,12 @@ export class Neighbour {
         if (frame.id === this.#pingId) this.#roundTripMs = clock.monotonicMs() - this.#pingedAtMs;
         return;
       case 'refuse':
-        throw new LatticeError(frame.code, `The other broker ended the link: ${frame.reason}`);
+        throw new LatticeError(frame.code, `The remote broker closed the link: ${frame.reason}`);
       case 'hello':
       case 'challenge':
       case 'auth':
       case 'welcome':
-        throw linkProtocolError(`A frame "${frame.type}" out of place.`);
+        throw linkProtocolError(`Unexpected "${frame.type}" frame.`);
       default:
         events.onControl(this, frame);
     }
@@ -323,7 +325,9 @@ export class Neighbour {
   #send(frame: Buffer): void {
     if (this.#isOver) return;
     if (this.#options.writableBytes() > OUTPUT_BYTES_MAX) {
-      this.#fail(new LatticeError('LINK_DOWN', `The other broker leaves ${OUTPUT_BYTES_MAX} bytes unread.`));
+      this.#fail(
+        new LatticeError('LINK_DOWN', `The remote broker is not reading; ${OUTPUT_BYTES_MAX} bytes are queued.`),
+      );
       return;
     }
     this.#options.counters.bytesSent += frame.length;
@@ -334,7 +338,7 @@ export class Neighbour {
     if (this.#isOver) return;
     this.stop();
     this.#options.fail(
-      cause instanceof LatticeError ? cause : new LatticeError('INTERNAL', 'The link failed of itself.', { cause }),
+      cause instanceof LatticeError ? cause : new LatticeError('INTERNAL', 'Unexpected link error.', { cause }),
     );
   }
 }

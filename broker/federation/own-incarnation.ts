@@ -36,10 +36,7 @@ export class OwnIncarnation {
       return;
     }
     if (this.#outbidTimer !== undefined) return;
-    log.error(
-      { code: 'LINK_REFUSED', node: port.brokerId },
-      'another process of the mesh goes by the id of this broker',
-    );
+    log.error({ code: 'LINK_REFUSED', node: port.brokerId }, 'another broker in the mesh uses this broker id');
     this.#outbidTimer = clock.setTimer(OUTBID_PAUSE_MS, () => {
       this.#outbidTimer = undefined;
       floodOwn();
@@ -50,12 +47,12 @@ export class OwnIncarnation {
   renew(node: string): void {
     const { port, log, onRenewed } = this.#options;
     if (this.#renewal !== undefined) return;
-    log.warn({ code: 'JOURNAL_OLDER', node }, 'another broker has had more from this one than its journal holds');
+    log.warn({ code: 'JOURNAL_OLDER', node }, 'a peer has received records beyond the end of this journal');
     this.#renewal = port.renewIncarnation().then(
       () => onRenewed(port.incarnation),
       (error: unknown) => {
         this.#renewal = undefined;
-        log.error({ error }, 'no new life could be begun; trying again when it is asked for');
+        log.error({ error }, 'failed to start a new incarnation; retrying on the next request');
       },
     );
   }

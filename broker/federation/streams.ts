@@ -70,7 +70,7 @@ export class Streams {
       onResend: (node) => this.tally.resent(node),
       onOlder,
       onDropped: (node, cause, count) => this.tally.dropped(node, cause, count),
-      onFailed: (error) => log.error({ error }, 'the streams to other brokers have stopped'),
+      onFailed: (error) => log.error({ error }, 'streams to remote brokers stopped'),
       onAdvanced,
     });
     this.volatile = new VolatileOutflow({

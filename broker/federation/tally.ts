@@ -36,7 +36,7 @@ export class Tally {
   dropped(node: string, cause: DropCause, count: number): void {
     this.#countDropped(node, cause, count);
     const fields = { code: 'LINK_BACKLOG_DROPPED', node, cause, count };
-    this.#options.log.error(fields, 'messages for another broker were given up');
+    this.#options.log.error(fields, 'dropped messages for a remote broker');
   }
 
   /** Messages of QoS 0 were shed at the queue of a link. */

@@ -83,9 +83,9 @@ export class Balancer {
     const command = tryParseJson(payload, brokerCommandSchema);
     const id = command?.id ?? '';
     if (command === undefined) {
-      this.#refuse(identity, id, 'COMMAND_INVALID', 'This is no command.');
+      this.#refuse(identity, id, 'COMMAND_INVALID', 'Invalid command.');
     } else if (identity.role !== 'operator') {
-      this.#refuse(identity, id, 'COMMAND_INVALID', 'Only an operator may command a broker.');
+      this.#refuse(identity, id, 'COMMAND_INVALID', 'Broker commands require the operator role.');
     } else {
       void this.#carryOut(identity, command.method).then(() => {
         this.#reply({ id, isDraining: this.isDraining, clientsLeft: this.#options.leavers().length });
@@ -97,7 +97,7 @@ export class Balancer {
   async #carryOut({ username }: Identity, method: 'drain' | 'undrain'): Promise<void> {
     const hasChanged = method === 'drain' ? this.#drain.begin() : this.#drain.undo();
     if (!hasChanged) return;
-    const text = method === 'drain' ? 'the broker drains: it takes no more clients' : 'the broker takes clients again';
+    const text = method === 'drain' ? 'broker draining; rejecting new clients' : 'broker accepting clients again';
     this.#options.log.warn({ code: 'BROKER_DRAINING', isDraining: this.isDraining, username }, text);
     this.publishHealth();
     try {
@@ -106,7 +106,7 @@ export class Balancer {
       // It drains or not all the same; only a restart would not know.
       this.#options.log.error(
         { code: 'DISK_FAILED', error: messageOf(error) },
-        'a restart will not know whether to drain',
+        'failed to persist the drain state; a restart will lose it',
       );
     }
   }

@@ -28,7 +28,7 @@ export class LossLog {
     this.#damageLogged = found;
     const gaps = damaged.slice(-GAPS_LOGGED_MAX);
     const fields = { code: 'JOURNAL_DAMAGED', count: damaged.length, gaps };
-    this.#log.error(fields, 'the journal is damaged; the records at these positions are lost');
+    this.#log.error(fields, 'journal corrupt; the records at these positions are lost');
   }
 
   /** At the bound of a session's queue: at once when it is the session's first drop, and then again in intervals. */
@@ -39,8 +39,7 @@ export class LossLog {
     const { clientId, username } = session;
     const fields = { code: 'SESSION_QUEUE_FULL', clientId, username, dropped };
     // Its drops are acknowledged readings that reach no store.
-    if (session.isGateway)
-      this.#log.error(fields, 'the queue of a gateway is full; readings that were acknowledged are lost to it');
-    else this.#log.warn(fields, 'the queue of a session is full; messages were dropped');
+    if (session.isGateway) this.#log.error(fields, 'gateway session queue full; dropped acknowledged readings');
+    else this.#log.warn(fields, 'session queue full; dropped messages');
   }
 }

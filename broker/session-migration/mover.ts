@@ -71,7 +71,7 @@ export class Mover {
         if (request === undefined) return;
         exporter.answer(from, request).then(
           (answer) => cluster.send(from, MOVE_ANSWER, encodeMoveAnswer(answer)),
-          (error: unknown) => this.#warn(error, request.clientId, from, 'a session that has moved could not be ended'),
+          (error: unknown) => this.#warn(error, request.clientId, from, 'failed to delete a migrated session'),
         );
       }),
       cluster.onDatagram(MOVE_ANSWER, (from, body) => {
@@ -164,10 +164,11 @@ export class Mover {
   async #run(importer: SessionImporter, clientId: string, from: string, again: () => Promise<void>): Promise<void> {
     try {
       await importer.run();
-      if (!importer.isAborted) this.#options.log.info({ clientId, broker: from }, 'a kept session has moved here');
+      if (!importer.isAborted)
+        this.#options.log.info({ clientId, broker: from }, 'persistent session migrated to this broker');
       this.#forget(importer, clientId, from);
     } catch (error) {
-      this.#warn(error, clientId, from, 'a session could not be taken; trying again');
+      this.#warn(error, clientId, from, 'session migration failed; retrying');
       await delay(this.#options.clock, RETRY_DELAY_MS);
       if (this.#forget(importer, clientId, from) && !this.#isStopped && !importer.isAborted) await again();
     }

@@ -106,7 +106,7 @@ export class SessionImporter {
     for await (const page of this.#pages('session', () => pages.splice(0))) pages.push(page);
     const parsed = sessionImageSchema.safeParse(tryParseJson(Buffer.concat(pages)));
     if (parsed.success) return parsed.data;
-    throw new LatticeError('LINK_PROTOCOL', `The session "${clientIdOf(this.#options.clientId)}" came with faults.`);
+    throw new LatticeError('LINK_PROTOCOL', `The migrated session "${clientIdOf(this.#options.clientId)}" is invalid.`);
   }
 
   async #takeDeliveries(step: 'deliveries' | 'rest'): Promise<void> {

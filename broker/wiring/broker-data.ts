@@ -57,7 +57,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   hlc.onRefused = ({ peer, aheadMs }) =>
     log.warn(
       { code: 'HLC_STAMP_FUTURE', peer, aheadMs, aheadMsMax },
-      `the clock of "${peer}" is ahead of the one here, or the one here is behind; its stamps are refused`,
+      `clock of "${peer}" is ahead of the local clock (either may be wrong); rejecting its timestamps`,
     );
   const store = await BrokerStore.open({
     brokerId: config.id,

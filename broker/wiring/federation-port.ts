@@ -225,7 +225,7 @@ export class BrokerFederationPort implements FederationPort {
       intake.attempt += 1;
       intake.position = this.acceptedUntil(origin, intake.incarnation) - 1;
     }
-    throw failure ?? new LatticeError('DISK_FAILED', `A batch of "${origin}" before this one could not be stored.`);
+    throw failure ?? new LatticeError('DISK_FAILED', `An earlier batch from "${origin}" could not be stored.`);
   }
 
   #intakeOf(origin: string, incarnation: string): Intake {

@@ -45,8 +45,7 @@ export class BufferCare {
     this.#scrubber = new Scrubber({
       ...{ log, clock, bytesPerSecond: config.buffer.scrubBytesPerSecond },
       onDamage: (gap) => logger.error({ code: 'BUFFER_DAMAGED', ...gap }, ERROR_CODES.BUFFER_DAMAGED.what),
-      onError: (error) =>
-        logger.warn({ code: codeOf(error), reason: messageOf(error) }, 'the buffer could not be read'),
+      onError: (error) => logger.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the buffer'),
     });
   }
 
@@ -70,7 +69,7 @@ export class BufferCare {
     } catch (error) {
       const reason = messageOf(error);
       if (reason !== this.#trouble)
-        this.#options.logger.error({ code: codeOf(error), reason }, 'the buffer could not be kept in its bounds');
+        this.#options.logger.error({ code: codeOf(error), reason }, 'failed to enforce the buffer limits');
       this.#trouble = reason;
     }
   }

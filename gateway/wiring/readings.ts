@@ -314,7 +314,7 @@ export class Readings {
       await letters.add(rejected.map((one) => ({ ...one, atMs, store: store.name })));
     } catch (error) {
       const reason = messageOf(error);
-      deps.log.error({ code: codeOf(error), reason }, 'dead letters could not be kept; they are published alone');
+      deps.log.error({ code: codeOf(error), reason }, 'failed to store dead letters; they are only published');
     }
     for (const { record, reason } of rejected) this.#deadLetters.rejected(record, reason);
   }
@@ -323,9 +323,9 @@ export class Readings {
     const { log } = this.#options.deps;
     const { name: store } = target;
     if (isUp) {
-      log.info({ store }, 'the store takes writes again');
+      log.info({ store }, 'store accepts writes again');
       this.#rewrites.look(target);
-    } else log.warn({ store, code: codeOf(error), reason: messageOf(error) }, 'readings wait in the buffer');
+    } else log.warn({ store, code: codeOf(error), reason: messageOf(error) }, 'store write failed; buffering readings');
   }
 }
 

@@ -129,7 +129,7 @@ export class SiteDuties {
         schedule: jobs['ledger-verify'],
         group,
         trust: () => ({ rootKey: siteRootKey(siteKey).publicKey }),
-        publish: (verdict) => log.info({ verdict }, 'the ledger of administrative acts was checked'),
+        publish: (verdict) => log.info({ verdict }, 'audit log checked'),
       }),
       ...this.#storeJobs(),
       ...(this.#repairs === undefined ? [] : [this.#repairs.job()]),
@@ -174,7 +174,7 @@ export class SiteDuties {
         const isPassing = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT'].includes(codeOf(error));
         log[isPassing ? 'debug' : 'warn'](
           { code: codeOf(error), reason: messageOf(error) },
-          'this gateway is no author of the ledger yet',
+          'gateway not yet enrolled as an audit log author',
         );
         await delay(clock, ENROL_AGAIN_MS, signal);
       }

@@ -125,7 +125,7 @@ describe('a broker whose clock is an hour ahead', () => {
           expect(await retainedAt(broker)).toEqual({ [BOTH]: 'after', [HERE]: 'only there' }),
         );
       }
-      const moved = again.log.filter(({ msg }) => msg.includes('has been put right'));
+      const moved = again.log.filter(({ msg }) => msg.includes('clock stepped back'));
       expect(moved).toHaveLength(start === 0 ? 1 : 0);
       await again.stop();
     }

@@ -45,12 +45,12 @@ export function onDigest(body: Buffer, digest: RetainedDigest, keys: () => Itera
     return parts.length === 0 ? [] : [encodeFrame('digest', Buffer.concat([Buffer.of(BUCKET_SUMS), ...parts]))];
   }
   if (body[0] !== BUCKET_SUMS || body.length > 1 + FANOUT * (1 + SUMS_BYTES))
-    throw linkProtocolError(`A digest of ${body.length} bytes.`);
+    throw linkProtocolError(`Invalid digest length: ${body.length} bytes.`);
   const reader = new BodyReader(body, 1);
   const buckets = new Set<number>();
   while (reader.hasMore) {
     const group = reader.byte();
-    if (group >= FANOUT) throw linkProtocolError(`A digest of the group ${group}.`);
+    if (group >= FANOUT) throw linkProtocolError(`Invalid digest group ${group}.`);
     const sums = reader.bytes(SUMS_BYTES);
     for (const at of differences(sums, digest.bucketsOf(group))) buckets.add(group * FANOUT + at);
   }
@@ -132,7 +132,7 @@ export function onKeys(body: Buffer, messages: () => Iterable<RetainedMessage>):
       last = topic;
     }
     // A bucket that spans frames stands once in each; more would cost time without end.
-    if (parts.has(bucket)) throw linkProtocolError(`The bucket ${bucket} twice in a frame of keys.`);
+    if (parts.has(bucket)) throw linkProtocolError(`Duplicate bucket ${bucket} in a keys frame.`);
     parts.set(bucket, { after, until: isLast ? undefined : last });
   }
   const isCovered = (topic: string): boolean => {
@@ -151,11 +151,12 @@ export function decodeEntries(body: Buffer): RetainedMessage[] {
   const entries: RetainedMessage[] = [];
   while (reader.hasMore) {
     const topic = reader.text(TEXT_BYTES_MAX);
-    if (topic === '' || isPrivate(topic)) throw linkProtocolError('A retained message that may not cross a link.');
+    if (topic === '' || isPrivate(topic))
+      throw linkProtocolError('The topic of a retained message is not allowed on a link.');
     const stampMs = reader.finite();
     const stampBroker = reader.text(TEXT_BYTES_MAX);
     const qos = reader.byte();
-    if (qos > 2) throw linkProtocolError(`A retained message of QoS ${qos}.`);
+    if (qos > 2) throw linkProtocolError(`Invalid QoS ${qos} on a retained message.`);
     entries.push({
       topic,
       stampMs,

@@ -19,7 +19,8 @@ const urlSchema = z.string().transform((text, context): LinkAddress => {
   if (address !== undefined) return address;
   context.addIssue({
     code: 'custom',
-    message: 'must be lattice://host:port, lattices://host:port (TLS), ws://host:port or wss://host:port, and no more',
+    message:
+      'must be lattice://host:port, lattices://host:port (TLS), ws://host:port or wss://host:port, with no other URL parts',
   });
   return z.NEVER;
 });

@@ -37,7 +37,7 @@ export class Connection {
       if (!this.#isOver) this.onDrain();
     });
     stream.on('error', (cause) => this.#over(linkError(cause)));
-    stream.on('close', () => this.#over(new LatticeError('LINK_DOWN', 'The other broker closed the connection.')));
+    stream.on('close', () => this.#over(new LatticeError('LINK_DOWN', 'The remote broker closed the connection.')));
     stream.on('end', () => stream.destroy());
   }
 

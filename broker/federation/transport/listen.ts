@@ -59,7 +59,7 @@ export async function listen(
     socket.once('close', () => preAuth.delete(key));
     const leaving = preAuth.add(key, socket, address);
     if (leaving === undefined) return;
-    const text = `It gave way to another, since ${strangersMax} have not proven who they are.`;
+    const text = `Evicted at the limit of ${strangersMax} unauthenticated connections.`;
     onRefused(new LatticeError('LINK_REFUSED', text), addressOf(leaving));
     leaving.destroy();
   });
@@ -95,7 +95,7 @@ function createServer(
     return upgrading(createHttpServer(times, answerPlainRequest), handOver);
   }
   if (files.certFile === undefined) {
-    throw new LatticeError('LINK_CERTIFICATE', 'Links over TLS need certFile and keyFile where the broker listens.');
+    throw new LatticeError('LINK_CERTIFICATE', 'A TLS link listener requires certFile and keyFile.');
   }
   const isMutual = files.caFile !== undefined;
   const secure = { ...readTlsFiles(files), requestCert: isMutual, rejectUnauthorized: isMutual, handshakeTimeout };

@@ -35,7 +35,7 @@ export function shakeHands(options: ShakeHandsOptions): void {
   });
   connection.onClose = (error) => fail(error);
   connection.onFrame = ({ kind, body }) => {
-    if (kind !== 'control') throw linkProtocolError(`A frame of kind ${kind} before the handshake.`);
+    if (kind !== 'control') throw linkProtocolError(`Unexpected ${kind} frame before the handshake.`);
     const { send, peer, refused } = handshake.on(decodeControl(body));
     if (refused !== undefined) {
       fail(refused, send[0]);

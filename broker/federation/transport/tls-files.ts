@@ -14,7 +14,7 @@ export const linkTlsSchema = z
     caFile: z.string().min(1).optional().describe('PEM file of the CA; enables mutual TLS. Default: system CAs.'),
   })
   .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
-    message: 'certFile and keyFile belong together',
+    message: 'certFile and keyFile must be set together',
   });
 
 export type LinkTls = z.output<typeof linkTlsSchema>;

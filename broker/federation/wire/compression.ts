@@ -28,7 +28,7 @@ export function codecFor(peerAccepts: readonly string[]): Codec {
 /** Throws LINK_PROTOCOL when the number is none of CODECS. */
 export function codecOfByte(byte: number): Codec {
   const codec = CODEC_OF_BYTE[byte];
-  if (codec === undefined) throw linkProtocolError(`An unknown compression, ${byte}.`);
+  if (codec === undefined) throw linkProtocolError(`Unknown compression type ${byte}.`);
   return codec;
 }
 
@@ -45,9 +45,9 @@ export function decompress(bytes: Buffer, codec: Exclude<Codec, 'none'>, length:
   try {
     plain = codec === 'deflate' ? zlib.inflateRawSync(bytes, options) : unzstd(bytes, options);
   } catch (cause) {
-    throw linkProtocolError('Compressed messages are damaged or longer than they say.', cause);
+    throw linkProtocolError('Compressed messages are corrupt or exceed their declared length.', cause);
   }
-  if (plain.length !== length) throw linkProtocolError(`${plain.length} bytes of messages instead of ${length}.`);
+  if (plain.length !== length) throw linkProtocolError(`Decompressed ${plain.length} bytes; expected ${length}.`);
   return plain;
 }
 

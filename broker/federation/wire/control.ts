@@ -61,5 +61,5 @@ export function decodeControl(body: Buffer): ControlFrame {
   }
   const parsed = controlSchema.safeParse(json);
   if (parsed.success) return parsed.data;
-  throw linkProtocolError(`A control frame does not fit: ${z.prettifyError(parsed.error).slice(0, 300)}.`);
+  throw linkProtocolError(`Invalid control frame: ${z.prettifyError(parsed.error).slice(0, 300)}.`);
 }

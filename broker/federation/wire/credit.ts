@@ -10,6 +10,6 @@ export function encodeCredit(bytes: number): Buffer {
 
 /** Throws LINK_PROTOCOL. */
 export function decodeCredit(body: Buffer): number {
-  if (body.length !== 4) throw linkProtocolError(`A CREDIT of ${body.length} bytes.`);
+  if (body.length !== 4) throw linkProtocolError(`Invalid CREDIT length: ${body.length} bytes.`);
   return body.readUInt32BE(0);
 }

@@ -48,7 +48,8 @@ export class DataDecoder {
     const origin = this.#names.read(head);
     const incarnation = this.#names.read(head);
     const count = head.byte();
-    if (count === 0 || count > DESTINATIONS_MAX) throw linkProtocolError(`${count} destinations on a data frame.`);
+    if (count === 0 || count > DESTINATIONS_MAX)
+      throw linkProtocolError(`Invalid destination count in a data frame: ${count}.`);
     const until = isVolatile ? 0 : head.varint();
     const start = isVolatile ? 0 : until - head.varint(until);
     const destinations: Destination[] = [];
@@ -62,7 +63,8 @@ export class DataDecoder {
     const codec = codecOfByte(flags & CODEC_MASK);
     const content = body.subarray(head.at);
     const section = codec === 'none' ? content : decompress(content, codec, sectionBytes);
-    if (section.length !== sectionBytes) throw linkProtocolError(`${section.length} bytes of messages.`);
+    if (section.length !== sectionBytes)
+      throw linkProtocolError(`Invalid message section length: ${section.length} bytes.`);
     const messages = this.#messages(section, messageCount, count, (flags & FLAG_SEQUENCES) !== 0);
     return { origin, incarnation, hopsLeft, isVolatile, start, until, destinations, messages };
   }
@@ -95,7 +97,7 @@ export class DataDecoder {
       messages.push(message);
       // An alias is some bytes here and its whole text for whoever passes it on.
       unfolded += unfoldedBytes(message);
-      if (unfolded > DATA_BYTES_MAX) throw linkProtocolError(`More than ${DATA_BYTES_MAX} bytes of topics and shares.`);
+      if (unfolded > DATA_BYTES_MAX) throw linkProtocolError(`Topics and share names exceed ${DATA_BYTES_MAX} bytes.`);
     }
     for (let i = 0; i < count; i++) (messages[i] as DataMessage).payload = reader.bytes(payloadBytes[i] as number);
     reader.expectEnd();
@@ -121,9 +123,9 @@ function unfoldedBytes({ topic, shares = [], stamp }: DataMessage): number {
 /** MQTT 4.7: a topic has no wildcard, no NUL and at least one character. */
 function expectTopic(topic: string): void {
   if (topic === '' || isPrivate(topic) || /[+#\0]/.test(topic))
-    throw linkProtocolError(`The topic "${topic.slice(0, 40)}" may not cross a link.`);
+    throw linkProtocolError(`The topic "${topic.slice(0, 40)}" is not allowed on a link.`);
 }
 
 function expectName(text: string): void {
-  if (text === '') throw linkProtocolError('An empty name.');
+  if (text === '') throw linkProtocolError('Empty name in a data frame.');
 }

@@ -116,7 +116,7 @@ export class DataEncoder {
     const section = this.#section;
     const unsignedTo = to >>> 0;
     const jump = nextSequence === undefined ? 0 : (sequence ?? -1) - nextSequence;
-    if (jump < 0) throw beyond(`sequences that do not ascend at ${nextSequence}`);
+    if (jump < 0) throw beyond(`out-of-order sequence numbers at ${nextSequence}`);
     section.byte(
       qos |
         (retain ? FLAG_RETAIN : 0) |
@@ -160,5 +160,5 @@ function expectBounds({ destinations, messages, isVolatile, start, until }: Data
 }
 
 function beyond(what: string): LatticeError {
-  return new LatticeError('INTERNAL', `A data frame of ${what} cannot be sent.`);
+  return new LatticeError('INTERNAL', `Cannot send a data frame with ${what}.`);
 }

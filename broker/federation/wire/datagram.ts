@@ -41,6 +41,6 @@ export function decodeDatagram(frameBody: Buffer): Datagram {
   const from = reader.text(NAME_BYTES_MAX);
   const kind = reader.text(KIND_BYTES_MAX);
   const body = frameBody.subarray(reader.at);
-  if (body.length > DATAGRAM_BYTES_MAX) throw linkProtocolError(`A datagram of ${body.length} bytes.`);
+  if (body.length > DATAGRAM_BYTES_MAX) throw linkProtocolError(`Datagram too large: ${body.length} bytes.`);
   return { to, from, kind, hopsLeft, body };
 }

@@ -78,7 +78,7 @@ export class DictionaryReader {
     const reference = from.varint();
     if (reference >= FIRST_ALIAS) {
       const known = this.#texts[reference - FIRST_ALIAS];
-      if (known === undefined) throw linkProtocolError(`An unknown alias, ${reference - FIRST_ALIAS}.`);
+      if (known === undefined) throw linkProtocolError(`Unknown alias ${reference - FIRST_ALIAS}.`);
       return known;
     }
     const text = from.text(this.#textBytesMax);
@@ -86,7 +86,7 @@ export class DictionaryReader {
     if (reference === DEFINES) {
       this.#bytes += Buffer.byteLength(text);
       if (this.#texts.length >= ALIASES_MAX || this.#bytes > DICTIONARY_BYTES_MAX)
-        throw linkProtocolError('More aliases than a dictionary holds.');
+        throw linkProtocolError('The alias dictionary exceeds its limit.');
       this.#texts.push(text);
     }
     return text;

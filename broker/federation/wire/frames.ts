@@ -64,6 +64,6 @@ export class FrameReader {
 
 function frameOf(content: Buffer): Frame {
   const kind = KIND_OF_BYTE.get(content[0] as number);
-  if (kind === undefined) throw linkProtocolError(`An unknown kind of frame, ${content[0]}.`);
+  if (kind === undefined) throw linkProtocolError(`Unknown frame type ${content[0]}.`);
   return { kind, body: content.subarray(1) };
 }

@@ -65,7 +65,7 @@ export class Handshake {
   on(frame: ControlFrame): HandshakeStep {
     const { role } = this.#options;
     if (frame.type === 'refuse') {
-      const text = `The other broker refused the link: ${frame.reason}`;
+      const text = `The remote broker refused the link: ${frame.reason}`;
       return { send: [], refused: new LatticeError(frame.code, text) };
     }
     if (role === 'listener' && frame.type === 'hello' && this.#peer === undefined) return this.#onHello(frame);
@@ -75,12 +75,12 @@ export class Handshake {
     if (role === 'dialer' && frame.type === 'challenge' && this.#peer === undefined) return this.#onChallenge(frame);
     if (role === 'dialer' && frame.type === 'welcome' && this.#peer !== undefined)
       return { send: [], peer: this.#peer };
-    return refusal(linkProtocolError(`A frame "${frame.type}" out of place in the handshake.`));
+    return refusal(linkProtocolError(`Unexpected "${frame.type}" frame in the handshake.`));
   }
 
   #onHello(frame: Extract<ControlFrame, { type: 'hello' }>): HandshakeStep {
     if (frame.protocol !== LINK_PROTOCOL_VERSION) {
-      const text = `This broker speaks version ${LINK_PROTOCOL_VERSION} of the link protocol, not ${frame.protocol}.`;
+      const text = `This broker supports link protocol version ${LINK_PROTOCOL_VERSION}, not ${frame.protocol}.`;
       return refusal(linkProtocolError(text));
     }
     const details = helloDetailsSchema.safeParse(frame);
@@ -121,7 +121,7 @@ export class Handshake {
 }
 
 function wrongSecret(node: string): HandshakeStep {
-  return refusal(new LatticeError('LINK_REFUSED', `The link secret of ${node} is another one.`));
+  return refusal(new LatticeError('LINK_REFUSED', `The link secret of ${node} does not match.`));
 }
 
 function refusal(error: LatticeError): HandshakeStep {

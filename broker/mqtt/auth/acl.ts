@@ -27,7 +27,7 @@ export const TOPIC_BYTES_MAX = 1_024;
 export function topicFault(topic: string): LatticeError | undefined {
   const bytes = Buffer.byteLength(topic);
   if (bytes <= TOPIC_BYTES_MAX) return undefined;
-  return new LatticeError('TOPIC_INVALID', `A topic of ${bytes} bytes; the limit is ${TOPIC_BYTES_MAX}.`);
+  return new LatticeError('TOPIC_INVALID', `The topic is ${bytes} bytes long; the limit is ${TOPIC_BYTES_MAX}.`);
 }
 
 /** What a device may say. Of its shadow that is what it reports; what is desired of it (`shadow/set`) is not for it to say. */

@@ -35,7 +35,7 @@ export class ClientAuthenticator {
 
   async identify({ address, username, password }: Login): Promise<Identity> {
     if (username === undefined || username === '' || password === undefined) {
-      throw new LatticeError('AUTH_REQUIRED', `A client at ${address} gave no user name or no password.`);
+      throw new LatticeError('AUTH_REQUIRED', `The client at ${address} sent no username or no password.`);
     }
     const login = { address, username, password: password.toString('utf8') };
     const result = await this.#authenticator.login(login);
@@ -48,7 +48,7 @@ export class ClientAuthenticator {
           `Too many failed logins as "${username}" from ${address}; retry in ${result.retryAfterS} s.`,
         );
       case 'wrong':
-        throw new LatticeError('AUTH_FAILED', `Wrong user name or password for "${username}" from ${address}.`);
+        throw new LatticeError('AUTH_FAILED', `Wrong username or password for "${username}" from ${address}.`);
     }
   }
 }

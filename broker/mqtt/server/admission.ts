@@ -31,7 +31,7 @@ export class Admission {
       onRefused();
       const address = socket.remoteAddress ?? 'unknown';
       const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, preAuth: this.#preAuth.size };
-      log.warn({ ...fields, connectionsMax, strangersMax }, 'a connection was refused');
+      log.warn({ ...fields, connectionsMax, strangersMax }, 'connection refused');
       socket.destroy();
       return;
     }

@@ -47,7 +47,7 @@ export function replaceRouting(hooks: AedesHooks): void {
     connections.get(client).isIdMadeUp = packet.clientId === '';
     if (packet.protocolVersion === 5) {
       const { address } = connections.get(client);
-      const error = new LatticeError('PROTOCOL_UNSUPPORTED', `${address} speaks MQTT 5.`);
+      const error = new LatticeError('PROTOCOL_UNSUPPORTED', `${address} uses MQTT 5.`);
       throttled.warn({ code: error.code, address, clientId: packet.clientId }, error.message);
     }
     done(null, true);
@@ -99,11 +99,11 @@ export function listenToClients(hooks: AedesHooks): void {
     const connection = connections.of(client);
     const { id: clientId } = client as { id: string };
     const fields = { code: codeOf(error), clientId, address: connection?.address, error: messageOf(error) };
-    log.info(fields, 'a connection ended with an error');
+    log.info(fields, 'connection closed with an error');
   };
   aedes.on('clientError', logError);
   aedes.on('connectionError', logError);
   (aedes as unknown as NodeJS.EventEmitter).on('error', (error: unknown) => {
-    log.error({ code: codeOf(error), error: messageOf(error) }, 'the MQTT server met an error');
+    log.error({ code: codeOf(error), error: messageOf(error) }, 'MQTT server error');
   });
 }

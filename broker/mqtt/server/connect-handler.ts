@@ -63,7 +63,7 @@ export class ConnectHandler {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
     }
     if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) {
-      throw new LatticeError('CLIENT_ID_TAKEN', `A client id has ${CLIENT_ID_BYTES_MAX} bytes at most.`);
+      throw new LatticeError('CLIENT_ID_TAKEN', `The client id exceeds ${CLIENT_ID_BYTES_MAX} bytes.`);
     }
     client.id = sessionKey(identity.username, clientId);
     const will = client._will;
@@ -71,7 +71,7 @@ export class ConnectHandler {
       const fault = topicFault(will.topic);
       if (fault !== undefined) throw fault;
       if (!mayPublish(identity, config.site, will.topic)) {
-        throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not have its will at "${will.topic}".`);
+        throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not publish a will to "${will.topic}".`);
       }
     }
     if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(client.id, identity);
@@ -116,14 +116,21 @@ export class ConnectHandler {
     const { sessions } = this.#options.store.state;
     const { sessionsMax, sessionsPerAccountMax, sessionsPerMachineMax } = this.#options.config.limits;
     if (sessions.size + this.#creating.size >= sessionsMax) {
-      throw new LatticeError('SESSIONS_EXHAUSTED', `There are ${sessionsMax} persistent sessions.`);
+      throw new LatticeError(
+        'SESSIONS_EXHAUSTED',
+        `The broker has reached its limit of ${sessionsMax} persistent sessions.`,
+      );
     }
     const roleMax = role === 'operator' || role === 'reader' ? sessionsPerAccountMax : sessionsPerMachineMax;
     const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
     let count = 0;
     for (const session of sessions.values()) if (session.username === username) count += 1;
     for (const owner of this.#creating.values()) if (owner === username) count += 1;
-    if (count >= max) throw new LatticeError('SESSIONS_EXHAUSTED', `"${username}" has ${max} persistent sessions.`);
+    if (count >= max)
+      throw new LatticeError(
+        'SESSIONS_EXHAUSTED',
+        `"${username}" has reached its limit of ${max} persistent sessions.`,
+      );
   }
 
   /** The account may have lost rights since it subscribed. */

@@ -61,7 +61,7 @@ export class Connections {
   /** Of a client that is connected. Throws INTERNAL for another one. */
   get(client: object): Connection {
     const connection = this.#connections.get(client);
-    if (connection === undefined) throw new LatticeError('INTERNAL', 'A client without a connection.');
+    if (connection === undefined) throw new LatticeError('INTERNAL', 'The client has no connection.');
     return connection;
   }
 }

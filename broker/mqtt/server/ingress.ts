@@ -251,7 +251,7 @@ export class Ingress {
     const messageId = packet.messageId as number;
     const session = connection.sender?.session;
     if (session === undefined) {
-      done(new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(connection.client.id)}" has ended.`));
+      done(new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(connection.client.id)}" is closed.`));
       return;
     }
     const taken = session.incoming.get(messageId);
@@ -267,10 +267,7 @@ export class Ingress {
     if (session.incoming.size + session.pendingIncoming.size >= this.#options.inflightInboundMax) {
       const { client } = connection;
       done(
-        new LatticeError(
-          'PACKET_MALFORMED',
-          `"${clientIdOf(client.id)}" has too many QoS 2 messages that wait for its PUBREL.`,
-        ),
+        new LatticeError('PACKET_MALFORMED', `"${clientIdOf(client.id)}" has too many QoS 2 messages awaiting PUBREL.`),
       );
       return;
     }
@@ -313,7 +310,7 @@ export class Ingress {
     if (nowMs - this.#refusalLoggedMs < REFUSAL_LOG_INTERVAL_MS) return;
     this.#refusalLoggedMs = nowMs;
     const fields = { code: codeOf(error), error: messageOf(error) };
-    this.#options.log.error(fields, 'the journal takes no records; publishers get no acknowledgement until it does');
+    this.#options.log.error(fields, 'journal write failed; publishes are not acknowledged until it recovers');
   }
 
   #routeVolatile(topic: string, payload: Buffer, marks?: MessageMarks): void {

@@ -145,7 +145,7 @@ async function listen(server: net.Server, host: string, port: number, log: Logge
   } catch (error) {
     throw listenError(error, host, port);
   }
-  server.on('error', (error) => log.error({ code: codeOf(error), error: messageOf(error), port }, 'a listener failed'));
+  server.on('error', (error) => log.error({ code: codeOf(error), error: messageOf(error), port }, 'listener failed'));
 }
 
 function portOf(server: net.Server): number {

@@ -90,7 +90,7 @@ export class LivePersistence extends DurablePersistence {
 
   /** The message and its mark are in the journal before Aedes asks for this, unless the connection ended meanwhile. */
   override async incomingStorePacket(client: ClientRef): Promise<void> {
-    throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" has ended.`);
+    throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" is closed.`);
   }
 
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {
@@ -116,7 +116,7 @@ export class LivePersistence extends DurablePersistence {
       if (connection !== undefined) connection.hasStoredWill = true;
     } catch (error) {
       // It still fires while this process lives, so a full disk need not keep the client out.
-      this.#warn(error, client, 'the will is not durable');
+      this.#warn(error, client, 'failed to persist the will');
     }
   }
 

@@ -166,7 +166,7 @@ export class MqttServer {
     for (const session of [...store.state.sessions.values()]) {
       const { clientId, awaySinceMs } = session;
       if (awaySinceMs === undefined || awaySinceMs > deadlineMs || messageRouter.isConnected(session)) continue;
-      log.info({ clientId }, 'a kept session has expired');
+      log.info({ clientId }, 'persistent session expired');
       await store.commit({ kind: 'end', clientId });
     }
   }

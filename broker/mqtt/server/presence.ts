@@ -86,7 +86,7 @@ export class Presence {
       onUnsendable: (error) => {
         counters.dropped += 1;
         const fields = { code: codeOf(error), clientId: client.id, error: messageOf(error) };
-        log.error(fields, 'a message cannot be sent; it was dropped');
+        log.error(fields, 'dropped a message that cannot be sent');
       },
       onSlow: (error) =>
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),

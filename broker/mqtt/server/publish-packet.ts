@@ -23,9 +23,11 @@ export function writePublish(outbox: Outbox, packet: PublishPacket): void {
   const { topic, qos, packetId } = packet;
   const payload = typeof packet.payload === 'string' ? Buffer.from(packet.payload) : packet.payload;
   const topicBytes = Buffer.byteLength(topic);
-  if (topicBytes > TEXT_BYTES_MAX) throw new LatticeError('TOPIC_INVALID', `A topic of ${topicBytes} bytes.`);
+  if (topicBytes > TEXT_BYTES_MAX)
+    throw new LatticeError('TOPIC_INVALID', `Invalid topic length: ${topicBytes} bytes.`);
   const remaining = 2 + topicBytes + (qos > 0 ? 2 : 0) + payload.length;
-  if (remaining > REMAINING_BYTES_MAX) throw new LatticeError('PACKET_TOO_LARGE', `A packet of ${remaining} bytes.`);
+  if (remaining > REMAINING_BYTES_MAX)
+    throw new LatticeError('PACKET_TOO_LARGE', `Packet too large: ${remaining} bytes.`);
   let at = outbox.reserve(1 + varintBytes(remaining) + remaining);
   const into = outbox.buffer;
   into[at++] = PUBLISH | (qos << 1) | (packet.dup ? FLAG_DUP : 0) | (packet.retain ? FLAG_RETAIN : 0);

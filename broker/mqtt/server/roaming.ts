@@ -55,9 +55,13 @@ export class Roaming {
       end: (clientId) => {
         this.#mover.abort(clientId);
         sessions.end(clientId).then(
-          () => log.info({ clientId }, 'a kept session has ended, since its client began anew at another broker'),
+          () =>
+            log.info({ clientId }, 'persistent session discarded; its client started a new session on another broker'),
           (error: unknown) => {
-            log.warn({ code: codeOf(error), clientId, error: messageOf(error) }, 'a kept session could not be ended');
+            log.warn(
+              { code: codeOf(error), clientId, error: messageOf(error) },
+              'failed to discard a persistent session',
+            );
           },
         );
       },

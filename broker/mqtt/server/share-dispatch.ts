@@ -91,7 +91,7 @@ export class ShareDispatch {
       this.#options.store.commitWith({ kind: 'batch', stampMs: 0, messages: batch }, finish, (error) => {
         isPublished = false;
         const fields = { code: codeOf(error), count: batch.length, error: messageOf(error) };
-        this.#options.log.error(fields, 'messages of a shared subscription could not go to another member');
+        this.#options.log.error(fields, 'failed to reassign messages of a shared subscription');
         finish();
       });
     }

@@ -109,7 +109,7 @@ export class Subscriptions {
         .slice(0, REFUSED_FILTERS_LOGGED_MAX)
         .map((each) => each.slice(0, FILTER_CHARS_LOGGED_MAX));
       const fields = { code: 'TOPIC_FORBIDDEN', address, username: identity?.username, clientId: client.id, filters };
-      this.#options.log.warn({ ...fields, count: refused.length }, 'subscriptions were refused');
+      this.#options.log.warn({ ...fields, count: refused.length }, 'subscriptions rejected');
     });
   }
 

@@ -74,9 +74,9 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
     if (userNameFault !== undefined) return userNameFault;
   }
   if (hasPassword && !takeField()) return overrun('password');
-  if (at !== end) return malformed('MQTT-3.1.3-1', `${end - at} bytes behind the last field of CONNECT`);
+  if (at !== end) return malformed('MQTT-3.1.3-1', `${end - at} trailing bytes after the last field of CONNECT`);
   if (rejected) {
-    return { ...malformed('MQTT-3.1.3-8', 'An empty client id for a session that is to be kept'), connackCode: 2 };
+    return { ...malformed('MQTT-3.1.3-8', 'A persistent session requires a client id'), connackCode: 2 };
   }
   return { clientId, protocolLevel };
 }

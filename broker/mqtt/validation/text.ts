@@ -44,10 +44,10 @@ export function topicFilterFault(bytes: Uint8Array, start: number, end: number):
     const opensLevel = at === start || bytes[at - 1] === SLASH;
     if (byte === HASH) {
       if (!opensLevel || at + 1 !== end) {
-        return malformed('MQTT-4.7.1-2', '# in the topic filter is not the whole of its last level');
+        return malformed('MQTT-4.7.1-2', '# must be the entire last level of the topic filter');
       }
     } else if (!opensLevel || (at + 1 !== end && bytes[at + 1] !== SLASH)) {
-      return malformed('MQTT-4.7.1-3', '+ in the topic filter is not the whole of its level');
+      return malformed('MQTT-4.7.1-3', '+ must be an entire level of the topic filter');
     }
   }
   return textFault(bytes, start, end, 'topic filter');

@@ -13,6 +13,6 @@ export function malformed(clause: string, detail: string): Violation {
 
 export function tooLarge(packetBytes: number, bytesMax: number): Violation {
   return {
-    error: new LatticeError('PACKET_TOO_LARGE', `A packet of ${packetBytes} bytes; the limit is ${bytesMax}.`),
+    error: new LatticeError('PACKET_TOO_LARGE', `The packet is ${packetBytes} bytes long; the limit is ${bytesMax}.`),
   };
 }

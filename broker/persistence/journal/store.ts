@@ -87,7 +87,7 @@ export class BrokerStore {
     if (result === 'damaged') {
       logger.error(
         { code: 'JOURNAL_DAMAGED', directory },
-        'the checkpoint is damaged; the state is rebuilt from what the journal still holds',
+        'checkpoint corrupt; rebuilding state from the remaining journal',
       );
       state = new BrokerState(brokerId, bounds);
     }
@@ -97,7 +97,7 @@ export class BrokerStore {
     if (log.firstPosition > firstWanted) {
       logger.error(
         { code: 'JOURNAL_DAMAGED', from: firstWanted, to: log.firstPosition - 1 },
-        'the journal lacks records that the state needs',
+        'journal is missing records needed for recovery',
       );
     }
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
@@ -205,7 +205,7 @@ export class BrokerStore {
     // Above its bound the journal drops its oldest segment; the state must not depend on that one any more.
     if (this.#bytesSinceCheckpoint > this.#options.journalBytesMax / 2) {
       this.#checkpointIfDue();
-      this.queue.after(() => onFailed(new LatticeError('LOG_FULL', 'No checkpoint could be written for too long.')));
+      this.queue.after(() => onFailed(new LatticeError('LOG_FULL', 'Checkpoints have been failing for too long.')));
       return;
     }
     this.queue.append(
@@ -240,7 +240,7 @@ export class BrokerStore {
       this.#bytesSinceCheckpoint -= covered;
       await this.log.trim(position);
     } catch (cause) {
-      this.#options.logger.error({ error: messageOf(cause) }, 'no checkpoint could be written; trying again');
+      this.#options.logger.error({ error: messageOf(cause) }, 'checkpoint failed; retrying');
       this.#retryTimer = this.#options.clock.setTimer(CHECKPOINT_RETRY_MS, () => {
         this.#retryTimer = undefined;
         this.#checkpointIfDue();
@@ -270,9 +270,9 @@ export class BrokerStore {
     const byMs = Math.round(putBack.fromMs - putBack.toMs);
     try {
       await this.commit({ kind: 'putBack', ...putBack });
-      logger.warn({ byMs }, 'the clock was ahead and has been put right; stamps of retained messages were moved along');
+      logger.warn({ byMs }, 'clock stepped back; adjusted the timestamps of retained messages');
     } catch (error) {
-      logger.error({ error: messageOf(error) }, 'stamps of a wrong clock could not be moved back; trying again');
+      logger.error({ error: messageOf(error) }, 'failed to adjust timestamps after a clock step; retrying');
       if (this.#closing !== undefined) return;
       this.#moveTimer = this.#options.clock.setTimer(MOVE_RETRY_MS, () => void this.#moveStamps(putBack));
     }

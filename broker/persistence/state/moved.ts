@@ -127,13 +127,13 @@ function headerOf(bytes: Buffer): z.output<typeof headerSchema> {
   try {
     json = JSON.parse(bytes.toString('utf8'));
   } catch {
-    throw damaged('is no JSON');
+    throw damaged('is not JSON');
   }
   const parsed = headerSchema.safeParse(json);
-  if (!parsed.success) throw damaged('has faults');
+  if (!parsed.success) throw damaged('is invalid');
   return parsed.data;
 }
 
 function damaged(what: string): LatticeError {
-  return new LatticeError('LINK_PROTOCOL', `The header of a delivery that moves ${what}.`);
+  return new LatticeError('LINK_PROTOCOL', `The header of a migrating message ${what}.`);
 }

@@ -146,7 +146,7 @@ const EMPTY: Buffer = Buffer.alloc(0);
 export function encodeRecord(record: BrokerRecord): Buffer {
   if (record.kind === 'batch') {
     if (record.messages.length <= BATCH_MESSAGES_MAX) return encodeBatch(record);
-    throw new LatticeError('INTERNAL', `A batch of ${record.messages.length} messages.`);
+    throw new LatticeError('INTERNAL', `Invalid batch size: ${record.messages.length} messages.`);
   }
   let payload: Buffer = EMPTY;
   let header: string;

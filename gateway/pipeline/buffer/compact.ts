@@ -73,7 +73,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
   const timeQuality = TIME_QUALITIES[flags >> 3];
-  if (timeQuality === undefined) throw fault('An unknown quality of time.');
+  if (timeQuality === undefined) throw fault('Unknown time quality.');
   const site = reader.text(TEXT_BYTES_MAX);
   const device = reader.text(TEXT_BYTES_MAX);
   const boot = (flags & 1) === 0 ? undefined : reader.text(TEXT_BYTES_MAX);
@@ -84,7 +84,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
   for (let left = reader.varint(); left > 0; left--) {
     const place = reader.varint();
     const name = place === 0 ? reader.text(TEXT_BYTES_MAX) : NAMES[place - 1];
-    if (name === undefined) throw fault('A name of a later version.');
+    if (name === undefined) throw fault('Unknown name code from a newer version.');
     metrics[name] = readValue(reader);
   }
   reader.expectEnd();
@@ -155,7 +155,7 @@ function readValue(reader: ByteReader): MetricValue {
   if (kind === VALUE.false || kind === VALUE.true) return kind === VALUE.true;
   if (kind === VALUE.double) return reader.finite();
   const power = POWERS[(kind - VALUE.decimal) >> 1];
-  if (power === undefined) throw fault('A value of a later version.');
+  if (power === undefined) throw fault('Unknown value encoding from a newer version.');
   const size = reader.varint() / power;
   return (kind - VALUE.decimal) % 2 === 1 ? -size : size;
 }

@@ -64,4 +64,4 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
 
 /** What low wear costs and risks, for the log. */
 export const LOW_WEAR =
-  'buffer.wear is low: readings are synced and acknowledged every 500 ms, so they are stored half a second later; nothing acknowledged is lost, a power cut loses what was not acknowledged yet';
+  'buffer.wear is low: readings are synced and acknowledged every 500 ms, which adds that much latency; a power failure loses only unacknowledged readings';

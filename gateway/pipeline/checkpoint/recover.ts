@@ -38,7 +38,10 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   // The log ends before what was in it: its tail was damaged, or its folder removed. What was buffered is read again from
   // what is there, and the account shows the rest as lost; the positions that come next must not be taken for known.
   const { durablePosition: end } = buffer;
-  log.error({ code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 }, 'the end is lost');
+  log.error(
+    { code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 },
+    'records at the end of the buffer are lost',
+  );
   return replay(buffer, {
     ...start,
     takenPosition: end,

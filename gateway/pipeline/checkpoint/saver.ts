@@ -67,7 +67,7 @@ export class ProgressSaver {
       await this.#buffer.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
       await this.#reserve.keep(bytes);
     } catch (error) {
-      this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'the progress could not be saved');
+      this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the checkpoint');
     }
   }
 }

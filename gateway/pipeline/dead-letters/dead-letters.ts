@@ -43,7 +43,7 @@ export class DeadLetters {
   /** Bytes in the buffer that are no record of this version. */
   unreadable(bytes: Uint8Array): void {
     const { site, gatewayId, log } = this.#options;
-    const error = new LatticeError('BUFFER_UNREADABLE', `${bytes.byteLength} bytes in the buffer.`);
+    const error = new LatticeError('BUFFER_UNREADABLE', `Cannot decode a buffer record of ${bytes.byteLength} bytes.`);
     log.error({ code: error.code, bytes: bytes.byteLength }, ERROR_CODES[error.code].what);
     this.#publish(site, gatewayId, meshTopic(site, gatewayId, 'deadletter'), bytes, error);
   }
@@ -56,7 +56,7 @@ export class DeadLetters {
     const to = meshTopic(site, device, 'deadletter');
     publish(to, JSON.stringify(letter)).catch((cause: unknown) => {
       this.unpublished++;
-      log.warn({ topic: to, reason: messageOf(cause) }, 'a dead letter could not be published');
+      log.warn({ topic: to, reason: messageOf(cause) }, 'failed to publish a dead letter');
     });
   }
 }

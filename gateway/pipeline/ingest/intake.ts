@@ -96,7 +96,7 @@ export class Intake {
       const parsed = parseMeshTopic(topic);
       if (parsed !== undefined) return this.#takeKind(parsed, payload, keptMs) ?? NOTHING_TO_WAIT_FOR;
       if (!topic.startsWith('mesh/')) return NOTHING_TO_WAIT_FOR;
-      throw new LatticeError('TOPIC_INVALID', `${topic} names nothing of the mesh.`);
+      throw new LatticeError('TOPIC_INVALID', `${topic} is not a Lattice topic.`);
     } catch (error) {
       return this.#refuse(topic, payload, error);
     }
@@ -171,13 +171,15 @@ export class Intake {
   #takeHealth(topic: MeshTopic, payload: Uint8Array): Promise<void> | undefined {
     if (payload.byteLength === 0) return undefined;
     const health = parseWith(healthSchema, payload);
-    if (health.node !== topic.device) throw new LatticeError('READING_SCHEMA', `This is the health of ${health.node}.`);
+    if (health.node !== topic.device)
+      throw new LatticeError('READING_SCHEMA', `The health report is for another node, ${health.node}.`);
     return this.#append({ type: 'health', site: topic.site, health });
   }
 
   #takeLinkGap(topic: MeshTopic, payload: Uint8Array): Promise<void> {
     const gap = parseWith(linkGapSchema, payload);
-    if (gap.node !== topic.device) throw new LatticeError('READING_SCHEMA', `This is a gap of ${gap.node}.`);
+    if (gap.node !== topic.device)
+      throw new LatticeError('READING_SCHEMA', `The gap report is for another node, ${gap.node}.`);
     return this.#append({ type: 'linkgap', site: topic.site, gap });
   }
 

@@ -106,7 +106,7 @@ export class MeshClient {
   async publish(topic: string, payload: string | Uint8Array, options: { qos: 0 | 1; retain: boolean }): Promise<void> {
     const client = this.#client;
     if (client === undefined || !client.connected || this.#isLeaving)
-      throw new LatticeError('UNREACHABLE', 'The broker is away.');
+      throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
     if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX)
       throw new LatticeError('UNREACHABLE', 'The broker is too slow.');
     // MQTT.js does not call back for what a connection that breaks had under way.
@@ -162,13 +162,13 @@ export class MeshClient {
       });
       client.on('close', () => {
         if (this.#client !== client) return;
-        if (this.#isLeaving) log.info({ code: 'CLIENT_MOVED' }, 'going to another broker');
-        else if (this.isUp) log.warn('the connection to the broker is closed');
+        if (this.#isLeaving) log.info({ code: 'CLIENT_MOVED' }, 'switching to another broker');
+        else if (this.isUp) log.warn('broker connection closed');
         if (this.#isLeaving) end = 'left';
         this.#client = undefined;
         this.#subscriptions.end();
         this.#isLeaving = false;
-        const lost = new LatticeError('UNREACHABLE', 'The connection to the broker ended.');
+        const lost = new LatticeError('UNREACHABLE', 'The broker connection closed.');
         for (const reject of this.#unacknowledged) reject(lost);
         resolve(end);
       });
@@ -215,7 +215,10 @@ export class MeshClient {
   #noteFault(error: unknown, log: Logger): void {
     if (this.#hasFault) return;
     this.#hasFault = true;
-    log.error({ code: codeOf(error), reason: messageOf(error) }, 'messages could not be buffered and will come again');
+    log.error(
+      { code: codeOf(error), reason: messageOf(error) },
+      'failed to buffer messages; the broker will redeliver them',
+    );
   }
 }
 

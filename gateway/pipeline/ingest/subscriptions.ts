@@ -71,7 +71,7 @@ export class Subscriptions {
       }
     } catch (error) {
       // Connected without its shards a gateway would be idle for ever: the next connection tries again.
-      this.#log?.warn({ code: codeOf(error), reason: messageOf(error) }, 'the broker did not take the subscriptions');
+      this.#log?.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to subscribe');
       client.stream.destroy();
     } finally {
       if (this.#client === client) this.#isSettling = false;
@@ -92,7 +92,8 @@ export class Subscriptions {
     if (added.length > 0) {
       const answers = await client.subscribeAsync(added, { qos: 1 });
       const refused = answers.find(({ qos }) => qos > 2);
-      if (refused !== undefined) throw new LatticeError('TOPIC_FORBIDDEN', `No right to ${refused.topic}.`);
+      if (refused !== undefined)
+        throw new LatticeError('TOPIC_FORBIDDEN', `Not authorized to subscribe to ${refused.topic}.`);
     }
     if (removed.length > 0) await client.unsubscribeAsync(removed.map(shardFilter));
   }

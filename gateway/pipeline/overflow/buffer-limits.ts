@@ -93,11 +93,11 @@ export class BufferLimits {
     // Who gives up begins to at the bound, and needs some room for it.
     const neededBytes = isGivingUp ? freeBytesMin / 2 : freeBytesMin;
     if (this.#freeBytes < neededBytes) {
-      const detail = `${inMb(this.#freeBytes)} MB are free on the disk of the buffer, and ${inMb(neededBytes)} have to be (buffer.freeBytesMin).`;
+      const detail = `The buffer disk has ${inMb(this.#freeBytes)} MB free; ${inMb(neededBytes)} MB are required (buffer.freeBytesMin).`;
       throw new LatticeError('DISK_FULL', detail);
     }
     if (isGivingUp && log.bytes > bytesMax - HARD_SEGMENTS * segmentBytes) {
-      throw new LatticeError('LOG_FULL', 'Room is being made.');
+      throw new LatticeError('LOG_FULL', 'Buffer space is being freed.');
     }
   }
 

@@ -106,7 +106,7 @@ export class MapReconciler {
         }
       } catch (error) {
         if (signal.aborted || codeOf(error) === 'REVISION_COMPACTED') continue;
-        this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'reports of gateways cannot be read');
+        this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read gateway reports');
         await delay(this.#options.clock, RETRY_MS, signal);
       }
     }
@@ -127,7 +127,7 @@ export class MapReconciler {
       this.#balances = lookAtLoads(this.#balances, loads);
       this.#look();
     } catch (error) {
-      if (!signal.aborted) log.debug({ code: codeOf(error) }, 'the load of the gateways could not be looked at');
+      if (!signal.aborted) log.debug({ code: codeOf(error) }, 'failed to check gateway load');
     }
   }
 
@@ -156,7 +156,7 @@ export class MapReconciler {
         await this.#write({ scope, token: this.#token });
         if (!signal.aborted) break;
       } catch (error) {
-        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the map of shards could not be written');
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to write the shard map');
         if (codeOf(error) === 'FENCED' && !signal.aborted) break;
         await delay(clock, retryMs * (0.5 + random.next() / 2), signal);
       }
@@ -183,7 +183,7 @@ export class MapReconciler {
         },
       );
       if (!succeeded) continue;
-      log.info(told, 'the shards have a new map');
+      log.info(told, 'shard map updated');
       return;
     }
   }

@@ -41,7 +41,7 @@ export async function* watchMap(options: MapWatchOptions, signal: AbortSignal): 
       if (signal.aborted) return;
       // Compacted while the watch was away: what stands now is read above.
       if (codeOf(error) === 'REVISION_COMPACTED') continue;
-      log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the map of shards cannot be read');
+      log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the shard map');
       await delay(clock, RETRY_MS, signal);
     }
   }

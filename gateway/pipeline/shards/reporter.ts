@@ -73,7 +73,7 @@ export class Reporter {
         await group.put(reportKey(gateway), JSON.stringify(report), { signal, timeoutMs: PUT_TIMEOUT_MS });
       } catch (error) {
         if (signal.aborted) return;
-        log.debug({ code: codeOf(error) }, 'the report of this gateway does not get through');
+        log.debug({ code: codeOf(error) }, 'failed to publish the report of this gateway');
         this.#isDue = true;
         await delay(clock, RETRY_MS * (0.5 + random.next()), signal);
       }

@@ -225,11 +225,11 @@ export class ShardService {
       if (this.#settledMs.get(shard)?.owner !== map.shards[shard]?.owner) this.#settledMs.delete(shard);
     }
     subscribe(this.#roles.with(), [...gained]);
-    log.info({ epoch: map.epoch, ...sizes(change) }, 'goes by a new map of shards');
+    log.info({ epoch: map.epoch, ...sizes(change) }, 'applied a new shard map');
     this.#saving = this.#saving
       .then(() => saveMap(mapFile, map))
       .catch((error: unknown) => {
-        log.error({ code: codeOf(error), reason: messageOf(error) }, 'the map of shards could not be saved');
+        log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the shard map');
       });
   }
 
@@ -250,7 +250,7 @@ export class ShardService {
       this.#counters.shards += fromDead.size;
       this.#counters.readings += readings;
       this.#counters.lastMs = tookMs;
-      this.#options.log.info({ shards: fromDead.size, readings, tookMs }, 'took over from an owner that is gone');
+      this.#options.log.info({ shards: fromDead.size, readings, tookMs }, 'took over shards from a failed owner');
     });
   }
 
@@ -269,7 +269,7 @@ export class ShardService {
         return count;
       } catch (error) {
         if (signal.aborted) return undefined;
-        log.error({ code: codeOf(error), reason: messageOf(error) }, 'what was kept could not be taken over');
+        log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to replay the standby log');
         await delay(clock, RETRY_MS, signal);
       }
     }
@@ -291,7 +291,7 @@ export class ShardService {
       } catch (error) {
         if (signal.aborted) throw error;
         const why = { code: codeOf(error), reason: messageOf(error) };
-        if (!this.#isHandOverHeldUp) log.error(why, 'what was kept has to wait until it can be taken over');
+        if (!this.#isHandOverHeldUp) log.error(why, 'standby log replay is blocked; retrying');
         this.#isHandOverHeldUp = true;
         await delay(clock, RETRY_MS, signal);
       }
@@ -312,7 +312,7 @@ export class ShardService {
     try {
       await this.#options.standBy.trim((message) => this.#needsKeeping(message));
     } catch (error) {
-      this.#options.log.error({ code: codeOf(error), reason: messageOf(error) }, 'what is kept could not be tidied');
+      this.#options.log.error({ code: codeOf(error), reason: messageOf(error) }, 'standby log maintenance failed');
     }
   }
 

@@ -52,7 +52,7 @@ export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   try {
     return decodeShardMap(value);
   } catch (cause) {
-    throw new LatticeError('COORDINATION_REJECTED', `${SHARDS_KEY} does not hold a map of shards.`, { cause });
+    throw new LatticeError('COORDINATION_REJECTED', `${SHARDS_KEY} does not contain a valid shard map.`, { cause });
   }
 }
 

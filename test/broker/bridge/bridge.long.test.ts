@@ -242,7 +242,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto'], () => {
     await writeFile(passwordFile, 'the wrong one\n');
     const ours = await startBroker(bridgeTo(mosquitto, { username: 'lattice', passwordFile }));
     await eventually(() => expect(stateOf(ours).state).toBe('refused'));
-    expect(stateOf(ours).reason).toContain('does not accept the user name "lattice" with this password');
+    expect(stateOf(ours).reason).toContain('rejected the login of "lattice": wrong username or password');
     await writeFile(passwordFile, 'the right one\n');
     await up(ours);
     expect(stateOf(ours).reason).toBeUndefined();

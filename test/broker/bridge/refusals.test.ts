@@ -17,7 +17,7 @@ describe('a bridge to a broker that does not give it everything', () => {
   it('says that MQTT 5 is not spoken there, and what to do', async () => {
     const ours = await bridged(await startBroker(), { protocolVersion: 5 });
     await eventually(() => expect(ours.broker.bridges()[0]).toMatchObject({ state: 'refused' }));
-    expect(ours.broker.bridges()[0]?.reason).toContain('does not speak MQTT 5; set protocolVersion: 4');
+    expect(ours.broker.bridges()[0]?.reason).toContain('does not support MQTT 5; set protocolVersion: 4');
     expect(ours.codes()).toContain('BRIDGE_REFUSED');
   });
 
@@ -29,7 +29,7 @@ describe('a bridge to a broker that does not give it everything', () => {
     ];
     const ours = await bridged(other, { routes });
     await eventually(() => expect(ours.broker.bridges()[0]).toMatchObject({ state: 'up' }));
-    await eventually(() => expect(ours.broker.bridges()[0]?.reason).toMatch(/subscribe to secret\/#\.$/));
+    await eventually(() => expect(ours.broker.bridges()[0]?.reason).toMatch(/subscription to secret\/#\.$/));
     const here = await connect(ours.port);
     await here.mqtt.subscribeAsync(TOPIC, { qos: 1 });
     const there = await connect(other.port);

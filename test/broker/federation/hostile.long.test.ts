@@ -170,7 +170,7 @@ describe('a stranger at the link port', () => {
     socket.write(bytes);
     await closed;
     await eventually(() => {
-      expect(all.lines.filter(({ msg }) => msg === 'a link was refused')).toEqual([
+      expect(all.lines.filter(({ msg }) => msg === 'link refused')).toEqual([
         expect.objectContaining({ code: 'LINK_PROTOCOL' }),
       ]);
     });
@@ -179,12 +179,12 @@ describe('a stranger at the link port', () => {
   });
 
   it.each([
-    ['the broker’s own id', { ...HELLO, node: 'b' }, 'LINK_REFUSED', 'b is the id of this broker itself.'],
+    ['the broker’s own id', { ...HELLO, node: 'b' }, 'LINK_REFUSED', "b is this broker's own id."],
     [
       'the id of a broker that is linked',
       { ...HELLO, node: 'c' },
       'LINK_REFUSED',
-      /c is linked already, in another life/,
+      /c is already linked with another incarnation/,
     ],
     ['an id that nobody has', { ...HELLO, node: 'x' }, 'LINK_REFUSED', 'x is not a peer of b.'],
     ['another version of the protocol', { ...HELLO, node: 'a', protocol: 9 }, 'LINK_PROTOCOL', /version 5 .* not 9/],
@@ -205,7 +205,7 @@ describe('a stranger at the link port', () => {
     const { socket, closed } = dial(all.fb);
     socket.write(bytes);
     await all.clock.within(1_000, () => closed);
-    await eventually(() => expect(all.lines.at(-1)).toMatchObject({ code: 'LINK_DOWN', msg: 'a link was refused' }));
+    await eventually(() => expect(all.lines.at(-1)).toMatchObject({ code: 'LINK_DOWN', msg: 'link refused' }));
     await othersLiveOn(all);
   });
 });
@@ -312,7 +312,7 @@ describe('a peer that lies', () => {
     const { closed, received } = await impostor(all.fb, 'another-life');
     await closed;
     expect(received()).toEqual([
-      { type: 'refuse', code: 'LINK_REFUSED', reason: expect.stringContaining('in another life') },
+      { type: 'refuse', code: 'LINK_REFUSED', reason: expect.stringContaining('with another incarnation') },
     ]);
     expect(linkOf(all.fb, 'a').state).toBe('up');
   });

@@ -165,7 +165,7 @@ describe('the end of a link on a virtual clock', () => {
     const refusal = encodeControl({ type: 'refuse', code: 'LINK_PROTOCOL', reason: 'nonsense' });
     a.neighbour.onFrame({ kind: 'control', body: refusal.subarray(5) });
     expect(a.end.failures).toEqual([
-      expect.objectContaining({ code: 'LINK_PROTOCOL', message: 'The other broker ended the link: nonsense' }),
+      expect.objectContaining({ code: 'LINK_PROTOCOL', message: 'The remote broker closed the link: nonsense' }),
     ]);
   });
 });

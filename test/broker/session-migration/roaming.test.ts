@@ -128,7 +128,9 @@ describe('a client that connects to another broker', () => {
     const second = await connect(at(nodes, 1).port, { ...KEPT, clean: true });
     expect(second.sessionPresent).toBe(false);
     await second.mqtt.endAsync();
-    await eventually(() => expect(at(nodes, 0).log.some(({ msg }) => msg.includes('began anew'))).toBe(true));
+    await eventually(() =>
+      expect(at(nodes, 0).log.some(({ msg }) => msg.includes('started a new session'))).toBe(true),
+    );
     expect((await connect(at(nodes, 0).port, KEPT)).sessionPresent).toBe(false);
   });
 

@@ -88,7 +88,7 @@ describe('the handshake', () => {
       {
         type: 'refuse',
         code: 'LINK_PROTOCOL',
-        reason: expect.stringContaining(`version ${LINK_PROTOCOL_VERSION} of the link protocol, not 1`),
+        reason: expect.stringContaining(`link protocol version ${LINK_PROTOCOL_VERSION}, not 1`),
       },
     ]);
   });

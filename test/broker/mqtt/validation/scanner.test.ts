@@ -216,7 +216,7 @@ describe('PacketScanner, sizes', () => {
     const over = Buffer.of(0x30, ...remainingLength(998));
     const scanned = scan(Buffer.concat([first, fits, over]), [], new PacketScanner(limits));
     expect(scanned).toMatchObject({ code: 'PACKET_TOO_LARGE', passed: Buffer.concat([first, fits]) });
-    expect(scanned.violation).toContain('1001 bytes; the limit is 1000');
+    expect(scanned.violation).toContain('1001 bytes long; the limit is 1000');
   });
 
   it('allocates for bytes that came, not for those announced', () => {
