@@ -7,7 +7,7 @@ import { MOTE_COUNT } from './replay/motes.ts';
 
 export const nameSchema = z
   .string()
-  .refine(isMeshName, 'a name is 1 to 64 letters, digits, dots, dashes and underscores');
+  .refine(isMeshName, 'a name must be 1 to 64 letters, digits, dots, dashes or underscores');
 const qos = z.union([z.literal(0), z.literal(1)]).default(1);
 
 /** What every kind of fleet has. */

@@ -16,12 +16,12 @@ export function followShadow(
     state: () => ({ intervalMs: device.intervalMs, ...updates?.reported() }),
     apply: ({ intervalMs, ...others }) => {
       const { release, ...unknown } = updates === undefined ? { ...others, release: undefined } : others;
-      const refused = Object.keys(unknown).map((setting) => ({ setting, reason: 'It is not known here.' }));
+      const refused = Object.keys(unknown).map((setting) => ({ setting, reason: 'Unknown setting.' }));
       if (release !== undefined) refused.push(...(updates?.desire(release) ?? []));
       if (intervalMs === undefined) return refused;
       const { min, max } = INTERVAL_MS;
       if (typeof intervalMs !== 'number' || !(intervalMs >= min && intervalMs <= max)) {
-        return [...refused, { setting: 'intervalMs', reason: `It is a number from ${min} to ${max}.` }];
+        return [...refused, { setting: 'intervalMs', reason: `Must be a number from ${min} to ${max}.` }];
       }
       device.setInterval(intervalMs);
       return refused;

@@ -58,14 +58,14 @@ export const scenarioSchema = z
   .superRefine(
     ({ shadows, updates }, context) => {
       if (updates === undefined || shadows) return;
-      context.addIssue({ code: 'custom', path: ['updates'], message: 'devices hear of releases by `shadows: true`' });
+      context.addIssue({ code: 'custom', path: ['updates'], message: 'updates require `shadows: true`' });
     },
     whenSound('shadows', 'updates'),
   )
   .superRefine(
     ({ username, password }, context) => {
       if ((username === undefined) === (password === undefined)) return;
-      context.addIssue({ code: 'custom', path: ['password'], message: 'username and password come together' });
+      context.addIssue({ code: 'custom', path: ['password'], message: 'username and password must be set together' });
     },
     whenSound('username', 'password'),
   )
@@ -78,11 +78,11 @@ export const scenarioSchema = z
           context.addIssue({
             code: 'custom',
             path: [...path, 'broker'],
-            message: `there are ${brokers.length} brokers`,
+            message: `index out of range for ${brokers.length} brokers`,
           });
         }
         if (!brokers.every((broker) => broker.startsWith('mqtt://'))) {
-          context.addIssue({ code: 'custom', path, message: 'only connections to mqtt:// brokers can be made worse' });
+          context.addIssue({ code: 'custom', path, message: 'network impairment requires mqtt:// brokers' });
         }
       });
     },
@@ -96,7 +96,7 @@ export const scenarioSchema = z
       const metrics = metricsOf(fleet);
       fleet.faults.forEach((its, at) => {
         if (!('metric' in its) || metrics === undefined || metrics.includes(its.metric)) return;
-        fault([index, 'faults', at, 'metric'], `this fleet has ${metrics.join(', ')}`);
+        fault([index, 'faults', at, 'metric'], `unknown metric; this fleet has ${metrics.join(', ')}`);
       });
       for (const id of deviceIds(fleet)) {
         const owner = owners.get(id);
@@ -104,8 +104,8 @@ export const scenarioSchema = z
         if (isMeshName(id) && owner === undefined) continue;
         const isTooLong = owner === undefined;
         const message = isTooLong
-          ? `makes the name "${id}", which is too long`
-          : `makes "${id}" too, as fleets.${owner} does`;
+          ? `the generated name "${id}" is too long`
+          : `the generated name "${id}" is also used by fleets.${owner}`;
         fault([index, 'prefix'], message);
         return;
       }
@@ -132,5 +132,5 @@ export function parseScenario(input: unknown): Scenario {
   const faults = result.error.issues.map(
     (issue) => `  ${issue.path.map(String).join('.') || '(top)'}: ${issue.message}`,
   );
-  throw new LatticeError('SCENARIO_INVALID', `The scenario has faults:\n${faults.join('\n')}\n`);
+  throw new LatticeError('SCENARIO_INVALID', `The scenario is invalid:\n${faults.join('\n')}\n`);
 }

@@ -9,13 +9,13 @@ import { BACKFILL_ORDERS } from './spans.ts';
 
 const MIB = 1024 * 1024;
 
-const name = z.string().refine(isMeshName, 'a name is 1 to 64 letters, digits, dots, dashes and underscores');
+const name = z.string().refine(isMeshName, 'a name must be 1 to 64 letters, digits, dots, dashes or underscores');
 
 const switchName = z
   .string()
   .refine(
     (text) => isMetricName(text) && metricOf(text) === undefined,
-    'letters, digits and underscores, and no metric with a unit',
+    'must be letters, digits or underscores, and not a metric that has a unit',
   );
 
 const driversSchema = z.strictObject(
@@ -102,20 +102,20 @@ export const shimConfigSchema = z
   })
   .superRefine((config, context) => {
     if (config.password !== undefined && config.username === undefined) {
-      context.addIssue({ code: 'custom', path: ['username'], message: 'a password needs a user name' });
+      context.addIssue({ code: 'custom', path: ['username'], message: 'a password requires a username' });
     }
     if (config.username !== undefined && config.password === undefined && config.siteKey === undefined) {
-      context.addIssue({ code: 'custom', path: ['password'], message: 'a user name needs a password' });
+      context.addIssue({ code: 'custom', path: ['password'], message: 'a username requires a password' });
     }
     if (config.username !== undefined && config.siteKey !== undefined) {
-      const message = 'with the site key the device logs in under its own name; leave the user name out';
+      const message = 'omit username: with the site key, the device logs in under its own name';
       context.addIssue({ code: 'custom', path: ['username'], message });
     }
     if (config.password !== undefined && config.siteKey !== undefined) {
       context.addIssue({ code: 'custom', path: ['siteKey'], message: 'give a password or the site key, not both' });
     }
     if (config.updates?.keys.length === 0 && config.siteKey === undefined) {
-      const message = 'without the site key it needs a key: `lattice artifact key` prints it';
+      const message = 'a signing key is required without the site key; `lattice artifact key` prints it';
       context.addIssue({ code: 'custom', path: ['updates', 'keys'], message });
     }
     if (config.time.mode === 'udp' && config.time.servers.length === 0) {
@@ -129,7 +129,7 @@ export const shimConfigSchema = z
       });
     }
     if (config.time.mode !== 'udp' && config.time.servers.length > 0) {
-      context.addIssue({ code: 'custom', path: ['time', 'servers'], message: 'servers are for the mode udp' });
+      context.addIssue({ code: 'custom', path: ['time', 'servers'], message: 'servers require mode udp' });
     }
   });
 export type ShimConfig = z.infer<typeof shimConfigSchema>;

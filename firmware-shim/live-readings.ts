@@ -195,7 +195,10 @@ export class LiveReadings {
         this.#waitingBytes += record.length;
         lost--;
       }
-      if (lost > 0) onFault(new LatticeError('SHIM_RING_FULL', `${lost} readings found no room in memory.`));
+      if (lost > 0)
+        onFault(
+          new LatticeError('SHIM_RING_FULL', `${lost} readings were dropped because the memory buffer was full.`),
+        );
     }
   }
 }

@@ -57,19 +57,19 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
         restart.resolve();
       },
     });
-    log.info({ sensors: shim.sensors, socketPath }, 'shim runs');
+    log.info({ sensors: shim.sensors, socketPath }, 'shim started');
     const manager = tellServiceManager({
       env: process.env,
       clock: systemClock,
       isWell: () => shim.isWell(),
-      onFailed: (reason) => log.warn({ reason }, 'systemd could not be told that the shim runs'),
+      onFailed: (reason) => log.warn({ reason }, 'could not notify systemd'),
     });
     return {
       detail: { device, sensors: shim.sensors, ...(socketPath === undefined ? {} : { socketPath }) },
       stop: async () => {
         manager.stop();
         await shim.stop();
-        log.info(shim.counts(), 'shim ended');
+        log.info(shim.counts(), 'shim exited');
       },
       ended: restart.promise,
     };
@@ -88,6 +88,6 @@ async function printOnce(sysfsRoot: string, config: ShimConfig | undefined): Pro
   const tsMs = systemClock.wallMs();
   process.stdout.write(`${encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics })}\n`);
   if (Object.keys(metrics).length > 0) return 0;
-  process.stderr.write(`No sensor was found under ${sysfsRoot}: it has to hold sys/ and proc/.\n`);
+  process.stderr.write(`No sensor was found under ${sysfsRoot}: it must contain sys/ and proc/.\n`);
   return 1;
 }

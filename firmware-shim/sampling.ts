@@ -45,7 +45,7 @@ export class Sampling {
     this.#sensors = new Sensors({
       ...{ fs, clock, names },
       isEnabled: (driver) => config.drivers[driver],
-      onLate: (driver) => log.warn({ driver }, 'sensors do not answer; they are unavailable until they do'),
+      onLate: (driver) => log.warn({ driver }, 'sensors are not responding; marked unavailable'),
     });
     this.#inputs = new GpioInputs({
       ...{ lines: config.gpio.inputs, clock },
@@ -56,7 +56,7 @@ export class Sampling {
 
   static async open(config: ShimConfig, deps: SamplingDeps): Promise<Sampling> {
     const names = await SensorNames.open(join(config.dataDir, 'sensor-names.json'), (reason) =>
-      deps.log.warn({ reason }, 'the names of sensors cannot be read; they are given anew'),
+      deps.log.warn({ reason }, 'could not read the saved sensor names; reassigning them'),
     );
     return new Sampling(config, deps, names);
   }
@@ -111,7 +111,7 @@ export class Sampling {
       await this.#names.save();
       this.#doneMs = clock.monotonicMs();
     } catch (error) {
-      log.error({ code: codeOf(error), err: messageOf(error) }, 'a reading could not be put on disk');
+      log.error({ code: codeOf(error), err: messageOf(error) }, 'could not write a reading to disk');
     }
   }
 }

@@ -21,7 +21,7 @@ export function tellServiceManager(options: ServiceManagerOptions): { stop(): vo
     ((state: string) => {
       const child = spawn('systemd-notify', [state], { stdio: 'ignore' });
       child.on('error', (error) => onFailed(error.message));
-      child.on('exit', (code) => code && onFailed(`systemd-notify ended with ${code}.`));
+      child.on('exit', (code) => code && onFailed(`systemd-notify exited with ${code}.`));
     });
   notify('READY=1');
   const watchdogMs = Number(env['WATCHDOG_USEC']) / 1_000;

@@ -46,7 +46,7 @@ export function applied(settings: Settings, desired: ShadowState): { settings: S
   const next: Record<string, unknown> = { ...settings };
   for (const [setting, value] of Object.entries(desired)) {
     if (!Object.hasOwn(settingSchemas, setting)) {
-      refused.push({ setting, reason: 'It is not known here.' });
+      refused.push({ setting, reason: 'Unknown setting.' });
       continue;
     }
     const before = next[setting] as ShadowState | undefined;

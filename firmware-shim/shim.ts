@@ -100,12 +100,13 @@ export async function startShim(
           keep: async (records) => {
             await Promise.all(records.map((record) => append(Buffer.from(record))));
           },
-          onFault: (error) => logger.error({ code: codeOf(error), err: messageOf(error) }, 'readings are not on disk'),
+          onFault: (error) =>
+            logger.error({ code: codeOf(error), err: messageOf(error) }, 'could not write readings to disk'),
           path: join(config.dataDir, 'under-way.json'),
         });
   const recorder = new Recorder({ append }, time.timestamps, live);
   const settings = await SettingsFile.open(join(config.dataDir, 'settings.json'), (reason) =>
-    logger.warn({ reason }, 'what the shadow has set cannot be read; it is asked for again'),
+    logger.warn({ reason }, 'could not read the saved shadow settings; requesting them again'),
   );
   const updater = await openShimUpdates(config, {
     ...{ account, clock, log: logger, random: random.fork('updates'), restart: deps.restart },
@@ -131,7 +132,7 @@ export async function startShim(
       return isForUpdater ? [...refused, ...updater.desire(release)] : refused;
     },
     publish: (kind, payload, options) => link.publish(kind, payload, options),
-    onFault: (error) => logger.warn({ code: codeOf(error), err: messageOf(error) }, 'the shadow could not be followed'),
+    onFault: (error) => logger.warn({ code: codeOf(error), err: messageOf(error) }, 'could not apply the shadow'),
   });
   const meta: DeviceMeta = {
     name: config.device,
@@ -170,7 +171,7 @@ export async function startShim(
         updater?.linkUp();
       },
       down: (error) => {
-        logger.warn({ code: error.code, err: error.message }, 'connection lost; readings wait on disk');
+        logger.warn({ code: error.code, err: error.message }, 'connection lost; buffering readings on disk');
         publisher.linkDown();
         live?.linkDown();
         updater?.linkDown();

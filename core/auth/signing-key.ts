@@ -24,10 +24,11 @@ export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> 
   try {
     const { mode } = await stat(file);
     if ((mode & 0o077) !== 0) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', `${file} can be read by others; make it 0600.`);
+      throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
     }
     const key = createPrivateKey(await readFile(file, 'utf8'));
-    if (key.asymmetricKeyType !== 'ed25519') throw new Error(`a key of type ${key.asymmetricKeyType}, not ed25519`);
+    if (key.asymmetricKeyType !== 'ed25519')
+      throw new Error(`the key type is ${key.asymmetricKeyType}, expected ed25519`);
     return signingKey(key);
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;

@@ -31,7 +31,7 @@ export class ByteReader {
 
   flag(): boolean {
     const value = this.byte();
-    if (value > 1) throw this.#fault(`A flag of ${value}.`);
+    if (value > 1) throw this.#fault(`Invalid flag value ${value}.`);
     return value === 1;
   }
 
@@ -46,7 +46,7 @@ export class ByteReader {
       // Shifts work on 32 bits only; what is above is rare.
       value = shift < 28 ? value | ((byte & 0x7f) << shift) : value + (byte & 0x7f) * 2 ** (shift - 28) * TWO_POW_28;
     }
-    if (byte >= 0x80 || value > max) throw this.#fault('A number overruns its bytes or its bound.');
+    if (byte >= 0x80 || value > max) throw this.#fault('A number is truncated or out of range.');
     this.#at = at;
     return value;
   }
@@ -68,7 +68,7 @@ export class ByteReader {
 
   finite(): number {
     const value = this.double();
-    if (!Number.isFinite(value)) throw this.#fault('A number that is not finite.');
+    if (!Number.isFinite(value)) throw this.#fault('A number is not finite.');
     return value;
   }
 
@@ -95,24 +95,24 @@ export class ByteReader {
   oneOf<T>(values: readonly T[]): T {
     const place = this.byte();
     const value = values[place];
-    if (value === undefined) throw this.#fault(`${place} stands for nothing that is known here.`);
+    if (value === undefined) throw this.#fault(`Unknown enum index ${place}.`);
     return value;
   }
 
   /** UTF-8 behind a varint of its bytes. */
   text(bytesMax: number): string {
     const bytes = this.sized(bytesMax);
-    if (!isUtf8(bytes)) throw this.#fault('A text that is not UTF-8.');
+    if (!isUtf8(bytes)) throw this.#fault('A string is not valid UTF-8.');
     return bytes.toString('utf8');
   }
 
   expectEnd(): void {
-    if (this.hasMore) throw this.#fault(`${this.#bytes.length - this.#at} bytes behind the end of the content.`);
+    if (this.hasMore) throw this.#fault(`${this.#bytes.length - this.#at} unexpected trailing bytes.`);
   }
 
   #take(bytes: number): number {
     const start = this.#at;
-    if (start + bytes > this.#bytes.length) throw this.#fault('A field overruns its bytes.');
+    if (start + bytes > this.#bytes.length) throw this.#fault('A field is truncated.');
     this.#at = start + bytes;
     return start;
   }

@@ -45,7 +45,7 @@ export class FrameCutter {
   #frameBytes(bytes: Buffer, at: number): number {
     const length = bytes.readUInt32BE(at);
     if (length === 0 || length > this.frameBytesMax) {
-      throw this.#fault(`A frame of ${length} bytes; 1 to ${this.frameBytesMax} are allowed.`);
+      throw this.#fault(`Invalid frame length ${length}; expected 1 to ${this.frameBytesMax} bytes.`);
     }
     return LENGTH_BYTES + length;
   }

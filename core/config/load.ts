@@ -46,5 +46,5 @@ export function parseConfig<Schema extends z.ZodType>(
 }
 
 function faultText(source: string, faults: string[]): string {
-  return `${source} has ${faults.length} ${faults.length === 1 ? 'fault' : 'faults'}:\n${faults.map((fault) => `  ${fault}`).join('\n')}\n`;
+  return `${source} has ${faults.length} ${faults.length === 1 ? 'error' : 'errors'}:\n${faults.map((fault) => `  ${fault}`).join('\n')}\n`;
 }

@@ -42,7 +42,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
 }
 
 function lockedError(directory: string, pid: number): LatticeError {
-  return new LatticeError('DATA_LOCKED', `Process ${pid} uses ${directory}.`);
+  return new LatticeError('DATA_LOCKED', `Process ${pid} is using ${directory}.`);
 }
 
 async function isAlive(pid: number, start: number): Promise<boolean> {

@@ -17,11 +17,11 @@ export async function answerOf(response: Response, isChange: boolean): Promise<u
   const { code = 'UNREACHABLE', detail, what } = errorSchema.safeParse(body).data ?? {};
   if (code === 'NOT_FOUND') return undefined;
   const known = Object.hasOwn(ERROR_CODES, code) ? (code as ErrorCode) : 'UNREACHABLE';
-  throw new LatticeError(known, detail ?? what ?? `${response.url} answered ${response.status}.`);
+  throw new LatticeError(known, detail ?? what ?? `${response.url} returned HTTP ${response.status}.`);
 }
 
 /** No answer came: what was read was not, and what was changed may have been. */
 export function lost(url: string, isChange: boolean, cause: unknown): LatticeError {
-  const what = `${new URL(url).origin} has not answered: ${messageOf(cause)}.`;
+  const what = `${new URL(url).origin} did not respond: ${messageOf(cause)}.`;
   return new LatticeError(isChange ? 'COORDINATION_TIMEOUT' : 'UNREACHABLE', what, { cause });
 }

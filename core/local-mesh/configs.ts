@@ -174,8 +174,8 @@ function brokerUrlsOf({ host, brokers }: MeshLayout): string[] {
   return brokers.map(({ port }) => `mqtt://${hostPort(host, port)}`);
 }
 
-const WRITTEN_ANEW = `# Written anew at each start of the mesh. What you want otherwise goes into settings.yaml, one folder up:
-# a section for each kind of process ("gateway:"), or for one of them by its name.
+const WRITTEN_ANEW = `# Regenerated at every start of the mesh. Put overrides in ../settings.yaml,
+# in a section per process type ("gateway:") or per process name.
 `;
 
 /** Writes a process's configuration, readable by the owner alone since it holds secrets; returns the file. */

@@ -103,7 +103,7 @@ export function portsOf(layout: MeshLayout): { port: number; purpose: string; is
     ]),
     ...layout.gateways.flatMap(({ id, port, peerPort }) => [
       { port, purpose: `HTTP of ${id}` },
-      { port: peerPort, purpose: `agreement of ${id}`, isInternal: true },
+      { port: peerPort, purpose: `consensus of ${id}`, isInternal: true },
     ]),
     ...layout.stores.map(({ id, port }) => ({
       port,

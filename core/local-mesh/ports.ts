@@ -17,7 +17,7 @@ export async function checkPorts(layout: MeshLayout): Promise<void> {
   if (faults.length === 0) return;
   const taken = faults.filter(({ error }) => errnoOf(error) === 'EADDRINUSE');
   const parts = [...Map.groupBy(taken, ({ host }) => host)].map(
-    ([host, ports]) => `${portsText(ports)} on ${host} taken by another program.`,
+    ([host, ports]) => `${portsText(ports)} on ${host} in use by another program.`,
   );
   for (const fault of faults) {
     if (!taken.includes(fault)) parts.push(`${portsText([fault])} on ${fault.host}: ${faultText(fault.error)}.`);
@@ -27,7 +27,7 @@ export async function checkPorts(layout: MeshLayout): Promise<void> {
 
 /** Why a port cannot be listened on, when nobody else has it. */
 export function faultText(error: unknown): string {
-  return errnoOf(error) === 'EACCES' ? 'this user may not listen on it (EACCES)' : messageOf(error);
+  return errnoOf(error) === 'EACCES' ? 'permission denied (EACCES)' : messageOf(error);
 }
 
 function portsText(faults: readonly { port: string }[]): string {

@@ -59,8 +59,8 @@ export function settleCounts(dataDir: string, saved: MeshCounts | undefined, wan
   if (saved === undefined || !isOther || wanted.forceLayout) return counts;
   throw new LatticeError(
     'REFUSED_FOR_SAFETY',
-    `${dataDir} was made with ${optionsOf({ brokers, gateways, stores })}; with ${optionsOf(counts)} readings that wait in it may never reach the store, and what is in stores that go is missing. ` +
-      'Start with the old numbers, or with another --data folder, or add --force-layout to do it all the same.',
+    `${dataDir} was created with ${optionsOf({ brokers, gateways, stores })}; with ${optionsOf(counts)}, buffered readings may never reach the store, and data in removed stores becomes unavailable. ` +
+      'Use the original counts or another --data folder, or add --force-layout to start anyway.',
   );
 }
 

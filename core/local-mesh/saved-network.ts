@@ -20,7 +20,7 @@ export async function settleNetwork(
   const path = networkPath(dataDir);
   if (wanted.listen !== undefined || !existsSync(path)) return resolveNetwork(wanted, machine);
   const saved = await resolveNetwork(loadConfig(path, savedSchema), machine).catch((cause: unknown) => {
-    throw new LatticeError('CONFIG_INVALID', `${path}: the remembered ${messageOf(cause)}`, { cause });
+    throw new LatticeError('CONFIG_INVALID', `${path}: the saved ${messageOf(cause)}`, { cause });
   });
   return wanted.advertise === undefined ? saved : resolveNetwork({ ...saved, advertise: wanted.advertise }, machine);
 }

@@ -21,7 +21,10 @@ export function withSettings(dataDir: string, configs: readonly ProcessConfig[])
   const known = new Set(configs.flatMap(({ kind, name }) => [kind, name]));
   const unknown = Object.keys(sections).find((section) => !known.has(section));
   if (unknown !== undefined) {
-    throw new LatticeError('CONFIG_INVALID', `${file}: there is no ${unknown}; there are ${[...known].join(', ')}.`);
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      `${file}: unknown section ${unknown}; expected one of ${[...known].join(', ')}.`,
+    );
   }
   return configs.map((process) => {
     const { kind, name, config } = process;

@@ -64,5 +64,5 @@ function tellParent(message: ChildMessage): Promise<void> {
 /** Turns a failed listen into PORT_TAKEN, which names the port; anything else is returned as it is. */
 export function listenError(error: unknown, host: string, port: number): unknown {
   if (errnoOf(error) !== 'EADDRINUSE') return error;
-  return new LatticeError('PORT_TAKEN', `Port ${port} on ${host} is taken by another program.`, { cause: error });
+  return new LatticeError('PORT_TAKEN', `Port ${port} on ${host} is in use by another program.`, { cause: error });
 }

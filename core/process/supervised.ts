@@ -143,7 +143,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
       this.#wasReady = true;
       this.emit('ready', message.detail);
     });
-    child.on('exit', (code, signal) => ended(signal === null ? `ended with code ${code}` : `ended by ${signal}`));
+    child.on('exit', (code, signal) => ended(signal === null ? `exited with code ${code}` : `was killed by ${signal}`));
   }
 
   #spawnChild(): ChildProcess {

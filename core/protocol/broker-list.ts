@@ -14,7 +14,7 @@ export const BROKERS_LISTED_MAX = 64;
 export const BROKER_URLS_MAX = 8;
 
 export const brokerEntrySchema = z.object({
-  id: z.string().refine(isMeshName, 'no name of the mesh'),
+  id: z.string().refine(isMeshName, 'not a valid mesh name'),
   /** Where clients reach it; none when only their own configuration can say. */
   urls: z.array(brokerUrlSchema).max(BROKER_URLS_MAX),
   /** Room for more clients, 0 to 1. */

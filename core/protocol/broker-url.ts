@@ -5,6 +5,6 @@ const SCHEME = /^(mqtts?|wss?):\/\/[^/\s]+/;
 /** Address of a broker: mqtt, mqtts, ws or wss. Credentials do not belong in it: it is logged. */
 export const brokerUrlSchema = z
   .string()
-  .regex(SCHEME, 'a broker is mqtt://host:port, mqtts://, ws:// or wss://')
-  .refine((url) => URL.canParse(url), 'there is no such host or port (at most 65535)')
-  .refine((url) => !url.includes('@'), 'credentials do not belong in the address; use username and password');
+  .regex(SCHEME, 'a broker URL must be mqtt://host:port, mqtts://, ws:// or wss://')
+  .refine((url) => URL.canParse(url), 'invalid host or port (at most 65535)')
+  .refine((url) => !url.includes('@'), 'the URL must not contain credentials; use username and password');

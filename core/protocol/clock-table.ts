@@ -70,11 +70,11 @@ export interface ClockFault {
 export function clockFaults(clocks: readonly NamedClock[]): ClockFault[] {
   const limits = new Map(withTime(clocks).map(({ id, time }) => [id, time.uncertaintyMsMax]));
   return clockRows(clocks).flatMap(({ id, kind, isAlarmed, uncertaintyMs, verdict }) => {
-    if (kind === 'none') return [{ id, fault: 'unsynchronised', text: `${id}'s clock is not synchronised` }];
+    if (kind === 'none') return [{ id, fault: 'unsynchronised', text: `${id}'s clock is not synchronized` }];
     const faults: ClockFault[] = [];
     if (isAlarmed) {
-      const how = uncertaintyMs === undefined ? 'nobody knows how far' : `by up to ${rounded(uncertaintyMs)} ms`;
-      const text = `${id}'s clock may be wrong ${how}; ${rounded(limits.get(id) ?? 0)} ms are allowed`;
+      const how = uncertaintyMs === undefined ? 'by an unknown amount' : `by up to ${rounded(uncertaintyMs)} ms`;
+      const text = `${id}'s clock may be off ${how}; the limit is ${rounded(limits.get(id) ?? 0)} ms`;
       faults.push({ id, fault: 'alarmed', text });
     }
     if (verdict === 'apart') faults.push({ id, fault: 'apart', text: `${id}'s clock disagrees with the others` });

@@ -17,6 +17,9 @@ export const gapSchema = z
     /** Why, as a coded error's name, for example SHIM_RING_FULL. */
     cause: z.string().max(64),
   })
-  .refine(({ fromSeq, toSeq }) => toSeq >= fromSeq && toSeq - fromSeq < GAP_LENGTH_MAX, 'fromSeq to toSeq is no range');
+  .refine(
+    ({ fromSeq, toSeq }) => toSeq >= fromSeq && toSeq - fromSeq < GAP_LENGTH_MAX,
+    'fromSeq to toSeq is not a valid range',
+  );
 
 export type Gap = z.infer<typeof gapSchema>;

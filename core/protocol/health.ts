@@ -10,7 +10,7 @@ import { isMeshName } from './topics.ts';
  * mesh itself come out of the same store as the readings. Links are flattened: `link_up`, `link_backlog` and so on, summed.
  */
 const count = z.number().min(0);
-const meshName = z.string().refine(isMeshName, 'no name of the mesh');
+const meshName = z.string().refine(isMeshName, 'not a valid mesh name');
 
 /** How far another broker is behind this one. Brokers of an older version tell the first alone. */
 const behindFields = {

@@ -50,7 +50,7 @@ const NOT_METRICS = new Set(['time', 'site', 'device']);
 const SEQ_MAX = 1_000_000_000_000;
 
 const BOOT = /^[A-Za-z0-9_-]{1,32}$/;
-const bootSchema = z.string().regex(BOOT, 'boot is 1 to 32 letters, digits, dashes or underscores');
+const bootSchema = z.string().regex(BOOT, 'boot must be 1 to 32 letters, digits, dashes or underscores');
 
 /** Says what is wrong with a header; see `hasHeader`. */
 export const headerSchema = z.object({
@@ -70,7 +70,7 @@ export function parseReading(payload: Uint8Array, nowWallMs: number): Reading {
   if (payload.byteLength > READING_LIMITS.payloadBytesMax) {
     throw new LatticeError(
       'READING_TOO_LARGE',
-      `${payload.byteLength} bytes; a reading has at most ${READING_LIMITS.payloadBytesMax}.`,
+      `The payload is ${payload.byteLength} bytes; the limit is ${READING_LIMITS.payloadBytesMax}.`,
     );
   }
   const json = parseJson(payload);
@@ -79,7 +79,7 @@ export function parseReading(payload: Uint8Array, nowWallMs: number): Reading {
   }
   if (!hasHeader(json)) {
     const issue = headerSchema.safeParse(json).error?.issues[0];
-    throw new LatticeError('READING_SCHEMA', `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'does not fit'}.`);
+    throw new LatticeError('READING_SCHEMA', `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'is invalid'}.`);
   }
   const { ts, seq, boot, tq } = json;
   checkStamp(ts, nowWallMs);
@@ -157,7 +157,7 @@ function checkStamp(tsMs: number | undefined, nowWallMs: number): void {
     );
   }
   if (tsMs < READING_LIMITS.pastWallMs) {
-    throw new LatticeError('READING_STAMP_PAST', `ts is ${tsMs}, which lies before 2000.`);
+    throw new LatticeError('READING_STAMP_PAST', `ts is ${tsMs}, which is before the year 2000.`);
   }
 }
 
@@ -174,7 +174,7 @@ function takeMetrics(json: object, reading: Reading): void {
       continue;
     }
     if (!isMetricName(name) || NOT_METRICS.has(name))
-      throw new LatticeError('READING_SCHEMA', `"${name.slice(0, 80)}" cannot be the name of a metric.`);
+      throw new LatticeError('READING_SCHEMA', `"${name.slice(0, 80)}" is not a valid metric name.`);
     if (++count > READING_LIMITS.metricsMax) {
       throw new LatticeError('READING_SCHEMA', `More than ${READING_LIMITS.metricsMax} metrics.`);
     }
@@ -185,7 +185,7 @@ function takeMetrics(json: object, reading: Reading): void {
     }
   }
   if (unavailable !== undefined && unavailable.length > 0) reading.unavailable = unavailable;
-  else if (count === 0) throw new LatticeError('READING_SCHEMA', 'No metric.');
+  else if (count === 0) throw new LatticeError('READING_SCHEMA', 'The reading has no metrics.');
 }
 
 function metricValue(name: string, value: unknown): MetricValue {
@@ -196,7 +196,10 @@ function metricValue(name: string, value: unknown): MetricValue {
   }
   if (typeof value === 'boolean') return value;
   if (typeof value === 'string' && value.length <= READING_LIMITS.textLengthMax) return value;
-  throw new LatticeError('READING_SCHEMA', `${name} is neither a number, nor a boolean, nor a text of at most 256.`);
+  throw new LatticeError(
+    'READING_SCHEMA',
+    `${name} must be a number, a boolean or a string of at most 256 characters.`,
+  );
 }
 
 /** Whether an error is the sender's fault: the message goes to the dead letters and is acknowledged. */

@@ -106,5 +106,5 @@ function recordsIn(payload: Uint8Array): z.output<typeof packSchema> {
   const { data, error } = packSchema.safeParse(json);
   if (data !== undefined) return data;
   const issue = error.issues[0];
-  throw new LatticeError('READING_SCHEMA', `This is no SenML: ${issue?.path.join('.')} ${issue?.message}.`);
+  throw new LatticeError('READING_SCHEMA', `Invalid SenML: ${issue?.path.join('.')} ${issue?.message}.`);
 }

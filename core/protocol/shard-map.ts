@@ -57,7 +57,7 @@ export const shardMapSchema = z.object({
   /** By number, all 64. Empty in what an earlier version wrote, which knew of members only. */
   shards: z
     .array(entrySchema)
-    .refine(({ length }) => length === 0 || length === SHARD_COUNT, `0 or ${SHARD_COUNT} shards`)
+    .refine(({ length }) => length === 0 || length === SHARD_COUNT, `must have 0 or ${SHARD_COUNT} shards`)
     .default([]),
 });
 export type ShardMap = z.output<typeof shardMapSchema>;

@@ -75,7 +75,7 @@ export function isMeshName(text: string): boolean {
 /** Builds a topic. Throws TOPIC_INVALID when site or device is no mesh name. */
 export function meshTopic(site: string, device: string, kind: TopicKind): string {
   for (const name of [site, device]) {
-    if (!isMeshName(name)) throw new LatticeError('TOPIC_INVALID', `"${name}" cannot stand in a topic.`);
+    if (!isMeshName(name)) throw new LatticeError('TOPIC_INVALID', `"${name}" is not valid in a topic.`);
   }
   return `${MESH_ROOT}/${site}/${device}/${kind}`;
 }

@@ -18,7 +18,7 @@ export async function withDeadline<T>(
     };
   });
   const onAbort = (): void => stop('The request was cancelled.');
-  const timer = clock.setTimer(timeoutMs, () => stop(`No answer within ${timeoutMs} ms.`));
+  const timer = clock.setTimer(timeoutMs, () => stop(`No response within ${timeoutMs} ms.`));
   for (const signal of signals) {
     if (signal.aborted) onAbort();
     signal.addEventListener('abort', onAbort, { once: true });

@@ -127,11 +127,11 @@ function answerTo(outgoing: http.ClientRequest): Promise<RawAnswer> {
       response.on('data', (chunk: Buffer) => {
         bytes += chunk.length;
         if (bytes > ANSWER_BYTES_MAX)
-          response.destroy(new Error(`the answer is larger than ${ANSWER_BYTES_MAX} bytes`));
+          response.destroy(new Error(`the response is larger than ${ANSWER_BYTES_MAX} bytes`));
         else chunks.push(chunk);
       });
       response.on('error', (cause) => {
-        reject(new LatticeError('STORE_UNREACHABLE', `The answer broke off: ${messageOf(cause)}.`, { cause }));
+        reject(new LatticeError('STORE_UNREACHABLE', `The response was interrupted: ${messageOf(cause)}.`, { cause }));
       });
       response.on('end', () => {
         resolve({

@@ -67,7 +67,7 @@ export class Hlc {
     if (this.isTooFarAhead(remoteMs, physicalMs, uncertaintyMs)) {
       this.#refused += 1;
       const aheadMs = Math.round(remoteMs - physicalMs);
-      throw new LatticeError('HLC_STAMP_FUTURE', `A stamp lies ${aheadMs} ms ahead of the clock here.`);
+      throw new LatticeError('HLC_STAMP_FUTURE', `A timestamp is ${aheadMs} ms ahead of the local clock.`);
     }
     this.#lastMs = Math.max(this.#lastMs + TICK_MS, inTicks(remoteMs) + TICK_MS, wholeMs(physicalMs));
     return this.#lastMs;

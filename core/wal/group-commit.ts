@@ -93,7 +93,7 @@ export class GroupCommit {
       return true;
     }
     this.counters.appendsRefused++;
-    waiter.refused(new LatticeError('LOG_FULL', `${this.#pendingBytes} bytes wait for the disk.`));
+    waiter.refused(new LatticeError('LOG_FULL', `${this.#pendingBytes} bytes are waiting to be written.`));
     return false;
   }
 

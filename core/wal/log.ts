@@ -175,7 +175,7 @@ export class SegmentedLog implements DurableLog {
   appendFor(waiter: AppendWaiter, record: Uint8Array): void {
     if (this.#closing !== undefined) waiter.refused(closedError());
     else if (record.length > this.#recordBytesMax) {
-      const detail = `The record has ${record.length} bytes; ${this.#recordBytesMax} are allowed.`;
+      const detail = `The record is ${record.length} bytes; the limit is ${this.#recordBytesMax}.`;
       waiter.refused(new LatticeError('LOG_RECORD_TOO_LARGE', detail));
     } else this.#groups.append(record, waiter);
   }

@@ -163,7 +163,10 @@ export class SegmentStore implements GroupSink {
     const isRead = (this.#readers.lowestPosition() ?? 0) >= end;
     const isEmpty = oldest === undefined || (second === undefined && oldest.end === oldest.base);
     if (isEmpty || (!isRead && this.#options.atBound === 'reject')) {
-      throw new LatticeError('LOG_FULL', `${frameBytes} bytes more than ${this.#options.bytesMax} are not allowed.`);
+      throw new LatticeError(
+        'LOG_FULL',
+        `Appending ${frameBytes} bytes would exceed the limit of ${this.#options.bytesMax}.`,
+      );
     }
     // The last segment also says which position is next, so another one must be durable before it goes.
     if (second === undefined) await this.#begin();
@@ -188,7 +191,7 @@ export class SegmentStore implements GroupSink {
       this.#file = file;
       this.#fileBytes = created.bytes;
     } catch (error) {
-      throw diskError(error, `Beginning a segment in ${directory}`);
+      throw diskError(error, `Creating a segment in ${directory}`);
     }
   }
 
@@ -226,7 +229,7 @@ export class SegmentStore implements GroupSink {
         // Left out here and still on disk, it would be followed by a hole when the log is opened again.
         segment.isDropped = false;
         this.#segments.unshift(segment);
-        throw diskError(error, `Dropping ${segment.path}`);
+        throw diskError(error, `Deleting ${segment.path}`);
       }
     });
     this.#dropping = dropped.catch(() => {});

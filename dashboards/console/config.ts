@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
 
-const meshName = z.string().refine(isMeshName, 'letters, digits, dot, dash and underscore, at most 64');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 
 /** The configuration of the console's process. */

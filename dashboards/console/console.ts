@@ -50,7 +50,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
       },
       listeningTo: (id) => apply({ type: 'listeningTo', id }),
       message: (topic, payload) => apply({ type: 'message', topic, payload }),
-      fault: (id, reason) => log.debug({ broker: id, reason }, 'broker fault'),
+      fault: (id, reason) => log.debug({ broker: id, reason }, 'broker error'),
     },
   });
   const poller = new Poller({
@@ -82,7 +82,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   poller.start();
   const { port } = app.server.address() as AddressInfo;
   const url = `http://${hostPort(listen.host, port)}`;
-  log.info({ url }, 'console listens');
+  log.info({ url }, 'console listening');
   return {
     detail: { url },
     async stop() {

@@ -44,7 +44,7 @@ export const faultsSchema = z
       context.addIssue({
         code: 'custom',
         path: [index, 'everyS'],
-        message: 'one of everyS and atS says when it comes',
+        message: 'set exactly one of everyS and atS',
       });
     });
   });

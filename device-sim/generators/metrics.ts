@@ -73,15 +73,16 @@ export const metricsSchema = z.record(z.string(), metricSchema).superRefine((met
   const fault = (path: string[], message: string): void => context.addIssue({ code: 'custom', path, message });
   if (Object.keys(metrics).length === 0) fault([], 'a fleet needs at least one metric');
   for (const [name, shape] of Object.entries(metrics)) {
-    if (!isMetricName(name)) fault([name], 'a metric is letters, digits and underscore, starting with a letter');
+    if (!isMetricName(name))
+      fault([name], 'a metric name must be letters, digits or underscores, starting with a letter');
     if (shape.min !== undefined && shape.max !== undefined && shape.min >= shape.max) {
       fault([name, 'max'], 'must be above min');
     }
     if (shape.kind === 'coupled' && metrics[shape.to]?.kind !== 'diurnal') {
-      fault([name, 'to'], `"${shape.to}" is no diurnal metric of this fleet`);
+      fault([name, 'to'], `"${shape.to}" is not a diurnal metric of this fleet`);
     }
     if (shape.kind === 'walk' && (shape.start < shape.min || shape.start > shape.max)) {
-      fault([name, 'start'], 'must lie from min to max');
+      fault([name, 'start'], 'must be between min and max');
     }
   }
 });

@@ -99,7 +99,7 @@ class PartProcess {
       const how = signal ?? `exit code ${code}`;
       const error = new LatticeError(
         'INTERNAL',
-        `A process of the fleet ended by itself (${how}), and its devices with it.`,
+        `A simulator process exited unexpectedly (${how}); its devices stopped.`,
       );
       this.#planned.reject(error);
       this.#ended.resolve();

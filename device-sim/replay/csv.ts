@@ -30,7 +30,7 @@ export function readRecording(file: string, timeColumn: string | undefined): Rec
   const fault = (reason: string): LatticeError => new LatticeError('SCENARIO_INVALID', `${file}: ${reason}`);
   if (first === undefined) throw fault('no rows below the header.');
   if (timeColumn !== undefined && !(timeColumn in first)) {
-    throw fault(`no column "${timeColumn}"; there are ${Object.keys(first).join(', ')}.`);
+    throw fault(`no column "${timeColumn}"; available: ${Object.keys(first).join(', ')}.`);
   }
   const metrics = new Map<string, Float64Array>();
   for (const column of Object.keys(first)) {
@@ -38,15 +38,15 @@ export function readRecording(file: string, timeColumn: string | undefined): Rec
     const values = Float64Array.from(rows, (row) => numberOf(row[column]));
     if (values.some((value) => !Number.isNaN(value))) metrics.set(column, values);
   }
-  if (metrics.size === 0) throw fault('no column of numbers whose name could be that of a metric.');
+  if (metrics.size === 0) throw fault('no numeric column with a valid metric name.');
   if (timeColumn === undefined) return { elapsedMs: undefined, metrics, rows: rows.length };
   const elapsedMs = Float64Array.from(rows, (row) => timeMs(row[timeColumn] ?? ''));
   const startMs = elapsedMs[0] as number;
   elapsedMs.forEach((atMs, index) => {
     // The header is line 1.
-    if (Number.isNaN(atMs)) throw fault(`row ${index + 2}: "${rows[index]?.[timeColumn]}" is no time.`);
+    if (Number.isNaN(atMs)) throw fault(`row ${index + 2}: "${rows[index]?.[timeColumn]}" is not a valid timestamp.`);
     if (atMs - startMs < (elapsedMs[index - 1] ?? 0)) {
-      throw fault(`row ${index + 2}: its time is before that of the row above.`);
+      throw fault(`row ${index + 2}: the timestamp is earlier than in the previous row.`);
     }
     elapsedMs[index] = atMs - startMs;
   });

@@ -70,7 +70,7 @@ function host(fleet: Fleet, scenario: Scenario, problems: Problems): Promise<num
 function tell(summary: Summary, { budgets }: Scenario, { check, json }: RunSimOptions): void {
   const exceeded = exceededBudgets(budgets, summary);
   if (check && summary.received === undefined) {
-    process.stderr.write('Not checked what is received: no broker let a subscriber hear the readings.\n');
+    process.stderr.write('Delivery was not checked: could not subscribe to the readings on any broker.\n');
   }
   const text = json
     ? `${JSON.stringify({ ...summary, exceeded })}\n`

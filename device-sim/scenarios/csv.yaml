@@ -1,21 +1,21 @@
-# Readings of your own from a CSV file: each column of numbers is a metric, called as its heading says.
+# Replays a CSV file: each numeric column becomes a metric, named by its header.
 seed: csv
 
-# Each device answers calls: lattice device call office-001 identify
+# Devices respond to calls: lattice device call office-001 identify
 commands: true
 
 fleets:
   - kind: csv-replay
     prefix: office
     file: device-sim/scenarios/office.csv
-    # ISO 8601, or seconds or milliseconds since 1970. Left out: a row every intervalMs.
+    # ISO 8601, or Unix seconds or milliseconds. If omitted, one row is sent every intervalMs.
     timeColumn: time
-    # An hour in a minute. After the last row it starts again, an intervalMs later.
+    # One hour per minute. The replay loops, intervalMs after the last row.
     speed: 60
     intervalMs: 300000
-    # Three devices, each from another row on.
+    # Each device starts at a different row.
     count: 3
-    # Every third device or so sends at QoS 0: nobody confirms its readings.
+    # This fraction of the devices publishes at QoS 0, without acknowledgements.
     qos0Share: 0.3
-    # Payloads are filled up with blanks, to a size between these by chance.
+    # Payloads are padded with spaces to a random size in this range.
     payloadBytes: { min: 200, max: 1000 }

@@ -1,12 +1,12 @@
-# What `npm start` shows: twenty simulated climate sensors in five rooms, and the recorded readings of four real motes.
-# Brokers, site and credentials come from the mesh that runs it; given here they are used by `lattice sim FILE`.
+# The demo fleet of `npm start`: twenty simulated climate sensors in five rooms, and recordings of four real motes.
+# The mesh supplies brokers, site and credentials; values set here apply to `lattice sim FILE`.
 
-# The same seed gives the same values. Leave it out for other values each time.
+# The same seed gives the same values. Omit it for a random seed.
 seed: lattice-demo
 
-# `lattice shadow set sim-001 intervalMs 200` makes a device say more.
+# `lattice shadow set sim-001 intervalMs 200` changes a device's reporting interval.
 shadows: true
-# And `lattice device call sim-001 read` asks one.
+# `lattice device call sim-001 read` requests a reading.
 commands: true
 
 fleets:
@@ -14,10 +14,10 @@ fleets:
     prefix: sim
     count: 20
     intervalMs: 1000
-    # Four sensors share a room, so their temperatures swing together; humidity falls as temperature rises.
+    # Four sensors share a room, so their temperatures are correlated; humidity falls as temperature rises.
     devicesPerRoom: 4
 
   - kind: mote-replay
-    # mote-1 and mote-2 stood indoors, mote-3 and mote-4 outdoors. 1 is as recorded, a reading every 5 s.
+    # mote-1 and mote-2 were indoors, mote-3 and mote-4 outdoors. Speed 1 is real time: a reading every 5 s.
     prefix: mote
     speed: 5

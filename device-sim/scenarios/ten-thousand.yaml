@@ -1,9 +1,8 @@
-# 10,000 devices in one process, a reading each every 10 s. A broker takes 5,000 connections (`limits.connectionsMax`), its gateways
-# among them, so this needs three: `lattice up --brokers 3 --no-demo`.
-# Measured with the mesh on the same two cores: 406 MB, all connected after 80 s, and none of 105,000 readings lost.
+# 10,000 devices in one process, each publishing every 10 s. A broker accepts 5,000 connections (`limits.connectionsMax`),
+# including gateways, so this needs three: `lattice up --brokers 3 --no-demo`.
 seed: ten-thousand
 
-# Each connection is an account that is checked, and what a device is goes to every broker: this is the hard part.
+# Connecting is the expensive part: each device is authenticated, and its metadata is replicated to every broker.
 rampUpMs: 60000
 
 phases:

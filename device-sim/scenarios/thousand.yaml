@@ -1,15 +1,15 @@
-# A load for a small machine: 1,000 devices, a reading each per second, for a minute.
+# A load test for a small machine: 1,000 devices, each publishing once a second for a minute.
 seed: thousand
 brokers: [mqtt://127.0.0.1:1883, mqtt://127.0.0.1:1884]
 
-# Devices come up over ten seconds, at most 50 handshakes at once.
+# Devices start over ten seconds, with at most 50 concurrent handshakes.
 rampUpMs: 10000
 connectConcurrencyMax: 50
 
 stop:
   afterS: 70
 
-# Beyond them the exit code is 1: nothing lost, and 99 of 100 readings at the subscriber within half a second.
+# The exit code is 1 if a reading is lost or p99 latency to the subscriber exceeds 500 ms.
 budgets: { lossMax: 0, latencyP99MsMax: 500 }
 
 fleets:
@@ -23,7 +23,7 @@ fleets:
         mean: 21
         amplitude: 3
         peakHour: 15
-        # First-order autoregressive noise: sd in degrees, timeS how long a deviation lasts.
+        # First-order autoregressive noise: sd is in degrees, timeS is the correlation time.
         noise: { sd: 0.1, timeS: 60 }
         room: { sd: 0.6, timeS: 900 }
         spreadSd: 0.5
@@ -35,5 +35,5 @@ fleets:
         noise: { sd: 0.4, timeS: 120 }
         min: 0
         max: 100
-      # Somebody comes in every ten minutes or so, for a minute; all sensors of the room see it.
+      # The room is occupied for a minute about every ten minutes; all its sensors detect it.
       presence: { kind: events, everyS: 600, durationS: 60, ofRoom: true, decimals: 0 }

@@ -1,4 +1,4 @@
-# Devices that take signed releases, and one release that does them no good:
+# OTA updates with signed releases, one of which is faulty:
 #
 #   lattice sim device-sim/scenarios/updates.yaml
 #   lattice artifact put shim package.json && lattice rollout start shim --device 'pump-*'
@@ -8,11 +8,11 @@ seed: updates
 shadows: true
 updates:
   program: shim
-  # How long a new release has to stay connected, with readings acknowledged, and within which time.
+  # A new release must stay connected, with readings acknowledged, for stayMs; it is rolled back if unconfirmed after withinMs.
   stayMs: 2000
   withinMs: 20000
   faults:
-    # Ends as soon as it is started. `silent`: it runs, and no reading of it is acknowledged. `share`: on how many of the devices.
+    # `crash` exits at startup; `silent` runs but gets no reading acknowledged. `share` is the fraction of devices affected.
     - { version: 2, kind: crash, share: 1 }
 fleets:
   - { kind: simulated, prefix: pump, count: 200, intervalMs: 5000 }

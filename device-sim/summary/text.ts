@@ -24,7 +24,7 @@ function receivedRows({ received }: ReadingSummary): [string, string][] {
   const { readings, lost, duplicated, reordered, latencyMs } = received;
   return [
     ['received', `${readings}, ${lost} lost, ${duplicated} duplicated, ${reordered} reordered`],
-    ['on the way', percentilesText(latencyMs)],
+    ['end to end', percentilesText(latencyMs)],
   ];
 }
 

@@ -130,7 +130,7 @@ export function scoreText(result: Score): string {
   const rows: [string, string][] = [
     ['precision', `${percent(result.precision)} (${result.alerts} alerts, ${result.falseAlerts} of them false)`],
     ['recall', `${percent(result.recall)} (${result.found} of ${result.faults} faults found)`],
-    ['of the time', `precision ${percent(result.precisionOfTime)}, recall ${percent(result.recallOfTime)}`],
+    ['by duration', `precision ${percent(result.precisionOfTime)}, recall ${percent(result.recallOfTime)}`],
     ...Object.entries(result.byKind).map(([kind, { faults, found }]): [string, string] => [
       `  ${kind}`,
       `${found} of ${faults} found`,

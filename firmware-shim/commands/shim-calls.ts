@@ -57,11 +57,11 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
 }
 
 async function reboot([program = '', ...rest]: readonly string[], log: Logger): Promise<void> {
-  log.warn('an operator asked for a reboot');
+  log.warn('reboot requested by an operator');
   try {
     await promisify(execFile)(program, rest);
   } catch (error) {
-    log.error({ err: messageOf(error) }, 'the machine could not be started anew');
+    log.error({ err: messageOf(error) }, 'reboot failed');
   }
 }
 

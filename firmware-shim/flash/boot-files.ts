@@ -32,7 +32,7 @@ export async function bootFilesOf(image: Image): Promise<BootFiles> {
       if (at >= partition.offsetBytes + partition.sizeBytes) break;
     }
     if (partition === undefined || at < partition.offsetBytes + partition.sizeBytes) {
-      throw new LatticeError('IMAGE_UNUSABLE', `${image.name} ends before its boot partition does.`);
+      throw new LatticeError('IMAGE_UNUSABLE', `${image.name} is truncated before the end of its boot partition.`);
     }
     await file.truncate(at);
     return await readBootFiles(file.fd, partition);

@@ -51,7 +51,7 @@ export async function writeCard(
     const whole = { fromByte: 0, toByte: image.sizeBytes };
     const options = { first: written.first, onProgress: (bytes: number) => onProgress('reading back', bytes) };
     if ((await digestOf(file, whole, options)) !== written.sha256) {
-      throw new LatticeError('FLASH_DIFFERS', `${target.path} gives back other bytes than were written to it.`);
+      throw new LatticeError('FLASH_DIFFERS', `The data read back from ${target.path} differs from the data written.`);
     }
     return digestOf(file, rest);
   });
@@ -62,7 +62,7 @@ export async function writeCard(
   });
   await forgetCached(target.path);
   if (!(await firstSector(target.path)).equals(written.first)) {
-    throw new LatticeError('FLASH_DIFFERS', `${target.path} does not keep its partition table.`);
+    throw new LatticeError('FLASH_DIFFERS', `The partition table of ${target.path} failed verification.`);
   }
 }
 
@@ -123,7 +123,7 @@ export async function verifyCard(path: string): Promise<Manifest | undefined> {
   const unfinished = parseUnfinished(first);
   if (unfinished !== undefined) {
     const { image, node } = unfinished;
-    throw new LatticeError('FLASH_UNFINISHED', `${path} was being written for ${node}, from ${image}.`);
+    throw new LatticeError('FLASH_UNFINISHED', `Flashing ${path} for ${node} from ${image} was interrupted.`);
   }
   return using(path, constants.O_RDONLY, async (file) => {
     const partition = bootPartition(first);
@@ -131,12 +131,13 @@ export async function verifyCard(path: string): Promise<Manifest | undefined> {
     const node = volume.read(UNFINISHED_PATH);
     const text = volume.read(MANIFEST_PATH);
     volume.close();
-    if (node !== undefined) throw new LatticeError('FLASH_UNFINISHED', `${path} was being given the identity ${node}.`);
+    if (node !== undefined)
+      throw new LatticeError('FLASH_UNFINISHED', `Reprovisioning ${path} as ${node} was interrupted.`);
     if (text === undefined) return undefined;
     const manifest = manifestIn(text, path);
     await checkFiles(file, partition, manifest);
     if ((await digestOf(file, manifest.rest)) !== manifest.rest.sha256) {
-      throw new LatticeError('FLASH_DIFFERS', `${path} has changed behind its boot partition.`);
+      throw new LatticeError('FLASH_DIFFERS', `${path} has changed beyond its boot partition.`);
     }
     return manifest;
   });
@@ -146,7 +147,7 @@ function manifestIn(text: Buffer, path: string): Manifest {
   try {
     return manifestSchema.parse(JSON.parse(text.toString('utf8')));
   } catch (cause) {
-    throw new LatticeError('FLASH_DIFFERS', `${path}: ${MANIFEST_PATH} is damaged.`, { cause });
+    throw new LatticeError('FLASH_DIFFERS', `${path}: ${MANIFEST_PATH} is corrupt.`, { cause });
   }
 }
 
@@ -160,7 +161,7 @@ async function checkFiles(file: FileHandle, partition: Partition, { files }: Man
   if (wrong.length === 0) return;
   throw new LatticeError(
     'FLASH_DIFFERS',
-    `These files are not as they were written: ${wrong.map(([path]) => path).join(', ')}.`,
+    `These files failed verification: ${wrong.map(([path]) => path).join(', ')}.`,
   );
 }
 
@@ -179,7 +180,7 @@ async function using<T>(path: string, flags: number, work: (file: FileHandle) =>
     if (cause instanceof LatticeError) throw cause;
     const errno = errnoOf(cause);
     if (errno === 'EACCES' || errno === 'EPERM') {
-      throw new LatticeError('USAGE', `This user may not open ${path}; use sudo.`, { cause });
+      throw new LatticeError('USAGE', `Permission denied on ${path}; use sudo.`, { cause });
     }
     if (errno === 'EBUSY') throw new LatticeError('REFUSED_FOR_SAFETY', `${path} is in use.`, { cause });
     throw new LatticeError(errno === 'ENOSPC' ? 'DISK_FULL' : 'DISK_FAILED', `${path}: ${messageOf(cause)}.`, {

@@ -29,7 +29,7 @@ export interface Choice extends Target {
 /** The disks that may be written, for people. */
 export async function candidates(limits: TargetLimits): Promise<string> {
   const fit = (await listDevices()).filter((device) => refusalOf(device, limits) === undefined);
-  return fit.length === 0 ? 'no card is there' : fit.map(describeDevice).join('; ');
+  return fit.length === 0 ? 'no card found' : fit.map(describeDevice).join('; ');
 }
 
 async function listDevices(): Promise<BlockDevice[]> {
@@ -69,7 +69,7 @@ export function checkRoom({ path, sizeBytes }: Choice, imageBytes: number): void
 export async function checkApart(imagePath: string, targetPath: string): Promise<void> {
   const [image, target] = await Promise.all([stat(imagePath), stat(targetPath).catch(() => undefined)]);
   if (image.dev !== target?.dev || image.ino !== target.ino) return;
-  throw new LatticeError('REFUSED_FOR_SAFETY', `${targetPath} is the image itself; name another file.`);
+  throw new LatticeError('REFUSED_FOR_SAFETY', `${targetPath} is the image itself; choose another file.`);
 }
 
 /**
@@ -83,15 +83,18 @@ export async function confirmed(path: string, limits: TargetLimits, yes: boolean
   if (found.description === asked.description && found.confirmation === asked.confirmation) return found;
   throw new LatticeError(
     'REFUSED_FOR_SAFETY',
-    `${path} is another one now: ${found.description}. Nothing was written.`,
+    `${path} has changed and is now ${found.description}. Nothing was written.`,
   );
 }
 
 async function confirm(choice: Choice, yes: boolean, prompter: Prompter): Promise<void> {
   const { confirmation, description, isDevice } = choice;
   if (confirmation === undefined || (yes && !isDevice)) return;
-  const answer = await prompter.ask(`All of ${description} will be lost. Type "${confirmation}" to go on: `);
+  const answer = await prompter.ask(`All data on ${description} will be erased. Type "${confirmation}" to continue: `);
   if (answer === confirmation) return;
-  const hint = isDevice ? '' : ' --yes writes over a file without asking.';
-  throw new LatticeError('REFUSED_FOR_SAFETY', `"${answer}" is not "${confirmation}"; nothing was written.${hint}`);
+  const hint = isDevice ? '' : ' --yes overwrites a file without asking.';
+  throw new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `"${answer}" does not match "${confirmation}"; nothing was written.${hint}`,
+  );
 }

@@ -49,13 +49,13 @@ export function candidatesFor(options: FlashOptions): Promise<string> {
 export async function verify(path: string, { json }: Pick<FlashOptions, 'json'>): Promise<number> {
   const manifest = await verifyCard(path);
   if (manifest === undefined) {
-    note(`${path} has no record of a flash: it was not written by \`lattice flash\`, or has booted since.`);
+    note(`${path} has no flash manifest: it was not written by \`lattice flash\`, or has booted since.`);
     return EXIT.failed;
   }
   const { node, site, instance, image } = manifest;
   const text = json
     ? JSON.stringify({ target: path, node, site, instance, image })
-    : `${path} is whole: ${node} of ${site}, from ${image}.`;
+    : `${path} is verified: device ${node}, site ${site}, image ${image}.`;
   process.stdout.write(`${text}\n`);
   return EXIT.ok;
 }
@@ -81,20 +81,20 @@ export async function flash(
     for (const target of targets) await checkApart(imagePath, target);
     checkRoom(first, image.sizeBytes);
     if ((await checkDigest(imagePath, options.sha256)) === undefined) {
-      note(`The image was not checked: give --sha256, or put ${image.name}.sha256 beside it.`);
+      note(`The image was not verified: pass --sha256, or put ${image.name}.sha256 next to it.`);
     }
     const boot = await bootFilesOf(image);
     const plans = await plansOf(identities, boot, options);
     if (!options.dryRun) {
       for (const [index, { identity, files }] of plans.entries()) {
         const { node } = identity;
-        if (index > 0 && first.isDevice) await prompter.ask(`Put in the card for ${node}, then press Enter. `);
+        if (index > 0 && first.isDevice) await prompter.ask(`Insert the card for ${node}, then press Enter. `);
         const target = await confirmed(targets[index] as string, limits, options.yes, prompter);
         checkRoom(target, image.sizeBytes);
         const onProgress = progressLine(image.sizeBytes, process.stderr);
         await writeCard(image, { target, partition: boot.partition, identity, files, onProgress });
         if (options.reprovision) await lockOutBefore(identity, options);
-        note(`${target.path} is ready: it makes a Raspberry Pi ${node} of ${identity.site}.`);
+        note(`${target.path} is ready: a Raspberry Pi will boot from it as ${node} in site ${identity.site}.`);
       }
     }
     await report(plans, { ...options, target: targetPath });
@@ -118,7 +118,7 @@ export async function reprovision(
     const plans = await plansOf(await identitiesOf(options, prompter, note), boot, options);
     const { identity, files, firstBoot } = plans[0] as CardPlan;
     if (firstBoot === 'rpi-preseed') {
-      throw new LatticeError('USAGE', 'A system with rpi-preseed looks at its card once; write the card anew.');
+      throw new LatticeError('USAGE', 'An rpi-preseed system is configured only at first boot; flash the card again.');
     }
     if (!options.dryRun) {
       const target = await confirmed(targetPath, limits, options.yes, prompter);
@@ -147,7 +147,7 @@ async function plansOf(
     const neededBytes = plan.files.reduce((sum, { content }) => sum + content.byteLength, SPARE_BYTES);
     if (neededBytes > freeBytes) {
       const room = `${bytes(freeBytes)} are free, and ${bytes(neededBytes)} are needed`;
-      throw new LatticeError('IMAGE_UNUSABLE', `Its boot partition is too small: ${room}.`);
+      throw new LatticeError('IMAGE_UNUSABLE', `The boot partition is too small: ${room}.`);
     }
     return { identity, ...plan };
   });
@@ -166,7 +166,10 @@ function targetsOf(path: string, count: number): string[] {
 
 function checkReprovision({ passwordFile, siteKeyFile }: FlashOptions): void {
   if (passwordFile === undefined && siteKeyFile === undefined) return;
-  throw new LatticeError('USAGE', '--reprovision locks the old identity out at the mesh in --data; give no other key.');
+  throw new LatticeError(
+    'USAGE',
+    '--reprovision locks out the old identity in the mesh in --data; do not pass another key.',
+  );
 }
 
 /** Of the device's passwords only those from this identity's on count. */
@@ -179,7 +182,7 @@ async function lockOutBefore(
     await lockOut({ data, site, device: node }, issuedSince);
   } catch (cause) {
     const again = `lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
-    const detail = `The card of ${node} is ready, but what had the name before still has access (${messageOf(cause)}). Lock it out with: ${again}`;
+    const detail = `The card for ${node} is ready, but the old identity still has access (${messageOf(cause)}). Lock it out with: ${again}`;
     throw new LatticeError(codeOf(cause), detail, { cause });
   }
 }

@@ -35,7 +35,7 @@ export async function openImage(path: string): Promise<Image> {
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     const needsXz = errnoOf(cause) === 'ENOENT' && messageOf(cause).startsWith('spawn xz');
-    const reason = needsXz ? 'the program xz is missing (package xz-utils)' : messageOf(cause).trim();
+    const reason = needsXz ? 'xz is not installed (package xz-utils)' : messageOf(cause).trim();
     throw new LatticeError('IMAGE_UNUSABLE', `${path}: ${reason}.`, { cause });
   }
 }
@@ -52,7 +52,7 @@ export async function checkDigest(path: string, given?: string): Promise<'given'
   await pipeline(createReadStream(path, { highWaterMark: CHUNK_BYTES }), hash);
   const found = hash.digest('hex');
   if (found !== wanted) {
-    throw new LatticeError('IMAGE_UNUSABLE', `${path} has the SHA-256 ${found}, and should have ${wanted}.`);
+    throw new LatticeError('IMAGE_UNUSABLE', `${path} has SHA-256 ${found}, expected ${wanted}.`);
   }
   return given === undefined ? 'beside' : 'given';
 }
@@ -81,7 +81,7 @@ async function* xzChunks(path: string): AsyncGenerator<Buffer> {
   try {
     yield* child.stdout;
     const [code] = await ended;
-    if (code !== 0) throw new LatticeError('IMAGE_UNUSABLE', `${path} is damaged: xz ended with ${code}.`);
+    if (code !== 0) throw new LatticeError('IMAGE_UNUSABLE', `${path} is corrupt: xz exited with ${code}.`);
   } finally {
     child.kill();
   }
@@ -94,7 +94,7 @@ async function zipImage(path: string): Promise<Omit<Image, 'name'>> {
         if (entry.fileName.endsWith('.img')) resolve(entry);
         else zip.readEntry();
       });
-      zip.on('end', () => reject(new LatticeError('IMAGE_UNUSABLE', `${path} holds no .img file.`)));
+      zip.on('end', () => reject(new LatticeError('IMAGE_UNUSABLE', `${path} contains no .img file.`)));
       zip.on('error', reject);
     });
     zip.readEntry();
@@ -115,7 +115,7 @@ async function zipImage(path: string): Promise<Omit<Image, 'name'>> {
         });
       } catch (cause) {
         if (cause instanceof LatticeError) throw cause;
-        throw new LatticeError('IMAGE_UNUSABLE', `${path} is damaged: ${messageOf(cause)}.`, { cause });
+        throw new LatticeError('IMAGE_UNUSABLE', `${path} is corrupt: ${messageOf(cause)}.`, { cause });
       } finally {
         again.close();
       }

@@ -57,14 +57,14 @@ async function fetchArchive({ url, sha256, sizeBytes }: RuntimeSource, folder: s
   const hash = createHash('sha256');
   try {
     const { ok, status, body } = await fetch(url);
-    if (!ok || body === null) throw new Error(`it answered ${status}`);
+    if (!ok || body === null) throw new Error(`the server returned HTTP ${status}`);
     const show = progressLine(sizeBytes, process.stderr);
     let doneBytes = 0;
     const watched = async function* (chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
         hash.update(chunk);
         doneBytes += chunk.byteLength;
-        show('fetching Node.js for the device', doneBytes);
+        show('downloading Node.js for the device', doneBytes);
         yield chunk;
       }
     };
@@ -73,7 +73,10 @@ async function fetchArchive({ url, sha256, sizeBytes }: RuntimeSource, folder: s
     throw new LatticeError('RUNTIME_UNAVAILABLE', `${url}: ${fetchFaultOf(cause)}.`, { cause });
   }
   if (hash.digest('hex') === sha256) return archive;
-  throw new LatticeError('RUNTIME_UNAVAILABLE', `What came from ${url} is not what the makers of Node.js signed.`);
+  throw new LatticeError(
+    'RUNTIME_UNAVAILABLE',
+    `The download from ${url} does not match the Node.js release checksum.`,
+  );
 }
 
 async function checkBinary(path: string): Promise<void> {
@@ -85,7 +88,7 @@ async function checkBinary(path: string): Promise<void> {
     throw new LatticeError('USAGE', `--node-binary: ${messageOf(cause)}.`, { cause });
   }
   if (!header.subarray(0, ELF.length).equals(ELF) || header.readUInt16LE(MACHINE_OFFSET) !== AARCH64) {
-    throw new LatticeError('USAGE', `--node-binary: ${path} is no Linux program for 64-bit ARM.`);
+    throw new LatticeError('USAGE', `--node-binary: ${path} is not a Linux executable for 64-bit ARM.`);
   }
 }
 

@@ -31,8 +31,8 @@ const OURS = /^lattice\//;
 
 function planText({ identity: { node, site }, firstBoot, files }: CardPlan): string {
   const parts = files.map(({ path, content, isSecret }) => {
-    const head = `--- ${path} (${bytes(content.byteLength)}${isSecret ? ', holds a secret, not shown' : ''})\n`;
+    const head = `--- ${path} (${bytes(content.byteLength)}${isSecret ? ', contains a secret, not shown' : ''})\n`;
     return isSecret || OURS.test(path) ? head : `${head}${Buffer.from(content).toString('utf8')}`;
   });
-  return `${node} of ${site}, set up by ${firstBoot}. These files would be on its boot partition:\n${parts.join('')}`;
+  return `${node} in site ${site}, set up by ${firstBoot}. These files would be written to the boot partition:\n${parts.join('')}`;
 }

@@ -47,11 +47,14 @@ export async function identitiesOf(
   const names = count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}-${index + 1}`);
   const unfit = names.find((each) => !isNodeName(each));
   if (unfit !== undefined) {
-    throw new LatticeError('USAGE', `"${unfit}" is no host name: small letters, digits and dashes, 63 at most.`);
+    throw new LatticeError(
+      'USAGE',
+      `"${unfit}" is not a valid host name: use up to 63 lowercase letters, digits and dashes.`,
+    );
   }
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
-  if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" cannot stand in a topic.`);
+  if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
   const brokers = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
   const mesh = meshToCheck(options, dataDir);
   for (const broker of brokers) {
@@ -98,7 +101,7 @@ function ownBrokers(dataDir: string): string[] {
   const why = mesh === undefined ? `No mesh has run in ${dataDir}` : 'The mesh has no address that a device can reach';
   throw new LatticeError(
     'USAGE',
-    `${why}; run \`lattice up --listen 0.0.0.0\`, or name the brokers as the device will reach them: --broker mqtt://HOST:1883.`,
+    `${why}; run \`lattice up --listen 0.0.0.0\`, or pass broker URLs that the device can reach: --broker mqtt://HOST:1883.`,
   );
 }
 
@@ -110,7 +113,7 @@ async function secretsOf(
   if (options.passwordFile !== undefined) {
     const password = await textOf('--password-file', options.passwordFile);
     if (options.count > 1)
-      throw new LatticeError('USAGE', '--password-file is for one device; --site-key-file for more.');
+      throw new LatticeError('USAGE', '--password-file is for one device; use --site-key-file for several.');
     return { passwordOf: () => password, releaseKeys: [] };
   }
   const siteKey =
@@ -118,7 +121,7 @@ async function secretsOf(
       ? readSecrets(dataDir)?.siteKey
       : await textOf('--site-key-file', options.siteKeyFile);
   if (siteKey === undefined) {
-    throw new LatticeError('USAGE', `No mesh has run in ${dataDir}; give --site-key-file, or --password-file.`);
+    throw new LatticeError('USAGE', `No mesh has run in ${dataDir}; pass --site-key-file or --password-file.`);
   }
   const issue = issueNow();
   return {
@@ -140,14 +143,14 @@ async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wif
   }
   const country = (wifiCountry ?? '').toUpperCase();
   if (!/^[A-Z]{2}$/.test(country)) {
-    throw new LatticeError('USAGE', 'A Wi-Fi needs --wifi-country, in two letters: DE, GB, US …');
+    throw new LatticeError('USAGE', 'Wi-Fi needs --wifi-country, a two-letter code such as DE, GB or US.');
   }
   if (Buffer.byteLength(ssid) > 32 || /\p{Cc}/u.test(ssid)) {
-    throw new LatticeError('USAGE', '--wifi-ssid has at most 32 bytes, and no control characters.');
+    throw new LatticeError('USAGE', '--wifi-ssid must be at most 32 bytes, without control characters.');
   }
   const passphrase =
     file === undefined
-      ? await prompter.secret(`Passphrase of "${ssid}": `)
+      ? await prompter.secret(`Passphrase for "${ssid}": `)
       : await textOf('--wifi-password-file', file);
   return { ssid, psk: pskOf(ssid, passphrase), country };
 }
@@ -157,7 +160,7 @@ async function sshKeysOf(files: readonly string[]): Promise<string[]> {
   const keys = texts.flatMap((text) => text.split('\n')).map((line) => line.trim());
   const plain = keys.filter((key) => key !== '' && !key.startsWith('#'));
   if (plain.some((key) => !/^(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( .*)?$/.test(key))) {
-    throw new LatticeError('USAGE', '--ssh-key takes files with public keys, like ~/.ssh/id_ed25519.pub.');
+    throw new LatticeError('USAGE', '--ssh-key takes public key files, such as ~/.ssh/id_ed25519.pub.');
   }
   return plain;
 }

@@ -13,7 +13,7 @@ export async function bundleShim(): Promise<string> {
   try {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });
     const [chunk, ...others] = output;
-    if (others.length > 0) throw new LatticeError('INTERNAL', 'The shim does not fit one file any more.');
+    if (others.length > 0) throw new LatticeError('INTERNAL', 'The shim could not be bundled into a single file.');
     // V8 keeps a source with a single other letter at two bytes for each.
     return chunk.code.replace(
       /[\u0080-\uffff]/g,

@@ -102,7 +102,7 @@ export class GpioInputs {
       this.#monitors.delete(monitor);
       this.#settling.get(name)?.cancel();
     }
-    return new LatticeError('DEVICE_CALL_FAILED', complaint.trim() || 'gpiomon ended.');
+    return new LatticeError('DEVICE_CALL_FAILED', complaint.trim() || 'gpiomon exited.');
   }
 
   #set(name: string, value: boolean | null): void {

@@ -4,7 +4,7 @@ const line = {
   line: z.int().min(0).max(1_023).describe('Line offset on the chip; the GPIO number on a Raspberry Pi.'),
   chip: z
     .string()
-    .regex(/^[\w/-]{1,64}$/, 'such as gpiochip0')
+    .regex(/^[\w/-]{1,64}$/, 'must be a GPIO chip, such as gpiochip0')
     .default('gpiochip0')
     .describe('Chip name, number or path, as listed by `gpiodetect`.'),
   activeLow: z.boolean().default(false).describe('Treat low voltage as on.'),

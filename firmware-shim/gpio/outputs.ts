@@ -35,7 +35,10 @@ export class GpioOutputs {
     const line = Object.hasOwn(lines, name) ? lines[name] : undefined;
     if (line === undefined) {
       const names = Object.keys(lines).join(', ');
-      throw new LatticeError('DEVICE_ARGUMENTS_INVALID', `"${name}" is no output here; there are ${names || 'none'}.`);
+      throw new LatticeError(
+        'DEVICE_ARGUMENTS_INVALID',
+        `Unknown output "${name}"; configured outputs: ${names || 'none'}.`,
+      );
     }
     const done = (this.#working.get(name) ?? Promise.resolve()).then(async () => {
       await this.#hold(name, line, value);
@@ -72,7 +75,7 @@ export class GpioOutputs {
       complaint += text;
     });
     const failed = once(holder, 'close').then(
-      () => complaint.trim() || 'gpioset ended',
+      () => complaint.trim() || 'gpioset exited',
       (error: unknown) => messageOf(error),
     );
     const timeout = new AbortController();

@@ -46,7 +46,7 @@ export async function toolsVersion(folder: string): Promise<ToolsVersion> {
     const { stdout } = await promisify(execFile)(`${folder}gpioget`, ['--version']);
     return /v1\./.test(stdout) ? 1 : 2;
   } catch (cause) {
-    const what = `The programs of libgpiod cannot be run (${messageOf(cause)}); Debian's package is gpiod`;
+    const what = `Cannot run the libgpiod tools (${messageOf(cause)}); on Debian, install gpiod`;
     throw new LatticeError('DEVICE_CALL_FAILED', `${what}.`, { cause });
   }
 }

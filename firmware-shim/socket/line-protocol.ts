@@ -19,7 +19,7 @@ const FALSE = new Set(['f', 'F', 'false', 'False', 'FALSE']);
 export function parseLine(text: string): Line {
   const scanner = new Scanner(text);
   const measurement = scanner.until(', ');
-  if (measurement === '') throw fault('no measurement at the start');
+  if (measurement === '') throw fault('missing measurement name');
   const tags = new Map<string, string>();
   while (scanner.skip(',')) {
     const key = scanner.until('=, ');
@@ -44,12 +44,12 @@ function fieldValue(key: string, scanner: Scanner): MetricValue {
   if (FLOAT.test(text)) return Number(text);
   if (TRUE.has(text)) return true;
   if (FALSE.has(text)) return false;
-  throw fault(`"${text.slice(0, 40)}" is no value of field "${key.slice(0, 40)}"`);
+  throw fault(`"${text.slice(0, 40)}" is not a valid value for field "${key.slice(0, 40)}"`);
 }
 
 function timeOf(text: string): bigint | undefined {
   if (text === '') return undefined;
-  if (!/^-?\d{1,19}$/.test(text)) throw fault(`"${text.slice(0, 40)}" is no time stamp in nanoseconds`);
+  if (!/^-?\d{1,19}$/.test(text)) throw fault(`"${text.slice(0, 40)}" is not a timestamp in nanoseconds`);
   return BigInt(text);
 }
 
@@ -99,7 +99,7 @@ class Scanner {
         out += character;
       }
     }
-    throw fault('a string is not closed');
+    throw fault('unterminated string');
   }
 
   skip(character: string): boolean {

@@ -60,7 +60,7 @@ function metricsOf({ measurement, tags, fields }: Line): Record<string, MetricVa
     const isWhole = field === PLAIN_FIELD && prefix.length > 0;
     const name = [...prefix, ...(isWhole ? [] : [field])].join('_').replace(/[^A-Za-z0-9_]/g, '_');
     if (!isMetricName(name))
-      throw new LatticeError('SOCKET_INPUT', `"${name.slice(0, 80)}" cannot be the name of a metric.`);
+      throw new LatticeError('SOCKET_INPUT', `"${name.slice(0, 80)}" is not a valid metric name.`);
     metrics[name] = value;
   }
   return metrics;

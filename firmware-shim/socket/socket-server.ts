@@ -89,7 +89,7 @@ async function serve(socket: Socket, accept: (line: string) => Promise<void>): P
   const answerTo = async (line: string | typeof TOO_LONG): Promise<string> => {
     try {
       if (line === TOO_LONG) {
-        throw new LatticeError('READING_TOO_LARGE', `A line has at most ${READING_LIMITS.payloadBytesMax} bytes.`);
+        throw new LatticeError('READING_TOO_LARGE', `The line exceeds ${READING_LIMITS.payloadBytesMax} bytes.`);
       }
       await accept(line);
       return 'ok\n';
@@ -118,8 +118,8 @@ async function removeStale(path: string, short: string): Promise<void> {
     throw error;
   });
   if (stats === undefined) return;
-  if (!stats.isSocket()) throw new LatticeError('REFUSED_FOR_SAFETY', `${path} exists and is no socket.`);
-  if (await answers(short)) throw new LatticeError('DATA_LOCKED', `Another program listens on ${path}.`);
+  if (!stats.isSocket()) throw new LatticeError('REFUSED_FOR_SAFETY', `${path} exists and is not a socket.`);
+  if (await answers(short)) throw new LatticeError('DATA_LOCKED', `Another program is listening on ${path}.`);
   await unlink(short);
 }
 

@@ -61,7 +61,7 @@ export async function openShimTime(
   const lives = withPresent(await readLives(path), life, last);
   // What is learnt later is written with it. A full disk is no reason not to start.
   await writeLives(path, lives).catch((error: unknown) =>
-    log.error({ code: codeOf(error), err: messageOf(error) }, 'what is known of the time could not be put on disk'),
+    log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock state'),
   );
   let isStopped = false;
   let writing: Promise<void> = Promise.resolve();
@@ -82,7 +82,7 @@ export async function openShimTime(
       await writeLives(path, known);
     } catch (error) {
       // What is published twice may have two stamps then, by a little; better than none.
-      log.error({ code: codeOf(error), err: messageOf(error) }, 'what was learnt of the time could not be put on disk');
+      log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock sync result');
     }
     timestamps.adopt(known);
   };

@@ -41,7 +41,7 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
       save: (state) => folder.save(state),
       begin: (slot, chunks) => folder.begin(slot, chunks),
     },
-    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'an update waits'),
+    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'update delayed'),
   });
 }
 
@@ -55,13 +55,13 @@ export async function launch(config: UpdatesConfig, args: readonly string[], log
     ...{ folder: folderOf(config, log), args, clock: systemClock },
     // What is on trial gives up by itself; this is for one that cannot.
     trialMsMax: 2 * updates.withinMs,
-    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'releases cannot be looked after'),
+    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'release management failed'),
   });
 }
 
 function folderOf({ dataDir }: UpdatesConfig, log: Logger): ReleaseFolder {
   return new ReleaseFolder({
     directory: join(dataDir, 'releases'),
-    onDamaged: (reason) => log.error({ reason }, 'which release is to run cannot be read'),
+    onDamaged: (reason) => log.error({ reason }, 'could not determine which release to run'),
   });
 }

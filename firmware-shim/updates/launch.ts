@@ -40,7 +40,10 @@ export function isRelease(): boolean {
  */
 export function asItRuns(state: UpdateState): UpdateState {
   if (state.trial === undefined || state.runs === process.env[RELEASE_VARIABLE]) return state;
-  return stepUpdate(state, { type: 'unwell', reason: 'It was not well, and the disk refused to note it.' }).state;
+  return stepUpdate(state, {
+    type: 'unwell',
+    reason: 'The release was unhealthy, and the failure could not be saved to disk.',
+  }).state;
 }
 
 /**
@@ -116,7 +119,7 @@ async function watchOver(
     if (isToldToEnd) return exitCode ?? 1;
     const state = await folder.load();
     if (isLate && state.trial !== undefined) {
-      const reason = 'It neither became well nor gave up in time.';
+      const reason = 'The release neither became healthy nor exited before the timeout.';
       await folder.save(stepUpdate(state, { type: 'unwell', reason }).state);
     }
     // One that ends at once must not keep the machine busy.

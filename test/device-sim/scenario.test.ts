@@ -48,7 +48,7 @@ fleets:
   it('refuses two fleets that make one device, and a user name alone', () => {
     const fleet = { kind: 'simulated', prefix: 'a', count: 3 };
     const { text } = faultOf(() => parseScenario({ username: 'u', fleets: [fleet, { ...fleet, count: 2 }] }));
-    expect(text).toContain('fleets.1.prefix: makes "a-001" too');
+    expect(text).toContain('fleets.1.prefix: the generated name "a-001" is also used');
     expect(text).toContain('password:');
   });
 
@@ -68,7 +68,9 @@ fleets:
       expect(text).toContain(path);
     }
     const known = faultOf(() => parseScenario({ fleets: [{ ...scenario.fleets[0], faults: faults.slice(0, 1) }] }));
-    expect(known.text).toContain('fleets.0.faults.0.metric: this fleet has temperature, humidity, co2, battery');
+    expect(known.text).toContain(
+      'fleets.0.faults.0.metric: unknown metric; this fleet has temperature, humidity, co2, battery',
+    );
   });
 
   it('refuses metric faults by path', () => {

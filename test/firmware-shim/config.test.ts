@@ -5,16 +5,13 @@ const faultsOf = (input: object): string[] =>
   shimConfigSchema.safeParse({ dataDir: '/data', ...input }).error?.issues.map(({ message }) => message) ?? [];
 
 it.each([
-  [{ username: 'ann' }, 'a user name needs a password'],
-  [{ password: 'secret' }, 'a password needs a user name'],
-  [
-    { username: 'ann', siteKey: 'key' },
-    'with the site key the device logs in under its own name; leave the user name out',
-  ],
-  [{ brokers: ['mqtt://host:99999'] }, 'there is no such host or port (at most 65535)'],
+  [{ username: 'ann' }, 'a username requires a password'],
+  [{ password: 'secret' }, 'a password requires a username'],
+  [{ username: 'ann', siteKey: 'key' }, 'omit username: with the site key, the device logs in under its own name'],
+  [{ brokers: ['mqtt://host:99999'] }, 'invalid host or port (at most 65535)'],
   [{ time: { mode: 'udp' }, siteKey: 'key' }, 'time over UDP needs a server'],
   [{ time: { mode: 'udp', servers: ['h:1'] } }, 'time over UDP needs the site key or a password'],
-  [{ time: { servers: ['h:1'] } }, 'servers are for the mode udp'],
+  [{ time: { servers: ['h:1'] } }, 'servers require mode udp'],
   [{ time: { mode: 'udp', servers: ['h'] }, siteKey: 'key' }, 'must be host:port or [address]:port'],
 ])('a configuration with %j is refused', (input, message) => {
   expect(faultsOf(input)).toEqual([message]);

@@ -71,7 +71,7 @@ export class Lan {
     const shim = this.device.start(...this.executable, 'shim', '--config', config);
     await this.server.run(...this.executable, 'shim', '--bundle', bundle);
     await this.lattice('artifact', 'put', 'shim', bundle);
-    await shim.printed('shim runs');
+    await shim.printed('shim started');
     const { id } = JSON.parse(await soon(() => this.lattice('rollout', 'start', 'shim', '--device', device, '--json')));
     await soon(async () => {
       const [status] = [JSON.parse(await this.lattice('rollout', 'status', id, '--json'))].flat();

@@ -47,7 +47,7 @@ describeOnLan('lattice up --listen', () => {
     for (const command of ['status', 'doctor']) await soon(() => lan.lattice(command));
 
     lan.server.ip(`address delete ${LAN.v6}/64 dev lan0`);
-    await expect(lan.up('--no-demo')).rejects.toThrow(`the remembered --listen ${LAN.v6} is not`);
+    await expect(lan.up('--no-demo')).rejects.toThrow(`the saved --listen ${LAN.v6} is not`);
     expect(await lan.up('--no-demo', '--listen', '127.0.0.1')).toContain('This machine only');
     expect(await openPorts()).toEqual([]);
   });

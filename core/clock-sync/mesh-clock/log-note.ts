@@ -3,10 +3,10 @@ import type { FollowerNote } from '../mesh-time/index.ts';
 type Say = (fields: object, text: string) => void;
 
 const TEXTS = {
-  synchronised: ['info', 'synchronised with the mesh'],
-  setForwards: ['warn', 'the clock was far behind the mesh, and was set forwards'],
-  silent: ['warn', 'nobody tells the time of the mesh'],
-  heardAgain: ['info', 'the time of the mesh is told again'],
+  synchronised: ['info', 'synchronized with the mesh'],
+  setForwards: ['warn', 'the clock was far behind mesh time and was stepped forward'],
+  silent: ['warn', 'no mesh time source is reachable'],
+  heardAgain: ['info', 'a mesh time source is reachable again'],
 } as const satisfies Record<FollowerNote['kind'], [string, string]>;
 
 /** Writes what happened to a follower into a log. */

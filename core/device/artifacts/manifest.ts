@@ -11,8 +11,10 @@ export const CHUNK_BYTES = 256 * 1024;
 export const ARTIFACT_BYTES_MAX = 512 * 1024 * 1024;
 export const ARTIFACT_VERSION_MAX = 9_999_999_999;
 
-export const hashSchema = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
-export const artifactNameSchema = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+export const hashSchema = z.string().regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits');
+export const artifactNameSchema = z
+  .string()
+  .refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 export const artifactVersionSchema = z.int().min(1).max(ARTIFACT_VERSION_MAX);
 
 /** What is signed of an artifact. */
@@ -61,17 +63,14 @@ export function signRelease(
 export function checkedManifest(release: Release, trustedKeys?: readonly string[]): Manifest {
   const { manifest: text, signature, publicKey, chunks } = release;
   if (trustedKeys !== undefined && !trustedKeys.includes(publicKey)) {
-    throw new LatticeError(
-      'ARTIFACT_UNTRUSTED',
-      `It is signed by ${publicKey.slice(0, 16)}…, which is not trusted here.`,
-    );
+    throw new LatticeError('ARTIFACT_UNTRUSTED', `The signing key ${publicKey.slice(0, 16)}… is not trusted.`);
   }
   if (!isSignedBy(publicKey, CONTEXT + text, signature)) {
-    throw new LatticeError('ARTIFACT_UNTRUSTED', 'Its signature does not fit its manifest.');
+    throw new LatticeError('ARTIFACT_UNTRUSTED', 'The signature does not match the manifest.');
   }
   const manifest = parsed(text);
   if (chunks.length !== Math.ceil(manifest.sizeBytes / CHUNK_BYTES) || treeRoot(chunks) !== manifest.root) {
-    throw new LatticeError('ARTIFACT_INVALID', 'Its chunks are not those that were signed.');
+    throw new LatticeError('ARTIFACT_INVALID', 'The chunks do not match the signed manifest.');
   }
   return manifest;
 }
@@ -80,7 +79,7 @@ function parsed(text: string): Manifest {
   try {
     return manifestSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new LatticeError('ARTIFACT_INVALID', `Its manifest does not fit: ${messageOf(cause)}`, { cause });
+    throw new LatticeError('ARTIFACT_INVALID', `The manifest is invalid: ${messageOf(cause)}`, { cause });
   }
 }
 

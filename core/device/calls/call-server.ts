@@ -42,7 +42,7 @@ export class CallServer {
     // Who asks again while it is being done hears the one answer.
     if (call === undefined || this.#underWay.has(call.id)) return;
     if (this.#underWay.size >= UNDER_WAY_MAX) {
-      const busy = new LatticeError('DEVICE_BUSY', `${UNDER_WAY_MAX} calls are under way.`);
+      const busy = new LatticeError('DEVICE_BUSY', `${UNDER_WAY_MAX} calls are already in flight.`);
       await this.#options.answer(refusal(call.id, busy));
       return;
     }
@@ -71,13 +71,13 @@ export class CallServer {
     const { methods, records } = this.#options;
     const { id } = call;
     const known = await records.find(id);
-    if (known === 'begun') throw new LatticeError('DEVICE_CALL_INTERRUPTED', 'The device stopped meanwhile.');
+    if (known === 'begun') throw new LatticeError('DEVICE_CALL_INTERRUPTED', 'The device stopped during the call.');
     if (known !== undefined) return { reply: known };
     this.#checkDeadline(call);
     const method = Object.hasOwn(methods, call.method) ? methods[call.method] : undefined;
     if (method === undefined) {
       const names = Object.keys(methods).join(', ');
-      throw new LatticeError('DEVICE_METHOD_UNKNOWN', `"${call.method}" is none of ${names}.`);
+      throw new LatticeError('DEVICE_METHOD_UNKNOWN', `Unknown method "${call.method}"; available: ${names}.`);
     }
     const run = method.prepare(call.params);
     if (method.hasEffect) await records.noteBegun(id);
@@ -96,7 +96,10 @@ export class CallServer {
   #checkDeadline({ notAfter }: DeviceCommand): void {
     const lateMs = (this.#options.nowMs() ?? Number.NEGATIVE_INFINITY) - (notAfter ?? Number.POSITIVE_INFINITY);
     if (!(lateMs > 0)) return;
-    throw new LatticeError('DEVICE_CALL_LATE', `By the device's clock it came ${Math.ceil(lateMs)} ms too late.`);
+    throw new LatticeError(
+      'DEVICE_CALL_LATE',
+      `The call arrived ${Math.ceil(lateMs)} ms after its deadline, by the device's clock.`,
+    );
   }
 }
 

@@ -52,7 +52,7 @@ export class DeviceCaller {
       const asking = repeat(clock, REPEAT_MS, () => ask().catch(() => {}));
       over.signal.addEventListener('abort', () => asking.cancel());
       const reply = await Promise.race([asked.then(() => this.#answered.promise), late]);
-      if (reply === undefined) throw new LatticeError('DEVICE_CALL_LATE', `No answer within ${timeoutMs / 1_000} s.`);
+      if (reply === undefined) throw new LatticeError('DEVICE_CALL_LATE', `No response within ${timeoutMs / 1_000} s.`);
       if ('code' in reply) throw errorOf(reply);
       return reply.result;
     } finally {
@@ -63,8 +63,10 @@ export class DeviceCaller {
   async #checkAvailability(signal: AbortSignal): Promise<void> {
     const silence = delay(this.#options.clock, AVAILABILITY_TIMEOUT_MS, signal);
     const isOnline = await Promise.race([this.#available.promise, silence]);
-    if (isOnline === undefined) throw new LatticeError('DEVICE_UNKNOWN', 'The mesh does not know whether it is there.');
-    if (!isOnline) throw new LatticeError('DEVICE_OFFLINE', 'It said so itself, or its broker lost it.');
+    if (isOnline === undefined)
+      throw new LatticeError('DEVICE_UNKNOWN', 'The mesh has no online status for the device.');
+    if (!isOnline)
+      throw new LatticeError('DEVICE_OFFLINE', 'The device reported offline, or its broker lost the connection.');
   }
 }
 

@@ -14,10 +14,10 @@ export function isTurnedAway(error: Error): boolean {
 export function connectError(error: Error, broker: string): LatticeError {
   const code = codeOf(error);
   if (code === BAD_CREDENTIALS || code === NOT_AUTHORIZED) {
-    return new LatticeError('AUTH_FAILED', `${broker} refused the user name or the password.`, { cause: error });
+    return new LatticeError('AUTH_FAILED', `${broker} rejected the username or password.`, { cause: error });
   }
   // Node gives an AggregateError without a text when every address of a host refused.
-  return new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error) || String(code ?? 'no answer')}.`, {
+  return new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error) || String(code ?? 'no response')}.`, {
     cause: error,
   });
 }

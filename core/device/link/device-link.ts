@@ -193,7 +193,8 @@ export class DeviceLink implements Link {
       signal.addEventListener('abort', onStop, { once: true });
       client.on('error', (error) => end(connectError(error, broker), isTurnedAway(error) ? 'turnedAway' : 'failed'));
       client.on('close', () => {
-        if (this.#isLeaving) end(new LatticeError('CLIENT_MOVED', `${broker} was left for another broker.`), 'left');
+        if (this.#isLeaving)
+          end(new LatticeError('CLIENT_MOVED', `Switched from ${broker} to another broker.`), 'left');
         else end(new LatticeError('UNREACHABLE', `${broker} closed the connection.`), 'failed');
       });
       client.on('connect', () => {

@@ -45,18 +45,18 @@ function checkedRelease(
 ): { release: Release; manifest: Manifest } {
   const { data: release, error } = releaseSchema.safeParse(json);
   if (release === undefined)
-    throw new LatticeError('ARTIFACT_INVALID', 'A gateway sent what is no release.', { cause: error });
+    throw new LatticeError('ARTIFACT_INVALID', 'A gateway sent an invalid release.', { cause: error });
   const manifest = checkedManifest(release, trustedKeys);
   if (manifest.name === name && manifest.version === version) return { release, manifest };
   const is = `${manifest.name}@${manifest.version}`;
-  throw new LatticeError('ARTIFACT_INVALID', `A gateway sent ${is} for ${name}@${version}.`);
+  throw new LatticeError('ARTIFACT_INVALID', `A gateway sent ${is} instead of ${name}@${version}.`);
 }
 
 async function fetchChunk(options: FetchReleaseOptions, gateway: string, chunk: string): Promise<Uint8Array> {
   const response = await get(options, `${gateway}/artifacts/chunks/${chunk}`);
   const bytes = new Uint8Array(await response.arrayBuffer());
   if (chunkHash(bytes) === chunk) return bytes;
-  throw new LatticeError('ARTIFACT_INVALID', `A chunk is damaged: ${chunk.slice(0, 16)}….`);
+  throw new LatticeError('ARTIFACT_INVALID', `A chunk is corrupt: ${chunk.slice(0, 16)}….`);
 }
 
 async function get({ authorization, signal }: FetchReleaseOptions, url: string): Promise<Response> {
@@ -64,8 +64,8 @@ async function get({ authorization, signal }: FetchReleaseOptions, url: string):
   const response = await gatewayRequest(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
   if (response.ok) return response;
   await response.body?.cancel();
-  if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} is not there.`);
-  throw new LatticeError('UNREACHABLE', `${url} answered ${response.status}.`);
+  if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} was not found.`);
+  throw new LatticeError('UNREACHABLE', `${url} returned HTTP ${response.status}.`);
 }
 
 /**

@@ -38,8 +38,8 @@ export class HealthGate {
     if (hasStayed && acknowledged > (this.#up?.acknowledged ?? 0)) return { verdict: 'well' };
     if (nowMs - this.#startedMs < withinMs) return { verdict: 'waiting' };
     const within = `within ${Math.round(withinMs / 1_000)} s`;
-    if (!this.#wasUp) return { verdict: 'unwell', reason: `It had no connection ${within}.` };
-    const reason = hasStayed ? 'No reading of it was acknowledged' : 'It did not stay connected';
+    if (!this.#wasUp) return { verdict: 'unwell', reason: `The release did not connect ${within}.` };
+    const reason = hasStayed ? 'No reading was acknowledged' : 'The release did not stay connected';
     return { verdict: 'unwell', reason: `${reason} ${within}.` };
   }
 }

@@ -96,7 +96,7 @@ function onStarted(state: UpdateState): UpdateStep {
   const { trial } = state;
   if (trial === undefined) return { state, effects: [] };
   if (trial.starts >= STARTS_MAX) {
-    const reason = `It was started ${STARTS_MAX} times and never was well.`;
+    const reason = `The release was started ${STARTS_MAX} times and never became healthy.`;
     return { state: returned(state, reason), effects: [] };
   }
   return { state: { ...state, trial: { ...trial, starts: trial.starts + 1 } }, effects: [] };
@@ -108,7 +108,7 @@ function withoutLost(state: UpdateState): UpdateState {
   if (runs === undefined) return state;
   const other = otherSlot(runs);
   const { [runs]: lost = 0, [other]: spare } = slots;
-  const reason = 'It is not whole on the disk any more.';
+  const reason = 'The release is incomplete or corrupt on disk.';
   return {
     ...state,
     runs: spare === undefined ? undefined : other,
@@ -125,7 +125,7 @@ function onDesired(state: UpdateState, wanted: Wanted): UpdateStep {
   // What is on trial is seen through first.
   if (version === runningVersion(state) || hasFailed || trial !== undefined) return { state, effects: [] };
   if (version < provenVersion) {
-    const reason = `Version ${version} is older than ${provenVersion}, which has run here.`;
+    const reason = `Version ${version} is older than the confirmed version ${provenVersion}.`;
     return stepUpdate(state, { type: 'refused', wanted, code: 'ARTIFACT_OUTDATED', reason });
   }
   const slot = otherSlot(runs);

@@ -128,9 +128,7 @@ export class Updater {
     const { program } = this.#options;
     const parsed = parseWanted(value);
     if (parsed === undefined) {
-      return [
-        { setting: RELEASE_SETTING, reason: 'It is a list of NAME@VERSION and addresses of gateways, or of `keep`.' },
-      ];
+      return [{ setting: RELEASE_SETTING, reason: 'Expected a list: NAME@VERSION and gateway URLs, or `keep`.' }];
     }
     const wanted = parsed === 'keep' ? undefined : parsed;
     if (wanted !== undefined && wanted.name !== program) {

@@ -13,7 +13,7 @@ const settingSchema = z
   .string()
   .min(1)
   .max(128)
-  .refine((name) => name.isWellFormed() && !/\p{Cc}/u.test(name), 'has characters that no name can have');
+  .refine((name) => name.isWellFormed() && !/\p{Cc}/u.test(name), 'contains invalid characters');
 const stateSchema: z.ZodType<ShadowState> = z.record(settingSchema, z.json());
 
 export const requestSchema = z.object({
@@ -21,7 +21,7 @@ export const requestSchema = z.object({
   /** Comes back with the answer. */
   clientToken: z
     .string()
-    .refine((token) => Buffer.byteLength(token) <= CLIENT_TOKEN_BYTES_MAX, 'has more than 64 bytes')
+    .refine((token) => Buffer.byteLength(token) <= CLIENT_TOKEN_BYTES_MAX, 'is longer than 64 bytes')
     .exactOptional(),
   /** The change is made only while the document has this version. */
   version: z.int().min(0).exactOptional(),
@@ -68,7 +68,7 @@ export function parseShadowRequest(body: unknown): ShadowRequest {
   if (data === undefined) throw new LatticeError('SHADOW_INVALID', z.prettifyError(error));
   for (const state of [data.state.desired, data.state.reported]) {
     if (depthOf(state) > LEVELS_MAX) {
-      throw new LatticeError('SHADOW_INVALID', `It has more than ${LEVELS_MAX} levels.`);
+      throw new LatticeError('SHADOW_INVALID', `The document is nested more than ${LEVELS_MAX} levels deep.`);
     }
   }
   return data;
@@ -77,13 +77,16 @@ export function parseShadowRequest(body: unknown): ShadowRequest {
 /** The JSON of a message; {} for none. Throws SHADOW_INVALID. */
 export function shadowJson(payload: Uint8Array): unknown {
   if (payload.byteLength > SHADOW_BYTES_MAX) {
-    throw new LatticeError('SHADOW_INVALID', `It has ${payload.byteLength} bytes, more than ${SHADOW_BYTES_MAX}.`);
+    throw new LatticeError(
+      'SHADOW_INVALID',
+      `The document is ${payload.byteLength} bytes; the limit is ${SHADOW_BYTES_MAX}.`,
+    );
   }
   if (payload.byteLength === 0) return {};
   try {
     return JSON.parse(Buffer.from(payload).toString('utf8'));
   } catch (cause) {
-    throw new LatticeError('SHADOW_INVALID', `It is no JSON: ${messageOf(cause)}.`, { cause });
+    throw new LatticeError('SHADOW_INVALID', `Invalid JSON: ${messageOf(cause)}.`, { cause });
   }
 }
 

@@ -118,7 +118,10 @@ export class BrokerFeed {
         this.#options.events.listeningTo(line.id);
         return;
       }
-      this.#options.events.fault(line.id, error === null ? `${refused?.topic} was refused` : messageOf(error));
+      this.#options.events.fault(
+        line.id,
+        error === null ? `the subscription to ${refused?.topic} was refused` : messageOf(error),
+      );
       this.#active = undefined;
       this.#options.events.listeningTo(null);
       this.#options.clock.setTimer(SUBSCRIBE_RETRY_MS, () => this.#listenToNext(line));

@@ -82,10 +82,10 @@ export class StoreReader {
     const { database, username, password } = this.#options;
     const store = { url, username, password, timeoutMs: QUERY_TIMEOUT_MS };
     const { status, result } = await queryOnce(store, database, statement);
-    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} said ${status}.`);
-    if (status >= 500) throw new LatticeError('STORE_UNREACHABLE', `${url} said ${status}.`);
+    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} returned HTTP ${status}.`);
+    if (status >= 500) throw new LatticeError('STORE_UNREACHABLE', `${url} returned HTTP ${status}.`);
     if (result === undefined)
-      throw new LatticeError('STORE_UNREACHABLE', `The answer (status ${status}) is none of an InfluxDB.`);
+      throw new LatticeError('STORE_UNREACHABLE', `The response (HTTP ${status}) is not in InfluxDB format.`);
     if (result.error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${result.error}.`);
     return result.series[0]?.values ?? [];
   }

@@ -42,7 +42,7 @@ export class Login {
     const result = await this.#options.authenticator.login({ address: ip, socket, username, password });
     if (result.outcome === 'throttled') throw new LoginThrottled(result.retryAfterS);
     if (result.outcome === 'wrong' || !ROLES.includes(result.identity.role)) {
-      throw new LatticeError('AUTH_FAILED', 'The user name or the password is wrong.');
+      throw new LatticeError('AUTH_FAILED', 'Incorrect username or password.');
     }
     return result.identity.username;
   }

@@ -26,11 +26,11 @@ export const listQuery = z.object({
   show: z.enum(['all', 'online', 'silent', 'offline']).default('all'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
 });
-const deviceName = z.string().refine(isMeshName, 'not the name of a device');
+const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
 export const historyQuery = z.object({
   device: deviceName,
-  metric: z.string().refine(isMetricName, 'not the name of a metric'),
+  metric: z.string().refine(isMetricName, 'not a valid metric name'),
   sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
   points: z.coerce.number().int().min(10).max(2_000).default(300),
 });
@@ -76,16 +76,16 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(headers);
     if (!isKnownHost(request.headers.host, options.names)) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', 'The Host header names no host of this console (listen.names).');
+      throw new LatticeError('REFUSED_FOR_SAFETY', 'The Host header is not allowed; see listen.names.');
     }
     if (request.method === 'POST' && !isSameOrigin(request.headers.origin, request.headers.host)) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', 'The request comes from a page of another origin.');
+      throw new LatticeError('REFUSED_FOR_SAFETY', 'Cross-origin requests are not allowed.');
     }
     if (OPEN_PATHS.includes(pathOf(request))) return;
     const token = z.object({ token: z.string() }).safeParse(request.query);
     if (pathOf(request) === '/' && token.success) {
       if (!login.isToken(token.data.token)) {
-        throw new LatticeError('AUTH_FAILED', 'This login link is not, or no longer, valid.');
+        throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
       return reply.header('set-cookie', sessions.open('login link')).redirect('/', 303);
     }
@@ -107,7 +107,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return reply.send({ code, message, remedy } satisfies ApiFault);
   });
   app.setNotFoundHandler(() => {
-    throw new LatticeError('UNREACHABLE', 'There is nothing at this address.');
+    throw new LatticeError('UNREACHABLE', 'Not found.');
   });
 
   app.get('/health', async () => ({ status: 'ok' }));
@@ -174,7 +174,7 @@ function faultOf(error: unknown): ApiFault & { status: number } {
   }
   const status = typeof error === 'object' && error !== null && 'statusCode' in error ? Number(error.statusCode) : 500;
   const code = status < 500 ? 'USAGE' : codeOf(error);
-  const fault = new LatticeError(code, status < 500 ? messageOf(error) : 'The console failed; its log says why.');
+  const fault = new LatticeError(code, status < 500 ? messageOf(error) : 'Internal error; see the console log.');
   return { status, code, message: fault.message, remedy: fault.remedy };
 }
 

@@ -21,8 +21,8 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
     ...downWords('gateway', parts.gateways),
     ...agreementWords(parts.gateways),
     ...clockWords(parts, 'alarmed'),
-    ...(parts.store.state === 'down' ? ['The store does not answer; readings wait in the gateways'] : []),
-    ...(parts.account.lost > 0 ? [`${counted(parts.account.lost, 'reading')} lost to a damaged disk`] : []),
+    ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
+    ...(parts.account.lost > 0 ? [`${counted(parts.account.lost, 'reading')} lost to disk corruption`] : []),
     ...(parts.account.overdue > 0 ? [`${counted(parts.account.overdue, 'reading')} missing`] : []),
   ];
   const warn = [
@@ -36,8 +36,8 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
       state !== 'up' || status === null
         ? []
         : [
-            ...(status.isFull ? [`${named('gateway', id)} has no room on its disk`] : []),
-            ...(status.brokerUp || status.isFull ? [] : [`${named('gateway', id)} has no broker`]),
+            ...(status.isFull ? [`${named('gateway', id)} is out of disk space`] : []),
+            ...(status.brokerUp || status.isFull ? [] : [`${named('gateway', id)} has no broker connection`]),
             ...(status.storeUp || parts.store.state === 'down'
               ? []
               : [`${named('gateway', id)} cannot write to the store`]),
@@ -61,7 +61,7 @@ function agreementWords(gateways: readonly GatewayRow[]): string[] {
   if (told.length > 0 && told.every(({ leader }) => leader === undefined)) return ['The gateways have no leader'];
   return told
     .filter(({ role }) => role === 'failed')
-    .map(({ id }) => `${named('gateway', id)} takes no part in the agreement`);
+    .map(({ id }) => `${named('gateway', id)} is not participating in consensus`);
 }
 
 function clockWords({ time }: Parts, which: ClockFault['fault']): string[] {

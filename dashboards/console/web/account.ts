@@ -24,7 +24,7 @@ export function renderAccount(section: HTMLElement, { account, gateways }: Overv
   const { tone, words, icon } = verdict(account);
   const extras = [
     account.duplicates > 0 ? `${count(account.duplicates)} duplicates removed` : '',
-    account.refused > 0 ? `${count(account.refused)} refused as no readings` : '',
+    account.refused > 0 ? `${count(account.refused)} refused as invalid` : '',
   ].filter((text) => text !== '');
   section.replaceChildren(
     el('p', { class: 'sum' }, ...terms),
@@ -45,14 +45,14 @@ export function renderAccount(section: HTMLElement, { account, gateways }: Overv
 
 function verdict(account: Overview['account']): { tone: string; words: string; icon: string } {
   if (account.unknown.length > 0) {
-    return { tone: 'warn', words: `Not complete: ${account.unknown.join(', ')} not heard yet`, icon: DOTS };
+    return { tone: 'warn', words: `Incomplete: no report from ${account.unknown.join(', ')} yet`, icon: DOTS };
   }
   if (account.overdue > 0) return { tone: 'bad', words: 'Some readings have not arrived', icon: CROSS };
   if (account.silent.length > 0) {
-    return { tone: 'warn', words: `As last told by ${account.silent.join(', ')}`, icon: DOTS };
+    return { tone: 'warn', words: `Using the last report from ${account.silent.join(', ')}`, icon: DOTS };
   }
   if (!account.closed)
-    return { tone: 'warn', words: account.missing > 0 ? 'Some readings are on their way' : 'Settling', icon: DOTS };
+    return { tone: 'warn', words: account.missing > 0 ? 'Some readings are in flight' : 'Reconciling', icon: DOTS };
   return { tone: 'ok', words: 'Every reading is accounted for', icon: TICK };
 }
 

@@ -12,7 +12,7 @@ export function renderAgreement(gateways: readonly GatewayRow[]): void {
   box.hidden = best === undefined;
   if (best === undefined) return;
   const { leader, term, members } = best;
-  const who = leader === undefined ? 'No gateway leads' : `${leader} leads`;
+  const who = leader === undefined ? 'No leader' : `Leader ${leader}`;
   const parts = members.map((member) => `${member.name} ${stateOf(member, leader, gateways)}`);
   setAttribute(box, 'data-tone', leader === undefined ? 'bad' : 'ok');
   setText(box, [`${who}, term ${term}`, ...parts].join(' · '));
@@ -29,7 +29,7 @@ function stateOf(
 ): string {
   if (name === leader) return 'leader';
   const own = gateways.find(({ id }) => id === name);
-  if (own?.state === 'down' || isUp === false) return 'away';
+  if (own?.state === 'down' || isUp === false) return 'down';
   if (own?.status?.agreement?.role === 'failed') return 'failed';
   return role === 'learner' ? 'learner' : 'follower';
 }

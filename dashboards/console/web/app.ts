@@ -54,7 +54,7 @@ function connect(): void {
 }
 
 async function lost(current: EventSource): Promise<void> {
-  showState('wait', ['Connection to the console lost, trying again']);
+  showState('wait', ['Connection to the console lost, reconnecting']);
   if (current.readyState !== EventSource.CLOSED) return;
   // The browser gives up when the answer is no stream: either the session has ended, or the server is in trouble.
   const response = await fetch('/api/devices?limit=1').catch(() => undefined);
@@ -132,11 +132,7 @@ function noDevices({ site, brokers }: Overview): Node[] {
   const host = (broker.hostname === '127.0.0.1' ? location : broker).hostname.replace(/^\[|\]$/g, '');
   const port = broker.port || '80';
   return [
-    el(
-      'p',
-      {},
-      'No device has been heard yet. Start some with the simulator, or publish a reading with any MQTT client:',
-    ),
+    el('p', {}, 'No devices yet. Start some with the simulator, or publish a reading with any MQTT client:'),
     el(
       'pre',
       {},

@@ -88,12 +88,12 @@ export class Chart {
       course.load(await fetchHistory(this.#device, this.#metric, course.windowMs, points, signal));
       setText(
         this.#note,
-        course.isEmpty ? 'No readings in this time span. Choose a longer one, or wait for the next reading.' : '',
+        course.isEmpty ? 'No readings in this time range. Choose a longer one, or wait for the next reading.' : '',
       );
     } catch (error) {
       if (signal.aborted) return;
-      const reason = error instanceof Error ? error.message : 'The console does not answer.';
-      if (course.isEmpty) setText(this.#note, `No history: ${reason} New readings are drawn as they come.`);
+      const reason = error instanceof Error ? error.message : 'The console is not responding.';
+      if (course.isEmpty) setText(this.#note, `No history: ${reason} New readings are drawn as they arrive.`);
     }
     this.#loadedMs = performance.now();
     this.#loading = false;

@@ -7,7 +7,7 @@ export function renderDeadLetters({ deadLetters }: Overview): void {
   const list = byId('letters');
   byId('letters-empty').hidden = deadLetters.newest.length > 0;
   const { length } = deadLetters.newest;
-  const newest = length < deadLetters.total ? `, the newest ${length} here` : '';
+  const newest = length < deadLetters.total ? `, latest ${length} shown` : '';
   setText(
     byId('letters-hint'),
     deadLetters.total === 0 ? '' : `${count(deadLetters.total)} since the console started${newest}`,

@@ -88,7 +88,7 @@ export class DetailView {
     const facts: [string, string][] = [
       ['State', row.state],
       ['Last seen', ago(row.lastSeenMs === null ? null : Math.max(0, this.#now() - row.lastSeenMs))],
-      ['Every', row.intervalMs === null ? '–' : duration(row.intervalMs)],
+      ['Interval', row.intervalMs === null ? '–' : duration(row.intervalMs)],
       ['Readings seen', count(row.readings)],
       ...Object.entries(row.values).flatMap(([metric, value]): [string, string][] =>
         typeof value === 'number' ? [] : [[shown(metric, value).label, shown(metric, value).text]],

@@ -205,7 +205,7 @@ function nodeElement(box: Box): { root: SVGGElement; update(text: NodeText): voi
       const allLines = text.clock === undefined ? text.lines : [...text.lines, text.clock.line];
       setAttribute(root, 'aria-label', `${text.name}, ${stateText}: ${allLines.join(', ')}`);
       setAttribute(root, 'data-tag', text.tag ?? '');
-      const stateTag = text.state === 'up' ? '' : text.state === 'down' ? 'down' : isNarrow ? '…' : 'not heard yet';
+      const stateTag = text.state === 'up' ? '' : text.state === 'down' ? 'down' : isNarrow ? '…' : 'no report yet';
       const tagText = (isNarrow ? text.narrowTag : text.tag) ?? stateTag;
       setText(tag, tagText);
       const room = Math.floor((width - 2 * PADDING_PX) / TEXT_PX_PER_CHAR);
@@ -238,7 +238,7 @@ function devicesText({ devices, readingsPerS }: Overview): NodeText {
 
 function brokerText({ id, state, address, health }: BrokerRow): NodeText {
   if (state !== 'up' || health === null) {
-    const what = state === 'down' ? 'does not answer' : 'no figures yet';
+    const what = state === 'down' ? 'no response' : 'no metrics yet';
     return { name: id, state, lines: [what, address], narrowLines: [what, address] };
   }
   return {
@@ -258,13 +258,13 @@ function brokerText({ id, state, address, health }: BrokerRow): NodeText {
 
 function gatewayText({ id, state, address, status }: GatewayRow): NodeText {
   if (state !== 'up' || status === null) {
-    const what = state === 'down' ? 'does not answer' : 'no figures yet';
+    const what = state === 'down' ? 'no response' : 'no metrics yet';
     return { name: id, state, lines: [what, address], narrowLines: [what, address] };
   }
   const waiting =
     status.bufferReadings === 0
       ? 'buffer empty'
-      : `${count(status.bufferReadings)} waiting, ${bytes(status.bufferBytes)}`;
+      : `${count(status.bufferReadings)} buffered, ${bytes(status.bufferBytes)}`;
   return {
     name: id,
     state,
@@ -275,7 +275,7 @@ function gatewayText({ id, state, address, status }: GatewayRow): NodeText {
     ],
     narrowLines: [
       `${rate(status.storedPerS)} /s`,
-      status.brokerUp ? `${count(status.bufferReadings)} waiting` : 'no broker',
+      status.brokerUp ? `${count(status.bufferReadings)} buffered` : 'no broker',
     ],
   };
 }
@@ -288,7 +288,7 @@ function clockText({ id }: GatewayRow, { time }: Overview): ClockText | undefine
   if (time === null || clock === undefined) return undefined;
   const { kind, isMaster, isAlarmed, uncertaintyMs } = clock;
   const tone = toneOf(time, id);
-  if (kind === 'none') return { tone, isMaster, line: 'clock not synchronised', narrowLine: 'no time yet' };
+  if (kind === 'none') return { tone, isMaster, line: 'clock not synchronized', narrowLine: 'not synced' };
   const uncertainty = uncertaintyText(uncertaintyMs);
   const role = isMaster ? 'time master' : 'time';
   const alarm = isMaster ? 'ALARM, time master' : 'ALARM';
@@ -303,10 +303,10 @@ function clockText({ id }: GatewayRow, { time }: Overview): ClockText | undefine
 function storeText({ store }: Overview): NodeText {
   const answer =
     store.state === 'down'
-      ? 'does not answer'
+      ? 'no response'
       : store.roundTripMs === null
-        ? 'no figures yet'
-        : `answers in ${duration(store.roundTripMs)}`;
+        ? 'no metrics yet'
+        : `latency ${duration(store.roundTripMs)}`;
   return { name: 'Store', state: store.state, lines: [answer, store.address], narrowLines: [answer, store.address] };
 }
 
@@ -339,7 +339,7 @@ function linkOf(a: string, b: string, ends: readonly LinkRow[]): Link {
   const age = duration(Math.max(...ends.map(({ backlogAgeMs }) => backlogAgeMs)));
   const isUp = best.state === 'up';
   const state = isUp ? (best.roundTripMs === null ? 'up' : duration(best.roundTripMs)) : best.state;
-  const waiting = messages === 0 ? '' : `${count(messages)} waiting, ${age}`;
+  const waiting = messages === 0 ? '' : `${count(messages)} queued, ${age}`;
   return {
     a,
     b,
@@ -355,6 +355,6 @@ function linkOf(a: string, b: string, ends: readonly LinkRow[]): Link {
 function hintOf({ brokers, gateways, listeningTo }: Overview): string {
   const up = (rows: readonly { state: PartState }[]): string =>
     `${rows.filter(({ state }) => state === 'up').length} of ${rows.length}`;
-  const listening = listeningTo === null ? 'no broker to listen to' : `listening to ${listeningTo}`;
+  const listening = listeningTo === null ? 'no broker connection' : `connected to ${listeningTo}`;
   return `${up(brokers)} brokers and ${up(gateways)} gateways up · ${listening}`;
 }

@@ -7,7 +7,7 @@ type Clock = TimeOverview['rows'][number];
 /** What stands at the head of each column, and beside each figure on a phone. */
 const COLUMNS: readonly [label: string, text: (clock: Clock) => string][] = [
   ['Gateway', ({ id, isMaster }) => (isMaster ? `${id} · master` : id)],
-  ['Synchronised with', ({ kind }) => KIND_WORDS[kind]],
+  ['Synchronized with', ({ kind }) => KIND_WORDS[kind]],
   ['Uncertainty', ({ uncertaintyMs }) => uncertaintyText(uncertaintyMs)],
   ['Behind', ({ kind, behindMs }) => (kind === 'none' ? '–' : signedFine(behindMs))],
   ['Frequency', ({ frequencyPpm }) => `${frequencyPpm < 0 ? '−' : '+'}${Math.abs(frequencyPpm).toFixed(2)} ppm`],
@@ -20,7 +20,7 @@ const COLUMNS: readonly [label: string, text: (clock: Clock) => string][] = [
 const KIND_WORDS: Record<Clock['kind'], string> = { none: 'nothing', relative: 'the gateways', absolute: 'UTC' };
 
 export function uncertaintyText(uncertaintyMs: number | undefined): string {
-  return uncertaintyMs === undefined ? 'not known' : `± ${fine(uncertaintyMs)}`;
+  return uncertaintyMs === undefined ? 'unknown' : `± ${fine(uncertaintyMs)}`;
 }
 
 /** The card about the time of the mesh; none when no gateway takes part. */
@@ -54,12 +54,12 @@ export function toneOf({ faults }: TimeOverview, gateway: string): 'ok' | 'warn'
 }
 
 function hintOf({ master, reference }: TimeOverview): string {
-  const who = master === null ? 'No gateway is the master' : `${master.id} is the master, round ${count(master.round)}`;
+  const who = master === null ? 'No time master' : `${master.id} is the master, round ${count(master.round)}`;
   if (reference === null) return who;
   const { kind, servers, lastSample, fault } = reference;
   const selected = servers.filter(({ status }) => status === 'selected').length;
   const parts = [
-    servers.length === 0 ? kind : `${kind}, ${selected} of ${servers.length} servers followed`,
+    servers.length === 0 ? kind : `${kind}, ${selected} of ${servers.length} servers selected`,
     ...(lastSample === undefined ? [] : [`± ${fine(lastSample.uncertaintyMs)}`]),
     ...(fault === undefined ? [] : [fault.detail]),
   ];

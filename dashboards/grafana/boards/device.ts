@@ -8,7 +8,7 @@ const FROM = `FROM "${MEASUREMENTS.reading}" WHERE $timeFilter AND "site" =~ /^$
 export const device = board({
   uid: 'lattice-device',
   title: 'Lattice: device',
-  description: 'One metric of one device: its course, its range, and whether its readings come regularly.',
+  description: 'One metric of one device: history, range and reading rate.',
   variables: [
     storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.reading}" WITH KEY = "site"`),
     storeVariable(
@@ -23,8 +23,8 @@ export const device = board({
   ],
   panels: [
     stat({ title: 'Last', queries: [{ query: `SELECT last("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
-    stat({ title: 'Lowest', queries: [{ query: `SELECT min("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
-    stat({ title: 'Highest', queries: [{ query: `SELECT max("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
+    stat({ title: 'Minimum', queries: [{ query: `SELECT min("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
+    stat({ title: 'Maximum', queries: [{ query: `SELECT max("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
     stat({ title: 'Readings', queries: [{ query: `SELECT count("$metric") ${FROM}`, alias: '$metric' }], width: 6 }),
     chart({
       title: '$metric',
@@ -38,14 +38,14 @@ export const device = board({
     }),
     chart({
       title: 'Readings per minute',
-      description: 'A dip is a device that was away or could not send.',
+      description: 'A dip means that the device was offline or could not publish.',
       queries: [{ query: `SELECT count("tq") ${FROM} GROUP BY time(1m) fill(0)`, alias: 'readings' }],
       min: 0,
       width: 12,
     }),
     texts({
       title: 'Unavailable sensors',
-      description: 'Metrics whose sensor was unplugged or did not answer. They have no values in that time.',
+      description: 'Metrics with no values because their sensor was unplugged or unresponsive.',
       queries: [
         {
           query: `SELECT last("unavailable_text") ${FROM} GROUP BY time($__interval) fill(null)`,
@@ -55,7 +55,7 @@ export const device = board({
       width: 12,
     }),
     table({
-      title: 'Newest readings',
+      title: 'Latest readings',
       queries: [{ query: `SELECT "$metric", "seq", "boot", "tq" ${FROM} ORDER BY time DESC LIMIT 50` }],
       width: 12,
     }),

@@ -8,7 +8,7 @@ const FROM = `FROM "${MEASUREMENTS.reading}" WHERE $timeFilter AND "site" =~ /^$
 export const fleet = board({
   uid: 'lattice-fleet',
   title: 'Lattice: fleet',
-  description: 'All devices of a site: how many readings come in, and what they say.',
+  description: 'Reading rates and values for all devices of a site.',
   variables: [storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.reading}" WITH KEY = "site"`)],
   panels: [
     stat({
@@ -47,7 +47,7 @@ export const fleet = board({
       width: 6,
     }),
     chart({
-      title: 'Readings per minute and device',
+      title: 'Readings per minute by device',
       queries: [{ query: `SELECT count("tq") ${FROM} GROUP BY time(1m), "device" fill(0)`, alias: '$tag_device' }],
       stacked: true,
       min: 0,
@@ -77,7 +77,7 @@ export const fleet = board({
     }),
     table({
       title: 'Range by device',
-      description: 'Over the time span of the dashboard.',
+      description: 'Over the selected time range.',
       queries: [
         {
           query: `SELECT min("temperature") AS "lowest", mean("temperature") AS "mean", max("temperature") AS "highest" ${FROM} GROUP BY "device"`,

@@ -26,24 +26,24 @@ const gatewayPanels = nodePanels<GatewayField>(MEASUREMENTS.gateway);
 export const gateways = board({
   uid: 'lattice-gateways',
   title: 'Lattice: gateways',
-  description: 'Whether readings get from the brokers into the store, how fast, and what was refused or dropped.',
+  description: 'Ingest from the brokers to the store: throughput, latency, and refused or dropped readings.',
   variables: [storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.gateway}" WITH KEY = "site"`)],
   panels: [
-    gatewayPanels.last('Up for', 'uptimeS', 6, 's'),
+    gatewayPanels.last('Uptime', 'uptimeS', 6, 's'),
     gatewayPanels.last('Shards', 'shards', 6),
     gatewayPanels.last('Devices', 'devices', 6),
     gatewayPanels.last('Missing readings', 'missingTotal', 6),
     gatewayPanels.rate('Received per second', ['receivedTotal']),
     gatewayPanels.rate('Stored per second', ['storedTotal']),
-    gatewayPanels.level('Device stamp to stored', ['storedP50Ms', 'storedP99Ms'], {
+    gatewayPanels.level('End-to-end latency', ['storedP50Ms', 'storedP99Ms'], {
       unit: 'ms',
-      description: 'Of the last minute: half of the readings, and 99 in 100, were stored within this time.',
+      description: 'From device timestamp to storage: p50 and p99 over the last minute.',
     }),
-    gatewayPanels.level('Readings that wait in the buffer', ['bufferReadings']),
+    gatewayPanels.level('Buffered readings', ['bufferReadings']),
     gatewayPanels.rate('Not stored, per second', ['rejectedTotal', 'droppedTotal', 'duplicatesTotal'], {
-      description: 'Refused as no reading, dropped at a bound, or seen before.',
+      description: 'Refused as invalid, dropped at a limit, or deduplicated.',
     }),
-    gatewayPanels.level('Size of the buffer', ['bufferBytes'], { unit: 'bytes' }),
+    gatewayPanels.level('Buffer size', ['bufferBytes'], { unit: 'bytes' }),
     gatewayPanels.level('Resident memory', ['rssBytes'], { unit: 'bytes', width: 24 }),
   ],
 });
@@ -57,35 +57,35 @@ export const brokers = board({
   description: 'Clients, messages and queues of each broker, and the links between brokers.',
   variables: [storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.broker}" WITH KEY = "site"`)],
   panels: [
-    brokerPanels.last('Up for', 'uptimeS', 6, 's'),
+    brokerPanels.last('Uptime', 'uptimeS', 6, 's'),
     brokerPanels.last('Clients', 'connections', 6),
     brokerPanels.last('Links up', 'linksUp', 6),
     brokerPanels.last('Links down', 'linksDown', 6),
     brokerPanels.rate('Published per second', ['publishedTotal']),
     brokerPanels.rate('Delivered per second', ['deliveredTotal']),
-    brokerPanels.level('Commit, p99', ['commitP99Ms'], {
+    brokerPanels.level('Commit latency, p99', ['commitP99Ms'], {
       unit: 'ms',
-      description: 'From the arrival of a message to its sync on disk; no acknowledgement goes out before.',
+      description: 'From message arrival to fsync, which precedes the acknowledgement.',
     }),
-    brokerPanels.level('Queued for sessions that are away or slow', ['queued']),
-    brokerPanels.rate('Over links, per second', ['linkSent', 'linkReceived', 'linkForwarded'], {
-      description: 'Messages of own clients, those for own clients, and those of others on their way through.',
+    brokerPanels.level('Queued for offline or slow sessions', ['queued']),
+    brokerPanels.rate('Federation messages per second', ['linkSent', 'linkReceived', 'linkForwarded'], {
+      description: 'Sent from local clients, received for local clients, and forwarded for other brokers.',
     }),
-    brokerPanels.rate('Sent again, duplicates and healed, per second', [
+    brokerPanels.rate('Retransmits, duplicates and repairs per second', [
       'linkResends',
       'linkDuplicates',
       'linkRetainedHealed',
     ]),
-    brokerPanels.level('Records that wait for other brokers', ['linkBacklogMessages']),
-    brokerPanels.level('Age of the oldest of these', ['linkBacklogAgeMs'], {
+    brokerPanels.level('Federation backlog', ['linkBacklogMessages']),
+    brokerPanels.level('Federation backlog age', ['linkBacklogAgeMs'], {
       unit: 'ms',
-      description: 'Grows without end while a broker is away; in seconds otherwise.',
+      description: 'Age of the oldest record: normally seconds, but grows while a peer broker is down.',
     }),
-    brokerPanels.level('What these take in the journal', ['linkBacklogBytes'], {
+    brokerPanels.level('Federation backlog size', ['linkBacklogBytes'], {
       unit: 'bytes',
-      description: 'About; a record that several brokers lack counts once for each.',
+      description: 'Approximate journal space; a record counts once per broker that still needs it.',
     }),
-    brokerPanels.level('Messages that wait for bridges', ['bridgeQueued']),
+    brokerPanels.level('Queued for bridges', ['bridgeQueued']),
     brokerPanels.rate('Refused and dropped per second', ['refusedTotal', 'droppedTotal', 'linkDropped']),
     brokerPanels.level('Sessions, subscriptions, retained', ['sessions', 'subscriptions', 'retained']),
     brokerPanels.level('Journal', ['journalBytes'], { unit: 'bytes' }),

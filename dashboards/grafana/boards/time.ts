@@ -12,10 +12,10 @@ const uncertainty = chart({
   unit: 'ms',
   min: 0,
   width: 12,
-  description: 'The true time lies within so much of what a gateway says. Beyond the bound it raises an alarm.',
+  description: 'Maximum clock error of each gateway. Exceeding the threshold raises an alarm.',
   queries: [
     { query: `SELECT max("timeUncertaintyMs") ${FROM}, "node" fill(none)`, alias: '$tag_node' },
-    { query: `SELECT min("timeUncertaintyMsMax") ${FROM} fill(none)`, alias: 'alarm above' },
+    { query: `SELECT min("timeUncertaintyMsMax") ${FROM} fill(none)`, alias: 'alarm threshold' },
   ],
 });
 
@@ -23,7 +23,7 @@ const uncertainty = chart({
 export const time = board({
   uid: 'lattice-time',
   title: 'Lattice: time',
-  description: 'How the clocks of the gateways go: offset, uncertainty, frequency, and who is the master.',
+  description: 'Gateway clock synchronization: offset, uncertainty, frequency and time master.',
   variables: [storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.gateway}" WITH KEY = "site"`)],
   panels: [
     last('Uncertainty', 'timeUncertaintyMs', 8, 'ms'),
@@ -33,21 +33,21 @@ export const time = board({
     level('Behind mesh time', ['timeBehindMs'], {
       unit: 'ms',
       min: undefined,
-      description: 'What a clock has still to catch up; it only goes faster or slower for that, and does not jump.',
+      description: 'Remaining offset, which the clock corrects by slewing.',
     }),
     level('Frequency', ['timeFrequencyPpm'], {
       unit: 'ppm',
       min: undefined,
-      description: 'By so much a clock goes faster than the oscillator of its machine.',
+      description: 'Frequency correction relative to the local oscillator; positive is faster.',
     }),
-    rate('Refused, and rounds without a majority, per second', ['timeRefusedTotal', 'timeDisagreementsTotal'], {
+    rate('Refusals and rounds without quorum per second', ['timeRefusedTotal', 'timeDisagreementsTotal'], {
       description: 'Messages and probes that were refused, and rounds in which no majority of the clocks agreed.',
     }),
     states('Master', 'timeIsMaster', [
       { value: 0, text: 'member', colour: 'blue' },
       { value: 1, text: 'master', colour: 'green' },
     ]),
-    states('Synchronised with', 'timeKind', [
+    states('Synchronized with', 'timeKind', [
       { value: 0, text: 'nothing', colour: 'red' },
       { value: 1, text: 'the gateways', colour: 'blue' },
       { value: 2, text: 'UTC', colour: 'green' },

@@ -11,7 +11,7 @@ export function findFirstBoot(read: (path: string) => string | undefined): First
   if (commandLine === undefined) {
     throw new LatticeError(
       'IMAGE_UNUSABLE',
-      'Its boot partition has no cmdline.txt: it is no image for a Raspberry Pi.',
+      'The boot partition has no cmdline.txt: this is not a Raspberry Pi image.',
     );
   }
   const has = (path: string): boolean => read(path) !== undefined;
@@ -22,7 +22,7 @@ export function findFirstBoot(read: (path: string) => string | undefined): First
   const forms = FIRST_BOOTS.join(', ');
   throw new LatticeError(
     'IMAGE_UNUSABLE',
-    `Nothing in it tells how it is set up at the first boot; say --init (${forms}).`,
+    `Cannot detect the first-boot mechanism of the image; pass --init (${forms}).`,
   );
 }
 

@@ -41,7 +41,7 @@ export function overlaysOf(sensors: readonly string[]): string[] {
     const other = Object.hasOwn(OTHER_SENSORS, name) ? OTHER_SENSORS[name] : undefined;
     if (other !== undefined && address === undefined) return `dtoverlay=${other}`;
     const known = [...I2C_SENSORS, ...Object.keys(OTHER_SENSORS)].sort().join(', ');
-    throw new LatticeError('USAGE', `--sensors: "${sensor}" is not known. Known are ${known}.`);
+    throw new LatticeError('USAGE', `--sensors: unknown sensor "${sensor}". Supported: ${known}.`);
   });
   return lines.length === 0 ? [] : ['dtparam=i2c_arm=on', ...new Set(lines)];
 }

@@ -16,7 +16,7 @@ export interface Wifi {
 export function pskOf(ssid: string, passphrase: string): string {
   if (/^[0-9a-f]{64}$/i.test(passphrase)) return passphrase.toLowerCase();
   if (!/^[\x20-\x7e]{8,63}$/.test(passphrase)) {
-    throw new LatticeError('USAGE', 'The Wi-Fi passphrase has to have 8 to 63 plain characters.');
+    throw new LatticeError('USAGE', 'The Wi-Fi passphrase must be 8 to 63 printable ASCII characters.');
   }
   return pbkdf2Sync(passphrase, ssid, 4_096, 32, 'sha1').toString('hex');
 }

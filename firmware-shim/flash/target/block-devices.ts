@@ -57,16 +57,16 @@ export function refusalOf(device: BlockDevice, limits: TargetLimits): string | u
   const tree = flat([device]);
   const mounted = tree.flatMap(({ mountpoint }) => mountpoint ?? []);
   const layered = tree.find(({ name, type }) => name !== device.name && type !== 'part');
-  if (mounted.includes('/')) return 'holds the system that runs now';
-  if (mounted.length > 0) return `is in use at ${mounted.join(', ')}; unmount it first`;
-  if (MEMORY.test(device.name)) return 'is memory, not a card';
-  if (device.type === 'part') return 'is a partition; name the whole device';
+  if (mounted.includes('/')) return 'contains the running system';
+  if (mounted.length > 0) return `is mounted at ${mounted.join(', ')}; unmount it first`;
+  if (MEMORY.test(device.name)) return 'is a RAM disk, not a card';
+  if (device.type === 'part') return 'is a partition; specify the whole device';
   if (layered !== undefined) return `is part of ${layered.name}`;
   if (device.type !== 'disk' && !(limits.allowVirtual && device.type === 'loop')) {
-    return `is virtual (${device.type})${device.type === 'loop' ? '; --allow-virtual takes it' : ''}`;
+    return `is virtual (${device.type})${device.type === 'loop' ? '; pass --allow-virtual to use it' : ''}`;
   }
-  if ((device.size ?? 0) === 0) return 'is empty: there is no card in it';
-  if (device.ro) return 'is write-protected; see the switch at the side of the card';
+  if ((device.size ?? 0) === 0) return 'has no card inserted';
+  if (device.ro) return 'is write-protected; check the lock switch on the card';
   const isVirtual = device.type === 'loop' || NETWORK.test(device.name);
   if (!device.rm && !device.hotplug && !(limits.allowVirtual && isVirtual)) return 'is not removable';
   if ((device.size as number) > limits.sizeBytesMax) {
@@ -78,11 +78,10 @@ export function refusalOf(device: BlockDevice, limits: TargetLimits): string | u
 /** The device with this path. Throws REFUSED_FOR_SAFETY when it is none that may be written, and names those that may. */
 export function chooseTarget(devices: readonly BlockDevice[], path: string, limits: TargetLimits): BlockDevice {
   const device = flat(devices).find((each) => each.path === path);
-  const refusal = device === undefined ? 'is not in the list of lsblk' : refusalOf(device, limits);
+  const refusal = device === undefined ? 'is not listed by lsblk' : refusalOf(device, limits);
   if (device !== undefined && refusal === undefined) return device;
   const others = devices.filter((each) => refusalOf(each, limits) === undefined).map(describeDevice);
-  const hint =
-    others.length === 0 ? 'No card is there that could be written.' : `These could be: ${others.join('; ')}.`;
+  const hint = others.length === 0 ? 'No writable card was found.' : `Writable cards: ${others.join('; ')}.`;
   throw new LatticeError('REFUSED_FOR_SAFETY', `${path} ${refusal}. ${hint}`);
 }
 

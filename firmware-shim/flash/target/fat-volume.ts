@@ -68,7 +68,7 @@ export class FatVolume {
       this.#check(ff.f_write(this.#file, this.#buffer, chunk.byteLength, this.#count), path);
       // FatFs says a full disk by writing less.
       if (ff.getValue(this.#count, 'i32') < chunk.byteLength) {
-        throw new LatticeError('DISK_FULL', `The boot partition has no room for ${path}.`);
+        throw new LatticeError('DISK_FULL', `The boot partition has no space for ${path}.`);
       }
     }
     this.#check(ff.f_close(this.#file), path);
@@ -113,8 +113,8 @@ export class FatVolume {
 
   #check(result: number, what: string): void {
     if (result === FatFs.FR_OK) return;
-    if (result === FatFs.FR_DISK_ERR) throw new LatticeError('DISK_FAILED', `${what}: the disk refused.`);
-    throw new LatticeError('IMAGE_UNUSABLE', `${what}: its FAT file system answers with fault ${result} of FatFs.`);
+    if (result === FatFs.FR_DISK_ERR) throw new LatticeError('DISK_FAILED', `${what}: disk I/O error.`);
+    throw new LatticeError('IMAGE_UNUSABLE', `${what}: FAT file system error (FatFs code ${result}).`);
   }
 }
 

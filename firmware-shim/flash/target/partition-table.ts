@@ -18,7 +18,7 @@ export interface Partition {
 export function bootPartition(sector: Uint8Array): Partition {
   const view = new DataView(sector.buffer, sector.byteOffset, sector.byteLength);
   if (sector.byteLength < SECTOR_BYTES || view.getUint16(SIGNATURE_OFFSET, true) !== SIGNATURE) {
-    throw new LatticeError('IMAGE_UNUSABLE', 'It does not begin with a partition table.');
+    throw new LatticeError('IMAGE_UNUSABLE', 'No partition table was found.');
   }
   for (let index = 0; index < 4; index++) {
     const entry = TABLE_OFFSET + index * ENTRY_BYTES;
@@ -28,5 +28,5 @@ export function bootPartition(sector: Uint8Array): Partition {
       sizeBytes: view.getUint32(entry + 12, true) * SECTOR_BYTES,
     };
   }
-  throw new LatticeError('IMAGE_UNUSABLE', 'It has no FAT partition that a Raspberry Pi could boot from.');
+  throw new LatticeError('IMAGE_UNUSABLE', 'No FAT boot partition was found.');
 }

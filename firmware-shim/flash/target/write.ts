@@ -44,7 +44,7 @@ export async function writeImage(
     }
   }
   if (at !== image.sizeBytes) {
-    throw new LatticeError('IMAGE_UNUSABLE', `${image.name} ends after ${at} of ${image.sizeBytes} bytes.`);
+    throw new LatticeError('IMAGE_UNUSABLE', `${image.name} is truncated at ${at} of ${image.sizeBytes} bytes.`);
   }
   await file.datasync();
   onProgress(at);

@@ -29,6 +29,6 @@ describe('frames of a stream', () => {
     const header = Buffer.alloc(4);
     header.writeUInt32BE(length);
     const cutter = new FrameCutter(600, (detail) => new Error(detail));
-    expect(() => [...cutter.feed(header)]).toThrow(`A frame of ${length} bytes`);
+    expect(() => [...cutter.feed(header)]).toThrow(`Invalid frame length ${length};`);
   });
 });

@@ -19,7 +19,7 @@ describe('configuration', () => {
       expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
       message = (error as Error).message;
     }
-    expect(message).toContain('gateway.yaml has 4 faults');
+    expect(message).toContain('gateway.yaml has 4 errors');
     for (const path of ['id:', 'http.port:', 'http:', 'listMax:']) expect(message).toContain(`  ${path}`);
   });
 

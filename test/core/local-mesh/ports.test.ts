@@ -15,7 +15,7 @@ describe('checkPorts', () => {
     layout.stores[0].port = port;
     await expect(checkPorts(layout)).rejects.toMatchObject({
       code: 'PORT_TAKEN',
-      message: `Port ${port} (the time-series store) on 127.0.0.1 taken by another program.`,
+      message: `Port ${port} (the time-series store) on 127.0.0.1 in use by another program.`,
     });
     server.close();
   });
@@ -25,7 +25,7 @@ describe('checkPorts', () => {
     // TEST-NET-1 (RFC 5737): no address of this machine.
     const fault = await checkPorts({ ...layout, host: '192.0.2.1' }).catch((error) => error);
     expect(fault).toMatchObject({ code: 'PORT_UNUSABLE', message: expect.stringContaining('EADDRNOTAVAIL') });
-    expect(fault.message).not.toContain('taken');
-    expect(faultText(Object.assign(new Error('listen EACCES'), { code: 'EACCES' }))).toContain('may not listen');
+    expect(fault.message).not.toContain('in use');
+    expect(faultText(Object.assign(new Error('listen EACCES'), { code: 'EACCES' }))).toContain('permission denied');
   });
 });

@@ -40,7 +40,7 @@ describe('the saved numbers of brokers and gateways', () => {
       expect(() => settleCounts('/data', saved, { ...wanted, forceLayout: false })).toThrow(
         expect.objectContaining({
           code: 'REFUSED_FOR_SAFETY',
-          message: expect.stringMatching(/^\/data was made with --brokers 1 --gateways 5;.*--data.*--force-layout/),
+          message: expect.stringMatching(/^\/data was created with --brokers 1 --gateways 5;.*--data.*--force-layout/),
         }),
       );
       expect(settleCounts('/data', saved, { ...wanted, forceLayout: true })).toEqual({ ...saved, ...wanted });

@@ -43,7 +43,7 @@ it('a group that names another driver takes the place of the former', () => {
 });
 
 it.each([
-  ['gatewy: { a: 1 }', 'there is no gatewy; there are gateway, gateway-1, gateway-2'],
+  ['gatewy: { a: 1 }', 'unknown section gatewy; expected one of gateway, gateway-1, gateway-2'],
   ['gateway: 7', 'gateway'],
   ['gateway: {', 'settings.yaml'],
 ])('says what is wrong with %s', (text, message) => {

@@ -49,7 +49,7 @@ describe('Supervised', () => {
     process.kill(pid as number, 'SIGKILL');
     await readyAgain;
     expect(supervised.pid).not.toBe(pid);
-    expect(reasons).toEqual(['ended by SIGKILL']);
+    expect(reasons).toEqual(['was killed by SIGKILL']);
   });
 
   it('hands on the coded error of a process that cannot start', async () => {
@@ -85,7 +85,9 @@ describe('Supervised', () => {
     supervised.on('restarting', (reason) => reasons.push(reason));
     rmSync(execPath);
     process.kill(supervised.pid as number, 'SIGKILL');
-    await eventually(() => expect(reasons).toEqual(['ended by SIGKILL', expect.stringMatching(/started.*ENOENT/)]));
+    await eventually(() =>
+      expect(reasons).toEqual(['was killed by SIGKILL', expect.stringMatching(/started.*ENOENT/)]),
+    );
     expect(supervised.pid).toBeUndefined();
     const readyAgain = new Promise((resolve) => supervised.once('ready', resolve));
     symlinkSync(process.execPath, execPath);

@@ -56,7 +56,7 @@ describe('what is wrong with the clocks', () => {
       ['gateway-2', 'alarmed'],
       ['gateway-3', 'apart'],
     ]);
-    expect(faults[1]?.text).toBe("gateway-2's clock may be wrong by up to 81.2 ms; 50 ms are allowed");
+    expect(faults[1]?.text).toBe("gateway-2's clock may be off by up to 81.2 ms; the limit is 50 ms");
   });
 });
 

@@ -256,7 +256,10 @@ describe('the overview', () => {
     expect(overview()).toMatchObject({ tone: 'warn', words: ['1 device offline'] });
     apply({ type: 'storeProbe', up: false, roundTripMs: null });
     expect(overview()).toMatchObject({ tone: 'bad' });
-    expect(overview().words).toEqual(['The store does not answer; readings wait in the gateways', '1 device offline']);
+    expect(overview().words).toEqual([
+      'The store is unreachable; the gateways are buffering readings',
+      '1 device offline',
+    ]);
   });
 
   it('keeps the newest hundred dead letters and goes on counting', () => {
@@ -302,10 +305,10 @@ describe('the time of the mesh', () => {
   it('is bad when a clock is alarmed, and a warning when one is not synchronised', () => {
     const { apply, overview } = modelWithClock();
     apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), time: unsynchronised() } });
-    expect(overview()).toMatchObject({ tone: 'warn', words: ["g1's clock is not synchronised"] });
+    expect(overview()).toMatchObject({ tone: 'warn', words: ["g1's clock is not synchronized"] });
     const alarmed = clockStatus({ isAlarmed: true, uncertaintyMs: 80 });
     apply({ type: 'gatewayStatus', id: 'g2', status: { ...status('g2'), time: alarmed } });
     expect(overview().tone).toBe('bad');
-    expect(overview().words[0]).toBe("g2's clock may be wrong by up to 80 ms; 50 ms are allowed");
+    expect(overview().words[0]).toBe("g2's clock may be off by up to 80 ms; the limit is 50 ms");
   });
 });

@@ -95,7 +95,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', 'wrong');
     await page.click('button[type=submit]');
-    await page.getByRole('alert').filter({ hasText: 'password is wrong' }).waitFor();
+    await page.getByRole('alert').filter({ hasText: 'Incorrect username or password' }).waitFor();
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', OPERATOR.password);
     await page.click('button[type=submit]');
@@ -138,14 +138,14 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     expect(await leader.textContent()).toContain('gateway-2');
     expect(await leader.getAttribute('aria-label')).toContain('up, leader');
     expect(await page.textContent('#agreement')).toBe(
-      'gateway-2 leads, term 7 · gateway-1 follower · gateway-2 leader · gateway-3 away',
+      'Leader gateway-2, term 7 · gateway-1 follower · gateway-2 leader · gateway-3 down',
     );
     for (const gateway of gateways) {
       const { leader: _, ...none } = common;
       gateway.agreement = { ...none, role: 'candidate' };
     }
     await eventually(async () => expect(await page.textContent('#state')).toContain('The gateways have no leader'));
-    await eventually(async () => expect(await page.textContent('#agreement')).toContain('No gateway leads'));
+    await eventually(async () => expect(await page.textContent('#agreement')).toContain('No leader'));
     expect(await leader.count()).toBe(0);
     for (const gateway of gateways) {
       gateway.agreement = { ...common, role: gateway.id === 'gateway-2' ? 'leader' : 'follower' };
@@ -172,7 +172,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     expect(await card('gateway-2').locator('.clock').getAttribute('data-master')).toBe('true');
     expect(await card('gateway-2').getAttribute('aria-label')).toContain('time master · absolute ± 420 µs');
     expect(await page.textContent('#time-hint')).toBe(
-      'gateway-2 is the master, round 1,204 · ntp, 1 of 2 servers followed · ± 8.50 ms',
+      'gateway-2 is the master, round 1,204 · ntp, 1 of 2 servers selected · ± 8.50 ms',
     );
     const rows = page.locator('#time-rows tr');
     expect(await rows.nth(0).locator('td').allTextContents()).toEqual([
@@ -194,19 +194,19 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     if (first !== undefined) first.time = unsynchronised();
     if (third !== undefined)
       third.time = clockStatus({ isAlarmed: true, uncertaintyMs: 81, refused: { staleTerm: 3 } });
-    await page.getByText("gateway-3's clock may be wrong by up to 81 ms").first().waitFor();
+    await page.getByText("gateway-3's clock may be off by up to 81 ms").first().waitFor();
     expect(await page.getAttribute('#state', 'data-tone')).toBe('bad');
-    expect(await card('gateway-1').locator('.clock').textContent()).toBe('clock not synchronised');
+    expect(await card('gateway-1').locator('.clock').textContent()).toBe('clock not synchronized');
     expect(await card('gateway-1').locator('.clock').getAttribute('data-tone')).toBe('warn');
     expect(await card('gateway-3').locator('.clock').textContent()).toBe('ALARM · absolute ± 81 ms');
     expect(await card('gateway-3').locator('.clock').getAttribute('data-tone')).toBe('bad');
     expect(await rows.nth(2).locator('td').last().textContent()).toBe('staleTerm 3');
-    expect(await page.textContent('#time-faults')).toContain("gateway-1's clock is not synchronised.");
+    expect(await page.textContent('#time-faults')).toContain("gateway-1's clock is not synchronized.");
     await page.screenshot({ path: `${ARTIFACTS}console-time-alarm.png` });
     await page.setViewportSize({ width: 390, height: 844 });
     await eventually(async () => {
       const texts = await page.locator('.node .clock:not(:empty)').allTextContents();
-      expect(texts).toEqual(['no time yet', '◆ abs ±420 µs', '! abs ±81 ms']);
+      expect(texts).toEqual(['not synced', '◆ abs ±420 µs', '! abs ±81 ms']);
     });
     expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(
       0,
@@ -307,7 +307,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const links = brokerHealth('broker-2', ['broker-1']).links.map((link) => ({ ...link, ...waiting }));
     secondBroker = { links, isDraining: true, weight: 0 };
     await eventually(async () => {
-      expect(await page.locator('.edge-label').allTextContents()).toEqual(['link <1 ms', '1,234 waiting, 42 s']);
+      expect(await page.locator('.edge-label').allTextContents()).toEqual(['link <1 ms', '1,234 queued, 42 s']);
       expect(await page.textContent('.node[aria-label^="broker-2"] .tag')).toBe('draining');
     });
     expect(await page.getAttribute('.node[aria-label^="broker-2"]', 'data-state')).toBe('up');
@@ -332,7 +332,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await eventually(async () =>
       expect(await page.getAttribute('.node[aria-label^="broker-1"]', 'data-state')).toBe('down'),
     );
-    await page.getByText('listening to broker-2').waitFor();
+    await page.getByText('connected to broker-2').waitFor();
     const value = page.locator('#rows tr').first().locator('.values');
     const before = await value.textContent();
     await eventually(async () => expect(await value.textContent()).not.toBe(before));
@@ -345,7 +345,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       expect(await page.getAttribute('.node[aria-label^="gateway-3"]', 'data-state')).toBe('down');
       expect(await page.getAttribute('.node[aria-label^="Store"]', 'data-state')).toBe('down');
     });
-    expect(await page.textContent('.verdict')).toContain('As last told by gateway-3');
+    expect(await page.textContent('.verdict')).toContain('Using the last report from gateway-3');
     await page.screenshot({ path: `${ARTIFACTS}console-trouble.png` });
   });
 

@@ -43,9 +43,11 @@ describe('the replay of a CSV file', () => {
   });
 
   it('says what does not fit, and where', async () => {
-    await expect(replay('t,co2\n1,1\n', { timeColumn: 'time' })).rejects.toThrow('no column "time"; there are t, co2');
-    await expect(replay('t,co2\n10,1\n5,2\n', { timeColumn: 't' })).rejects.toThrow('row 3: its time is before');
-    await expect(replay('t,co2\nnever,1\n', { timeColumn: 't' })).rejects.toThrow('row 2: "never" is no time');
-    await expect(replay('name\nx\n')).rejects.toThrow('no column of numbers');
+    await expect(replay('t,co2\n1,1\n', { timeColumn: 'time' })).rejects.toThrow('no column "time"; available: t, co2');
+    await expect(replay('t,co2\n10,1\n5,2\n', { timeColumn: 't' })).rejects.toThrow('row 3: the timestamp is earlier');
+    await expect(replay('t,co2\nnever,1\n', { timeColumn: 't' })).rejects.toThrow(
+      'row 2: "never" is not a valid timestamp',
+    );
+    await expect(replay('name\nx\n')).rejects.toThrow('no numeric column');
   });
 });

@@ -8,19 +8,19 @@ const devices = parseLsblk(readFileSync(new URL('lsblk.json', import.meta.url), 
 const limits = { sizeBytesMax: 256 * 1024 ** 3, allowVirtual: false };
 
 it.each([
-  ['/dev/nvme0n1', 'holds the system that runs now'],
-  ['/dev/nvme0n1p2', 'holds the system that runs now'],
-  ['/dev/mapper/luks-root', 'holds the system that runs now'],
-  ['/dev/zram0', 'is memory'],
+  ['/dev/nvme0n1', 'contains the running system'],
+  ['/dev/nvme0n1p2', 'contains the running system'],
+  ['/dev/mapper/luks-root', 'contains the running system'],
+  ['/dev/zram0', 'is a RAM disk'],
   ['/dev/sda', 'is not removable'],
   ['/dev/sdb1', 'is a partition'],
   ['/dev/sdc', 'has 3.6 TiB'],
-  ['/dev/sdd', 'is empty'],
+  ['/dev/sdd', 'has no card inserted'],
   ['/dev/sde', 'is write-protected'],
-  ['/dev/sdf', 'is in use at /media/ann/PHOTOS'],
+  ['/dev/sdf', 'is mounted at /media/ann/PHOTOS'],
   ['/dev/sdg', 'is part of md0'],
-  ['/dev/loop0', 'is virtual (loop); --allow-virtual'],
-  ['/dev/sdz', 'is not in the list'],
+  ['/dev/loop0', 'is virtual (loop); pass --allow-virtual'],
+  ['/dev/sdz', 'is not listed'],
 ])('%s %s, and those that could be are named', (path, reason) => {
   let error: unknown;
   try {
@@ -50,7 +50,7 @@ it('a chip that is soldered in is no card, though it is on the bus of cards', ()
   expect(chooseTarget(list, '/dev/mmcblk1', limits).name).toBe('mmcblk1');
   for (const name of ['mmcblk0', 'mmcblk0boot0']) {
     expect(() => chooseTarget(list, `/dev/${name}`, limits)).toThrow(
-      /is not removable\. These could be: \/dev\/mmcblk1 [^;]*$/,
+      /is not removable\. Writable cards: \/dev\/mmcblk1 [^;]*$/,
     );
   }
 });

@@ -127,7 +127,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
     );
     await expect(verifyCard(at('card-2.img'))).rejects.toMatchObject({ code: 'FLASH_DIFFERS' });
     for (const [offset, of] of [
-      [written.length - 100, 'behind its boot partition'],
+      [written.length - 100, 'beyond its boot partition'],
       [written.indexOf(KERNEL), 'kernel8.img'],
     ] as const) {
       const file = await open(card, 'r+');
@@ -161,7 +161,7 @@ exec sleep 60
     process.kill(-(child.pid as number), 'SIGKILL');
     await exited;
     const error = await verifyCard(at('cut.img')).catch((thrown: unknown) => thrown);
-    expect(String(error)).toContain('kitchen, from pi.img.xz');
+    expect(String(error)).toContain('kitchen from pi.img.xz');
     expect(exitCodeOf(error)).toBe(5);
     expect(spawnSync('sfdisk', ['--dump', at('cut.img')], { env }).status).not.toBe(0);
   });

@@ -56,8 +56,8 @@ describe('Node.js for a card', () => {
 
   it('is not taken when it is not what was signed, or is not there, and nothing of it stays', async () => {
     const bad: [Partial<RuntimeSource>, string][] = [
-      [{ sha256: '0'.repeat(64) }, 'is not what the makers of Node.js signed'],
-      [{ url: source.url.replace('node.', 'gone.') }, 'it answered 404'],
+      [{ sha256: '0'.repeat(64) }, 'does not match the Node.js release checksum'],
+      [{ url: source.url.replace('node.', 'gone.') }, 'the server returned HTTP 404'],
       [{ url: 'http://127.0.0.1:1/node.tar.gz' }, 'bad port'],
     ];
     for (const [part, message] of bad) {

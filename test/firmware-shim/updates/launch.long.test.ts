@@ -48,7 +48,10 @@ it('ends a release on trial that hangs and says nothing, and returns', async () 
   expect(await launch()).toMatchObject({ code: 0, stdout: 'one\n' });
   const state = await folder.load();
   expect(runningVersion(state)).toBe(1);
-  expect(state.failed).toMatchObject({ version: 2, reason: 'It neither became well nor gave up in time.' });
+  expect(state.failed).toMatchObject({
+    version: 2,
+    reason: 'The release neither became healthy nor exited before the timeout.',
+  });
 });
 
 it('goes on with the release before when the program is gone', async () => {
@@ -69,7 +72,10 @@ it('goes on with the release before when the card has lost bytes of the program'
   }
   await writeFile(join(directory, 'b', 'program.mjs'), 'console.log(2); process.exit(0)\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
-  expect((await folder.load()).failed).toMatchObject({ version: 2, reason: 'It is not whole on the disk any more.' });
+  expect((await folder.load()).failed).toMatchObject({
+    version: 2,
+    reason: 'The release is incomplete or corrupt on disk.',
+  });
   // Nothing is known of the bytes where what they are known by is lost; they run.
   await writeFile(join(directory, 'a', 'chunks.json'), '\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
@@ -96,7 +102,7 @@ it('updates a real shim to a release of itself, and returns from one that ends a
   const own = new ReleaseFolder({ directory: join(directory, 'shim/releases'), onDamaged: () => {} });
   const halted = await site.ended((await site.begin({ version: 2, devices })).id);
   expect(halted).toMatchObject({ phase: 'halted' });
-  expect(halted.reason).toContain('It was started 3 times and never was well.');
+  expect(halted.reason).toContain('The release was started 3 times and never became healthy.');
   expect(runningVersion(await own.load())).toBe(1);
   // It is the same process, which the release has taken over.
   expect(shim.exitCode).toBeNull();

@@ -101,7 +101,7 @@ export function decodeAnswerPacket(bytes: Buffer, device: string, key: KeyObject
 }
 
 function drafted(type: number, device: string, { id, t1Ms }: TimeQuestion): Buffer {
-  if (!QUESTION_ID.test(id)) throw new RangeError(`"${id}" is no id of a question.`);
+  if (!QUESTION_ID.test(id)) throw new RangeError(`"${id}" is not a valid request id.`);
   const bytes = Buffer.alloc(TIME_PACKET_BYTES);
   MAGIC.copy(bytes);
   bytes[AT.version] = VERSION;
@@ -139,7 +139,7 @@ function readId(bytes: Buffer): string {
 
 /** Mesh names are ASCII. */
 function writeName(bytes: Buffer, at: number, name: string): void {
-  if (!isMeshName(name)) throw new RangeError(`"${name}" is no mesh name.`);
+  if (!isMeshName(name)) throw new RangeError(`"${name}" is not a valid mesh name.`);
   bytes[at] = name.length;
   bytes.write(name, at + 1, NAME_BYTES_MAX, 'latin1');
 }

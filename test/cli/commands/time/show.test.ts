@@ -66,11 +66,11 @@ describe('lattice time', () => {
   });
 
   it.each<[string, () => ClockStatus, RegExp]>([
-    ['is not synchronised', () => unsynchronised(), /gateway-1's clock is not synchronised\./],
+    ['is not synchronised', () => unsynchronised(), /gateway-1's clock is not synchronized\./],
     [
       'is alarmed',
       () => now({ isAlarmed: true, uncertaintyMs: 80 }),
-      /^gateway-1 .* 80 ms ALARM .*by up to 80 ms; 50 ms are allowed\./ms,
+      /^gateway-1 .* 80 ms ALARM .*by up to 80 ms; the limit is 50 ms\./ms,
     ],
     [
       'contradicts the others',
@@ -149,8 +149,8 @@ describe('the time in lattice status and lattice doctor', () => {
     mesh.times.set('gateway-1', () => unsynchronised());
     mesh.times.set('gateway-3', () => now({ isAlarmed: true, uncertaintyMs: 80 }));
     expect(await check()).toBe(1);
-    expect(text()).toContain("gateway-1's clock is not synchronised; see `lattice time`.");
-    expect(text()).toMatch(/gateway-3's clock may be wrong by up to 80 ms; .*; see `lattice time`\./);
+    expect(text()).toContain("gateway-1's clock is not synchronized; see `lattice time`.");
+    expect(text()).toMatch(/gateway-3's clock may be off by up to 80 ms; .*; see `lattice time`\./);
     for (const id of mesh.times.keys()) mesh.times.set(id, () => undefined);
     expect(await check()).toBe(0);
   });

@@ -77,7 +77,11 @@ describe('the desk of a device', () => {
     await ask({ id: '4', method: 'gpio', params: { output: 'fan', value: 1, pulseMs: 500 } });
     await ask({ id: '5', method: 'identify' });
     expect(replies).toEqual([
-      { id: '1', code: 'DEVICE_METHOD_UNKNOWN', reason: '"toString" is none of ping, identify, read, gpio.' },
+      {
+        id: '1',
+        code: 'DEVICE_METHOD_UNKNOWN',
+        reason: 'Unknown method "toString"; available: ping, identify, read, gpio.',
+      },
       { id: '2', code: 'DEVICE_ARGUMENTS_INVALID', reason: expect.stringMatching(/^value: /) },
       { id: '3', code: 'DEVICE_CALL_FAILED', reason: 'the bus is wedged' },
       { id: '4', result: { output: 'fan', value: false } },

@@ -117,7 +117,7 @@ it('returns to the release before when the new one is not well, and says why', a
   await eventually(() => expect(one.reported()['update']).toMatchObject({ version: 1, state: 'done' }));
   isWell = false;
   one.desire(2, from.url);
-  const reason = 'No reading of it was acknowledged within 0 s.';
+  const reason = 'No reading was acknowledged within 0 s.';
   await eventually(() =>
     expect(one.reported()['update']).toMatchObject({ version: 2, state: 'returned', code: 'UPDATE_UNHEALTHY', reason }),
   );

@@ -26,5 +26,5 @@ it('brings a release to 200 devices in waves, although the leader is lost, and h
   expect(phase).toBe('halted');
   expect(waves[1]).toMatchObject({ devices: 198, updated: 0, failed: 0 });
   expect(reason).toContain('devices failed');
-  expect(failures[0]?.reason).toContain('UPDATE_UNHEALTHY It was started 3 times and never was well.');
+  expect(failures[0]?.reason).toContain('UPDATE_UNHEALTHY The release was started 3 times and never became healthy.');
 }, 300_000);
