@@ -1,11 +1,21 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { lockOut } from '../../../cli/commands/device/lock-out.ts';
 import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
@@ -260,20 +270,41 @@ exec sleep 60
     await expect(openImage(at('cut.xz'))).rejects.toMatchObject({ code: 'IMAGE_UNUSABLE' });
   });
 
-  const lsblk = spawnSync('lsblk', ['--json', '--output', 'PATH,MOUNTPOINT'], { encoding: 'utf8' }).stdout ?? '';
-  const { blockdevices = [] } = JSON.parse(lsblk || '{}') as { blockdevices?: { path: string; mountpoint: string }[] };
-  const own = blockdevices.filter(({ path, mountpoint }) => mountpoint === '/' || path.startsWith('/dev/zram'));
-  it.skipIf(own.length === 0)(
-    "is never this machine's own disk or memory (skipped where lsblk shows none)",
-    async () => {
-      for (const { path } of own) {
-        const flashed = flash(image, path, options({ yes: true, allowVirtual: true }), answering(path));
-        const error = await flashed.catch((thrown: unknown) => thrown);
-        expect(exitCodeOf(error)).toBe(4);
-        expect(String(error)).toContain(path);
-      }
-    },
-  );
+  it.each([
+    ['the root disk', { name: 'sda', mountpoint: '/' }, /system/],
+    ['a RAM disk', { name: 'zram0' }, /memory/],
+  ])('is never %s, even with every confirmation', async (_what, device, reason) => {
+    // The target is a plain file that stat and lsblk report as a removable disk.
+    const bin = realpathSync(mkdtempSync(at('lsblk-')));
+    const path = join(bin, 'disk');
+    writeFileSync(path, 'untouched');
+    const { ino } = statSync(path);
+    const { isFile } = Stats.prototype;
+    vi.spyOn(Stats.prototype, 'isFile').mockImplementation(function (this: Stats) {
+      return this.ino !== ino && isFile.call(this);
+    });
+    vi.spyOn(Stats.prototype, 'isBlockDevice').mockImplementation(function (this: Stats) {
+      return this.ino === ino;
+    });
+    const disk = { path, size: 2 ** 30, type: 'disk', rm: true, ro: false, hotplug: true, ...device };
+    writeFileSync(join(bin, 'lsblk'), `#!/bin/sh\necho '${JSON.stringify({ blockdevices: [disk] })}'\n`, {
+      mode: 0o755,
+    });
+    vi.stubEnv('PATH', `${bin}${delimiter}${PEER_PATH}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+
+    const flashed = flash(
+      image,
+      path,
+      options({ yes: true, allowVirtual: true }),
+      answering(`${disk.name} ${disk.size}`),
+    );
+    const error = await flashed.catch((thrown: unknown) => thrown);
+    expect(exitCodeOf(error)).toBe(4);
+    expect(String(error)).toContain(path);
+    expect(String(error)).toMatch(reason);
+    expect(readFileSync(path, 'utf8')).toBe('untouched');
+  });
 
   const loop = spawnSync('losetup', ['--find'], { env, encoding: 'utf8' }).stdout?.trim() ?? '';
   const hasLoop = process.getuid?.() === 0 && loop !== '' && statSync(loop, { throwIfNoEntry: false }) !== undefined;

@@ -1,9 +1,7 @@
-import { createSocket } from 'node:dgram';
-import { networkInterfaces } from 'node:os';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { FoundGateways } from '../../../../gateway/cluster/membership/discovery/found.ts';
-import { MdnsDiscovery } from '../../../../gateway/cluster/membership/discovery/mdns.ts';
+import { canCreateNamespaces, Namespace } from '../../../support/namespaces.ts';
 import { MembershipSite } from './site.ts';
 
 describe('FoundGateways', () => {
@@ -59,68 +57,17 @@ describe('seeds', () => {
   });
 });
 
-/** Whether datagrams to a multicast group come back to this machine. */
-async function hasMulticast(): Promise<boolean> {
-  const socket = createSocket({ type: 'udp4', reuseAddr: true });
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const timer = systemClock.setTimer(500, () => resolve(false));
-  socket.on('message', () => resolve(true));
-  socket.on('error', () => resolve(false));
-  socket.bind(0, () => {
-    try {
-      socket.addMembership('224.0.0.251');
-      socket.send('?', socket.address().port, '224.0.0.251', (error) => error && resolve(false));
-    } catch {
-      resolve(false);
-    }
-  });
-  const has = await promise;
-  timer.cancel();
-  socket.close();
-  return has;
-}
-
 describe('multicast DNS', () => {
-  let isPossible = false;
-  const open: MdnsDiscovery[] = [];
-  beforeAll(async () => {
-    isPossible = await hasMulticast();
-    if (!isPossible) {
-      const names = Object.keys(networkInterfaces()).join(', ');
-      process.stderr.write(`SKIPPED: no multicast comes back on this machine (${names}), so mDNS is not tested.\n`);
-    }
-  });
-  afterEach(() => Promise.all(open.splice(0).map((discovery) => discovery.stop())));
-
-  function discovery(name: string, onFound: (found: { name: string; address: string }) => void, site = 'home') {
-    const address = `127.0.0.1:${7_000 + name.length}`;
-    const made = new MdnsDiscovery({
-      own: { site, name },
-      address,
-      clock: new VirtualClock(),
-      onFound,
-      onError: () => {},
-    });
-    open.push(made);
-    made.start();
-    return made;
-  }
-
-  it('lets gateways of a site find each other, whatever the length of their names', async ({ skip }) => {
-    if (!isPossible) skip('needs a network interface with multicast');
+  it('finds the gateways of its own site, whatever the length of their names, and stops safely twice', async ({
+    skip,
+  }) => {
+    if (!canCreateNamespaces()) skip('needs root and ip netns');
+    const namespace = new Namespace();
+    onTestFinished(() => namespace.destroy());
     const long = 'gateway.of.a.name.that.is.longer.than.a.label.of.dns.may.be.1234';
-    const seen = Promise.withResolvers<{ name: string; address: string }>();
-    const others: string[] = [];
-    discovery('a', (found) => (found.name === long ? seen.resolve(found) : others.push(found.name)));
-    discovery('elsewhere', () => {}, 'other');
-    discovery(long, () => {});
-    expect(await seen.promise).toEqual({ name: long, address: '127.0.0.1:7064' });
-    expect(others).toEqual([]);
-  });
-
-  it('stops safely twice', async ({ skip }) => {
-    if (!isPossible) skip('needs a network interface with multicast');
-    const it = discovery('a', () => {});
-    await Promise.all([it.stop(), it.stop()]);
+    const program = join(import.meta.dirname, 'mdns-gateway.ts');
+    const gateways = namespace.start(process.execPath, program, 'home/a', 'other/elsewhere', `home/${long}`);
+    await gateways.printed(long);
+    expect(await gateways.stop()).toMatchObject({ code: 0, stdout: `${long} 127.0.0.1:7064\n` });
   });
 });
