@@ -44,7 +44,7 @@ function missing(payloads: readonly string[]): string[] {
   return NUMBERS.filter((number) => !seen.has(number));
 }
 
-describeWithPeers('a bridge to Mosquitto', ['mosquitto'], () => {
+describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
   it.each(DIALECTS)('carries messages both ways, once each, with their QoS: $name', async ({ options }) => {
     const mosquitto = await Mosquitto.start();
     const ours = await startBroker(bridgeTo(mosquitto, options));

@@ -18,6 +18,7 @@ import {
 import { encodeFrame, type Frame } from '../../../../broker/federation/wire/index.ts';
 import type { LatticeError } from '../../../../core/errors/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
+import { describeWithPeers, isInstalled } from '../../../support/peers.ts';
 
 let folder = '';
 /** Signed by the same authority; `other` by another one. */
@@ -29,6 +30,7 @@ function openssl(...words: string[]): void {
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'lattice-tls-'));
+  if (!isInstalled('openssl')) return;
   const ec = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
   for (const ca of ['ca', 'other-ca']) {
     openssl('req', '-x509', ...ec, '-keyout', `${ca}.key`, '-out', `${ca}.pem`, '-days', '2', '-subj', `/CN=${ca}`);
@@ -94,7 +96,13 @@ const ended = (connection: Connection): Promise<LatticeError> =>
     connection.onClose = resolve;
   });
 
-describe.each(['lattice', 'lattices', 'ws', 'wss'])('a link over %s', (scheme) => {
+describe.each(['lattice', 'ws'])('a link over %s', linkTests);
+describeWithPeers('with TLS', ['openssl'], () => {
+  describe.each(['lattices', 'wss'])('a link over %s', linkTests);
+  describe.each(['lattices', 'wss'])('certificates over %s', certificateTests);
+});
+
+function linkTests(scheme: string): void {
   const secure = scheme === 'lattices' || scheme === 'wss';
   const ends = async () => {
     const { listener, taken } = await taker(scheme, secure ? { tls: tlsOf.a } : {});
@@ -161,9 +169,9 @@ describe.each(['lattice', 'lattices', 'ws', 'wss'])('a link over %s', (scheme) =
     expect(await ended(await taken)).toMatchObject({ code: 'LINK_PROTOCOL' });
     expect(await ended(dialed)).toMatchObject({ code: 'LINK_DOWN' });
   });
-});
+}
 
-describe.each(['lattices', 'wss'])('certificates over %s', (scheme) => {
+function certificateTests(scheme: string): void {
   it('of another authority are not accepted by the dialer', async () => {
     const { listener, refused } = await taker(scheme, { tls: { ...tlsOf.other, caFile: undefined } });
     expect(await ended(dialTo(scheme, listener, tlsOf.b))).toMatchObject({ code: 'LINK_CERTIFICATE' });
@@ -199,9 +207,9 @@ describe.each(['lattices', 'wss'])('certificates over %s', (scheme) => {
       expect(() => dial(address, { clock, tls })).toThrow(coded);
     }
   });
-});
+}
 
-describe('a listener', () => {
+describeWithPeers('a TLS listener', ['openssl'], () => {
   it('closes a stranger that does not come to the point, and the oldest at once when there is one too many', async () => {
     const { listener, refused } = await taker('lattices', { tls: tlsOf.a, strangersMax: 1, handshakeMsMax: 300 });
     const first = connect(listener.port, '127.0.0.1').resume();
@@ -211,7 +219,9 @@ describe('a listener', () => {
     expect(refused[0]).toMatchObject({ code: 'LINK_REFUSED' });
     await once(second, 'close');
   });
+});
 
+describe('a listener', () => {
   it('takes no WebSocket of another subprotocol', async () => {
     const { listener } = await taker('ws');
     const socket = new WebSocket(`ws://127.0.0.1:${listener.port}`, 'mqtt');
