@@ -6,8 +6,10 @@ import { measureBesideChrony, type PeerResult } from './clock/beside-chrony.ts';
 import { PATH_CASES, type PathCase, PEER_CASES, type PeerCase } from './clock/cases.ts';
 import { type Extent, measurePath, type PathResult } from './clock/measure.ts';
 import { pathFigures, pathHead, pathLine, peerFigures, peerText } from './clock/report.ts';
+import { simulatorFigure } from './clock/simulator.ts';
 import { lineCharts, type Panel } from './clock/svg.ts';
 import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
+import { tellFigures } from './tell.ts';
 
 /*
  * How far the clocks of gateways are apart, on real processes whose true offset is known, and beside Debian's chrony. See --help.
@@ -18,6 +20,7 @@ const QUICK: Extent = { settleMs: 4_000, measureMs: 4_000 };
 /** Since the start of this process. A case that would most likely end later is left out, as on a machine that is busy otherwise. */
 const QUICK_MS_MAX = 44_000;
 const MS_PER_S = 1_000;
+const SIMULATOR = { name: 'simulator' };
 
 const HELP = `npm run bench:clock [-- OPTIONS]
 
@@ -39,6 +42,7 @@ figures mean anything: the load is printed.
 Cases (* with --quick):
 ${PATH_CASES.map(({ name, title, isQuick }) => `  ${isQuick ? '*' : ' '} ${name.padEnd(14)} ${title}`).join('\n')}
 ${PEER_CASES.map(({ name, title }) => `  * ${name.padEnd(14)} beside chrony, ${title}`).join('\n')}
+  * simulator      events per CPU second of the virtual-time simulator
 
 Examples:
   $ npm run bench:clock -- --quick
@@ -55,7 +59,7 @@ const usual = options.quick ? QUICK : WHOLE;
 const measureMs = wholeNumber('seconds', options.seconds, usual.measureMs / MS_PER_S) * MS_PER_S;
 checkCases(
   options.case,
-  [...PATH_CASES, ...PEER_CASES].map(({ name }) => name),
+  [...PATH_CASES, ...PEER_CASES, SIMULATOR].map(({ name }) => name),
 );
 if (!isInstalled('chronyd')) refuse('chrony is missing: apt-get install chrony');
 // Each process that is started is ended with this one.
@@ -67,12 +71,14 @@ async function measureAll(extent: Extent, folder: string): Promise<void> {
   const paths = PATH_CASES.filter((the) => isChosen(the) && (!options.quick || the.isQuick));
   const peers = PEER_CASES.filter(isChosen);
   process.stdout.write(`${loadText()}\n`);
+  const simulated = isChosen(SIMULATOR) ? [{ ...simulatorFigure(), ratio: null }] : [];
+  tellFigures('clock', simulated, false);
   const { pathResults, peerResults } = options.quick
     ? await measureAtOnce(paths, peers, extent, folder)
     : await measureInTurn(paths, peers, { extent, folder });
   if (pathResults.length > 0) process.stdout.write(pathHead() + pathResults.map(pathLine).join(''));
   if (peerResults.length > 0) process.stdout.write(`\n  Beside chrony, µs\n${peerResults.map(peerText).join('')}`);
-  const figures = [...pathResults.flatMap(pathFigures), ...peerResults.flatMap(peerFigures)];
+  const figures = [...pathResults.flatMap(pathFigures), ...peerResults.flatMap(peerFigures), ...simulated];
   const missed = figures.filter(({ ok }) => !ok);
   const goals = figures.filter(({ goal }) => goal !== '').length;
   process.stdout.write(`\n${missed.map(({ name, value, goal }) => `✗ ${name}: ${value}, goal ${goal}\n`).join('')}`);

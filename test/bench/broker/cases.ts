@@ -53,6 +53,9 @@ const atMost = (metric: MetricKey, of: Goal['of'], bound: number): Goal => ({ me
 /** What FlashMQ 1.26 delivers of 64 B at QoS 0, pipelined, on a machine of this kind. */
 const FLASHMQ_PER_SECOND = 486_000;
 
+/** A lower rate means that the load generator or the broker stalls. */
+const KEEPS_FLOWING = atLeastPerSecond(334);
+
 function single(
   shape: { name: string; title: string; load: typeof PIPELINED },
   qos: 0 | 1,
@@ -83,10 +86,10 @@ export const CASES: readonly Case[] = [
   single(pipelined, 1, 1024, [fasterBy(1.5)]),
   single(devices, 1, 64, [fasterBy(1.5)], true),
   single(devices, 1, 1024, [fasterBy(1.5)]),
-  single(fanOut, 0, 64, []),
-  single(fanOut, 0, 1024, []),
-  single(fanOut, 1, 64, []),
-  single(fanOut, 1, 1024, []),
+  single(fanOut, 0, 64, [KEEPS_FLOWING]),
+  single(fanOut, 0, 1024, [KEEPS_FLOWING]),
+  single(fanOut, 1, 64, [KEEPS_FLOWING]),
+  single(fanOut, 1, 1024, [KEEPS_FLOWING]),
   {
     name: 'link',
     title: 'over a link, 1,000 topics, QoS 1, 64 B',

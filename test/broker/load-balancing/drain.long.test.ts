@@ -89,7 +89,7 @@ describe('three brokers and thirty devices that stream', () => {
     await connect(b1.port, credentials('device', 'late'));
   });
 
-  it('one is killed: its devices fail over, and what it acknowledged comes when it is back', async () => {
+  it('one is killed: its devices fail over within 5 s, and what it acknowledged comes when it is back', async () => {
     const parts = (await meshParts(IDS)) as [object, object, object];
     const folder = await newFolder();
     const killed = await startProcess(folder, { ...parts[0] });
@@ -98,14 +98,17 @@ describe('three brokers and thirty devices that stream', () => {
     const ports = [killed.port, b2.port, b3.port];
     await listOfAll(b2.port, 3);
     const tally = await tallyAt(b3.port);
+    const clock = new SteppedClock();
     // Only the one that will die is configured; they know the others from it.
-    const devices = startFleet(SEED, DEVICES, [urlOf(killed.port)]);
+    const devices = startFleet(SEED, DEVICES, [urlOf(killed.port)], clock);
     await eventually(() => expect(countAt(devices, urlOf(killed.port))).toBe(DEVICES));
     const stop = produceReadings(devices, 50);
     await eventually(() => expect(tally().seqs.size).toBe(DEVICES));
 
-    await killed.end('SIGKILL');
-    await eventually(() => expect(countAt(devices, urlOf(b2.port)) + countAt(devices, urlOf(b3.port))).toBe(DEVICES));
+    await clock.within(5_000, async () => {
+      await killed.end('SIGKILL');
+      await eventually(() => expect(countAt(devices, urlOf(b2.port)) + countAt(devices, urlOf(b3.port))).toBe(DEVICES));
+    });
     for (const { port } of [b2, b3]) expect(countAt(devices, urlOf(port)), `seed ${SEED}`).toBeGreaterThanOrEqual(6);
 
     stop();

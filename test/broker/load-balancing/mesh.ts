@@ -1,6 +1,6 @@
 import { ConnectGate, DeviceLink } from '../../../core/device/link/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { cleanup, connect, credentials, SITE, type TestClient } from '../support/harness.ts';
 
@@ -28,7 +28,10 @@ export class Device {
   readonly brokers: string[] = [];
   acknowledged = 0;
 
-  constructor(id: string, options: { brokers: string[]; random: Random; gate: ConnectGate; ownBroker?: number }) {
+  constructor(
+    id: string,
+    options: { brokers: string[]; random: Random; gate: ConnectGate; clock: Clock; ownBroker?: number },
+  ) {
     this.id = id;
     const { username, password } = credentials('device', id);
     this.#link = new DeviceLink({
@@ -38,7 +41,6 @@ export class Device {
       ...options,
       username,
       password,
-      clock: systemClock,
       events: {
         up: (broker) => {
           this.#broker = broker;
@@ -78,11 +80,11 @@ export class Device {
   }
 }
 
-export function startFleet(seed: number, count: number, brokers: string[]): Device[] {
+export function startFleet(seed: number, count: number, brokers: string[], clock: Clock = systemClock): Device[] {
   const random = seededRandom(seed);
   const gate = new ConnectGate(10);
   const ids = Array.from({ length: count }, (_, index) => `d${index}`);
-  return ids.map((id) => new Device(id, { brokers, random: random.fork(id), gate }));
+  return ids.map((id) => new Device(id, { brokers, random: random.fork(id), gate, clock }));
 }
 
 /** Every device produces a reading each interval, until the function that is returned is called. */

@@ -1,5 +1,5 @@
 import { request as httpRequest } from 'node:http';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
@@ -156,15 +156,24 @@ describe('the console over HTTP', () => {
   });
 
   it('slows down guessing, but not for those who are in already', async () => {
+    const clock = new VirtualClock();
+    const shared = mesh;
+    mesh = await startTestConsole({ brokers: [broker], storeUrl: NOWHERE, clock });
+    onTestFinished(async () => {
+      await mesh.stop();
+      mesh = shared;
+    });
     const cookie = (await get(`/?token=${ACCESS_TOKEN}`)).headers.get('set-cookie')?.split(';')[0] as string;
     for (let guess = 0; guess < 10; guess++) {
       expect((await post('/login', { username: OPERATOR.username, password: `guess-${guess}` })).status).toBe(401);
     }
     const refused = await post('/login', OPERATOR);
     expect([refused.status, (await refused.json()).code]).toEqual([429, 'AUTH_THROTTLED']);
-    expect(Number(refused.headers.get('retry-after'))).toBeGreaterThan(20);
+    expect(Number(refused.headers.get('retry-after'))).toBe(30);
     expect((await get('/api/mesh', { authorization })).status).toBe(429);
     expect((await get('/api/mesh', { cookie })).status).toBe(200);
+    clock.advance(30_000);
+    expect((await get('/api/mesh', { authorization })).status).toBe(200);
   });
 });
 

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { hashPassword } from '../../../core/auth/index.ts';
 import { encodeReading, meshTopic, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { type ConsoleConfig, consoleConfigSchema, startConsole } from '../../../dashboards/console/index.ts';
 import { SITE, SITE_KEY, type TestBroker, type TestGateway } from './mesh.ts';
 
@@ -15,7 +15,7 @@ export interface TestConsole {
 
 /** A console on a port of its own, over whatever brokers, gateways and store there are. */
 export async function startTestConsole(
-  parts: { brokers: readonly TestBroker[]; gateways?: readonly TestGateway[]; storeUrl: string },
+  parts: { brokers: readonly TestBroker[]; gateways?: readonly TestGateway[]; storeUrl: string; clock?: Clock },
   more: Partial<ConsoleConfig> = {},
 ): Promise<TestConsole> {
   const config = consoleConfigSchema.parse({
@@ -29,7 +29,7 @@ export async function startTestConsole(
     store: { url: parts.storeUrl, database: 'lattice' },
     ...more,
   });
-  const service = await startConsole(config, { clock: systemClock, log: pino({ level: 'silent' }) });
+  const service = await startConsole(config, { clock: parts.clock ?? systemClock, log: pino({ level: 'silent' }) });
   return { url: String(service.detail['url']), stop: () => service.stop() };
 }
 

@@ -23,6 +23,13 @@ describe.each(SCENARIOS)('gateways that agree on time: %s', (scenario) => {
   });
 });
 
+it.each([1, 2, 3, 4])('keeps all clocks within 1 ms of each other during master failovers (seed %i)', (seed) => {
+  const { counts } = simulateClock({ seed, scenario: 'masterKilled' });
+  expect(counts['masters']).toBeGreaterThan(20);
+  expect(counts['looks']).toBeGreaterThan(50);
+  expect(counts['spreadMaxUs']).toBeLessThan(1_000);
+});
+
 it('goes the same way twice from the same seed', () => {
   const lines: string[] = [];
   const first = simulateClock({ seed: 7, scenario: 'masterKilled', onLine: (line) => lines.push(line) });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { busyWorld } from './busy-world.ts';
 import { FAULT_PROFILES, type FaultProfile, faultSchedule, scheduleFaults } from './faults/index.ts';
 import { type Boot, type Machine, type ProcessEvent, World } from './index.ts';
 
@@ -106,19 +107,7 @@ describe('a world', () => {
   });
 
   it('runs the timers and messages of five busy machines for 10 s of virtual time', () => {
-    const world = new World<string, string>({ seed: 'speed' });
-    for (let each = 0; each < 5; each++) {
-      world.add((machine) => {
-        machine.setTimer(1, 0);
-        return {
-          onEvent(event) {
-            if (event.type !== 'timer') return;
-            machine.setTimer(1, 0);
-            for (let to = 1; to <= 5; to++) machine.send(to, 'tick');
-          },
-        };
-      });
-    }
+    const world = busyWorld();
     world.runUntil(10_000);
     // Each machine has one timer and five messages per ms; the last messages are still in flight.
     expect(world.events).toBeCloseTo(5 * 6 * 10_000, -4);
