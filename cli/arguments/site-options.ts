@@ -6,7 +6,7 @@ export function siteOptions(command: Command): Command {
     .addOption(dataOption())
     .option(
       '--gateway <url...>',
-      'HTTP addresses of gateways (default: those of the data folder); the account may stand in LATTICE_USERNAME and LATTICE_PASSWORD',
+      'gateway URLs (default: from the data folder); logs in with LATTICE_USERNAME and LATTICE_PASSWORD if set',
     )
     .addOption(jsonOption());
 }

@@ -31,5 +31,5 @@ export async function askGateways(endpoints: Endpoints, path: string, body?: obj
     }
   }
   if (fault instanceof LatticeError) throw fault;
-  throw new LatticeError('UNREACHABLE', 'No gateway of the mesh answers.', { cause: fault });
+  throw new LatticeError('UNREACHABLE', 'No gateway responded.', { cause: fault });
 }

@@ -26,7 +26,7 @@ const PENDING_DIRECTORY = 'audit-pending';
 export function siteKeyOf(dataDir: string): string {
   const siteKey = readSecrets(dataDir)?.siteKey;
   if (siteKey !== undefined) return siteKey;
-  throw new LatticeError('USAGE', `${dataDir} has no key of a site: name the data folder of the mesh by --data.`);
+  throw new LatticeError('USAGE', `${dataDir} has no site key; pass the mesh's data folder with --data.`);
 }
 
 /**
@@ -113,7 +113,7 @@ export async function revokeAuthor(site: Site, name: string): Promise<number> {
   await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
   const revoked = await revokeAuditAuthor(options, name);
   if (revoked.succeeded) return revoked.entry.sequence;
-  throw new LatticeError('COORDINATION_REJECTED', `${name} is no author of this ledger.`);
+  throw new LatticeError('COORDINATION_REJECTED', `${name} is not an audit log author.`);
 }
 
 async function auditLogOf({ caller, coordinator, operator, dataDir }: Site): Promise<AuditLogOptions> {

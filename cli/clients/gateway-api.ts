@@ -62,7 +62,7 @@ export async function gatewayDevices(endpoints: Endpoints, gateway: GatewayEndpo
 
 function known<T>({ id }: GatewayEndpoint, schema: z.ZodType<T>, body: unknown): T {
   const { data } = schema.safeParse(body);
-  if (data === undefined) throw new LatticeError('UNREACHABLE', `${id} answers in a form that is not known here.`);
+  if (data === undefined) throw new LatticeError('UNREACHABLE', `${id} sent an invalid response.`);
   return data;
 }
 
@@ -82,15 +82,15 @@ async function getJson(
     throw new LatticeError('UNREACHABLE', `${new URL(url).origin}: ${reasonOf(cause, status, timeoutMs)}.`, { cause });
   }
   if (status === noneCode) return undefined;
-  if (status === 401) throw new LatticeError('AUTH_FAILED', `${url} refused the operator's account.`);
+  if (status === 401) throw new LatticeError('AUTH_FAILED', `${url} rejected the operator's credentials.`);
   if (status === 429)
     throw new LatticeError('AUTH_THROTTLED', `${url} is throttling logins.`, { exitCode: EXIT.unreachable });
-  if (status !== 200) throw new LatticeError('UNREACHABLE', `${url} answered ${status}.`);
+  if (status !== 200) throw new LatticeError('UNREACHABLE', `${url} returned HTTP ${status}.`);
   return body;
 }
 
 function reasonOf(error: unknown, status: number | undefined, timeoutMs: number): string {
-  if (error instanceof SyntaxError) return `it answered ${status} without JSON`;
-  if (error instanceof Error && error.name === 'TimeoutError') return `no answer within ${duration(timeoutMs)}`;
+  if (error instanceof SyntaxError) return `HTTP ${status} response is not JSON`;
+  if (error instanceof Error && error.name === 'TimeoutError') return `no response within ${duration(timeoutMs)}`;
   return fetchFaultOf(error);
 }

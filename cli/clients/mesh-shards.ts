@@ -19,7 +19,7 @@ export async function meshShards(endpoints: Endpoints): Promise<MeshShards> {
   const map = maps.toSorted((a, b) => b.epoch - a.epoch)[0];
   if (map === undefined) {
     const reasons = views.flatMap((view) => (view.status === 'rejected' ? [messageOf(view.reason)] : []));
-    throw new LatticeError('UNREACHABLE', reasons.join(' ') || 'The shards of this mesh never move.');
+    throw new LatticeError('UNREACHABLE', reasons.join(' ') || 'This mesh uses static sharding.');
   }
   return { map, gateways: statuses.flatMap((status) => (status.status === 'fulfilled' ? [status.value] : [])) };
 }

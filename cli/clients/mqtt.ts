@@ -86,14 +86,14 @@ export async function subscribe(client: MqttClient, filters: readonly string[], 
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     if (messageOf(cause).startsWith('Invalid topic')) {
-      throw new LatticeError('USAGE', `${filters.join(', ')}: no filter of MQTT.`, { cause });
+      throw new LatticeError('USAGE', `Invalid MQTT topic filter: ${filters.join(', ')}.`, { cause });
     }
     if (!(cause instanceof ErrorWithSubackPacket)) {
       throw new LatticeError('UNREACHABLE', `${messageOf(cause)}.`, { cause });
     }
     // MQTT 3.1.1, 3.9.3: 0x80 is a failure.
     const refused = filters.filter((_, index) => cause.packet.granted[index] === 0x80);
-    throw new LatticeError('TOPIC_FORBIDDEN', `No right to subscribe to ${refused.join(', ')}.`, { cause });
+    throw new LatticeError('TOPIC_FORBIDDEN', `Not authorized to subscribe to ${refused.join(', ')}.`, { cause });
   }
 }
 

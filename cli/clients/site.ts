@@ -33,7 +33,7 @@ export function openSite({ data, gateway }: SiteOptions): Site {
   const dataDir = resolve(data);
   const wrong = gateway?.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
   if (wrong !== undefined)
-    throw new LatticeError('USAGE', `${wrong} is no address of a gateway, such as http://127.0.0.1:8085.`);
+    throw new LatticeError('USAGE', `${wrong} is not a gateway URL such as http://127.0.0.1:8085.`);
   const { LATTICE_USERNAME: username, LATTICE_PASSWORD: password } = process.env;
   const target =
     gateway !== undefined && username !== undefined && password !== undefined

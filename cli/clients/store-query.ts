@@ -17,14 +17,15 @@ export async function queryStore(
   const options = { username, password, timeoutMs: Math.ceil(Math.min(timeoutMs, REQUEST_TIMEOUT_MS)) };
   const ask = async (url: string) => {
     const { status, result } = await queryOnce({ url, ...options }, store.db, statement);
-    if (result === undefined) throw new LatticeError('STORE_UNREACHABLE', `${url} answered ${status} in another form.`);
+    if (result === undefined)
+      throw new LatticeError('STORE_UNREACHABLE', `${url} sent an invalid response (HTTP ${status}).`);
     return { status, ...result };
   };
   let answer = ask(store.url);
   // Each of them answers for all.
   for (const { url } of stores) if (url !== store.url) answer = answer.catch(() => ask(url));
   const { status, error, series } = await answer;
-  if (status === 401) throw new LatticeError('STORE_AUTH', `${store.url} refused the operator's account.`);
+  if (status === 401) throw new LatticeError('STORE_AUTH', `${store.url} rejected the operator's credentials.`);
   if (status === 429) throw new LatticeError('AUTH_THROTTLED', `${store.url} is throttling logins.`);
   if (error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${statement}: ${error}.`);
   return series;

@@ -7,7 +7,7 @@ import type { Entered } from './device/lock-out.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
 const hexDigest = (text: string): string => {
-  if (!/^[0-9a-f]{64}$/i.test(text)) throw new InvalidArgumentError('It has 64 hexadecimal digits.');
+  if (!/^[0-9a-f]{64}$/i.test(text)) throw new InvalidArgumentError('Expected 64 hexadecimal digits.');
   return text;
 };
 
@@ -15,48 +15,48 @@ const hexDigest = (text: string): string => {
 export function addFlashCommand(program: Command, entered: Entered): void {
   program
     .command('flash')
-    .description('write a card for a Raspberry Pi that publishes its sensors from the first boot on')
-    .argument('[image]', 'image of Raspberry Pi OS, 64 bit: .img, .img.xz or .zip')
+    .description('write an SD card for a Raspberry Pi sensor node')
+    .argument('[image]', '64-bit Raspberry Pi OS image: .img, .img.xz or .zip')
     .argument('[target]', 'the card (/dev/sdX, /dev/mmcblkN), or a file')
-    .option('--name <node>', 'name of the device, and its host name')
-    .option('--count <n>', 'so many cards, called NAME-1, NAME-2 …', whole(1, 1_000), 1)
-    .option('--labels <file>', 'write a page of labels with QR codes (HTML) to be printed')
-    .option('--sensors <list>', 'sensors that are wired to it: bme280,sht3x@0x45,ds18b20 …', list)
+    .option('--name <node>', 'device name and hostname')
+    .option('--count <n>', 'number of cards, named NAME-1, NAME-2 …', whole(1, 1_000), 1)
+    .option('--labels <file>', 'write printable QR code labels (HTML)')
+    .option('--sensors <list>', 'attached sensors: bme280,sht3x@0x45,ds18b20 …', list)
     .option('--overlay <text...>', 'other device-tree overlays, as in config.txt after dtoverlay=')
-    .option('--wifi-ssid <name>', 'Wi-Fi network; the passphrase is asked for')
-    .option('--wifi-password-file <file>', 'its passphrase, without being asked')
-    .option('--wifi-country <code>', 'the country that it is in, which says what it may send on: DE, GB, US …')
-    .option('--ssh-key <file...>', 'public keys that may log in (default: nobody may)')
-    .option('--user <name>', 'who logs in', 'pi')
-    .option('--broker <url...>', 'brokers, as the device reaches them (default: those of the data folder)')
-    .option('--site <name>', 'site of the device (default: that of the data folder)')
-    .option('--ca-file <file>', 'authority of the brokers, for mqtts:// (PEM)')
-    .option('--site-key-file <file>', 'site key of another mesh than that of the data folder')
-    .option('--password-file <file>', 'password of the device, where it has an account at brokers of another kind')
+    .option('--wifi-ssid <name>', 'Wi-Fi network; prompts for the passphrase')
+    .option('--wifi-password-file <file>', 'read the Wi-Fi passphrase from a file')
+    .option('--wifi-country <code>', 'Wi-Fi regulatory country: DE, GB, US …')
+    .option('--ssh-key <file...>', 'authorized SSH public keys (default: none)')
+    .option('--user <name>', 'login user', 'pi')
+    .option('--broker <url...>', 'broker URLs reachable from the device (default: from the data folder)')
+    .option('--site <name>', 'site of the device (default: from the data folder)')
+    .option('--ca-file <file>', 'CA certificate for mqtts:// (PEM)')
+    .option('--site-key-file <file>', 'site key of another mesh')
+    .option('--password-file <file>', 'device password for a third-party broker')
     .addOption(
-      new Option('--init <form>', 'how the image is set up (default: seen from the image)').choices(FIRST_BOOTS),
+      new Option('--init <form>', 'first-boot mechanism (default: detected from the image)').choices(FIRST_BOOTS),
     )
-    .option('--sha256 <digest>', 'of the image as it was downloaded (default: IMAGE.sha256, if it is there)', hexDigest)
+    .option('--sha256 <digest>', 'checksum of the downloaded image (default: IMAGE.sha256, if present)', hexDigest)
     .option('--node-binary <file>', 'Node.js for linux-arm64 (default: fetched from nodejs.org once)')
-    .option('--cache <dir>', 'where that is kept (default: ~/.cache/lattice)')
+    .option('--cache <dir>', 'download cache (default: ~/.cache/lattice)')
     .option('--max-size-gib <n>', 'refuse larger cards', whole(1, 65_536), 256)
-    .option('--allow-virtual', 'take loop devices too', false)
-    .option('--dry-run', 'show what would be written, and write nothing', false)
-    .option('--verify', 'check a card that was written and has not booted; TARGET alone is given', false)
+    .option('--allow-virtual', 'allow loop devices', false)
+    .option('--dry-run', 'show the plan without writing', false)
+    .option('--verify', 'verify a card before its first boot; pass only TARGET', false)
     .option(
       '--reprovision',
-      'lock out what had the name before; with TARGET alone, a card that has a system gets a new identity',
+      "revoke the name's earlier passwords; with only TARGET, give a flashed card a new identity",
       false,
     )
-    .option('--yes', 'do not ask where the target is a plain file', false)
+    .option('--yes', 'skip confirmation if the target is a regular file', false)
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The card gets the shim, the Node.js that runs it, and an account of its own: the first boot needs no network. Then it takes the secrets
-off the partition that any computer can read. A card whose writing was interrupted does not boot; --verify tells (exit code 5).
-Disks that are mounted, hold the running system, are virtual, empty, built in or too large are refused (exit code 4).
+The card holds the shim, Node.js and device credentials, so the first boot needs no network. That boot removes the
+secrets from the boot partition. A partly written card does not boot; --verify detects it (exit code 5). Mounted,
+system, virtual, empty, internal and oversized disks are refused (exit code 4).
 
 Examples:
   $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
@@ -71,13 +71,14 @@ Examples:
       run(async (options, image, target) => {
         const flashing = await import('../../firmware-shim/flash/flash.ts');
         if (options.verify) {
-          if (image === undefined || target !== undefined) throw new LatticeError('USAGE', 'Name the card alone.');
+          if (image === undefined || target !== undefined)
+            throw new LatticeError('USAGE', '--verify takes only the target.');
           return flashing.verify(image, options);
         }
         const isWithoutImage = options.reprovision && image !== undefined && target === undefined;
         if (target === undefined && !isWithoutImage) {
           const found = await flashing.candidatesFor(options);
-          throw new LatticeError('USAGE', `An image and a target are needed. What could be written: ${found}.`);
+          throw new LatticeError('USAGE', `Specify an image and a target. Available targets: ${found}.`);
         }
         if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
         const { lockOut } = await import('./device/lock-out.ts');

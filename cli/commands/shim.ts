@@ -7,11 +7,11 @@ import { EXIT } from '../../core/errors/index.ts';
 export function addShimCommand(program: Command): void {
   program
     .command('shim')
-    .description('publish the sensors of this machine, and what local programs send to a Unix socket')
+    .description("publish this machine's sensors and Unix socket input")
     .option('--config <file>', 'YAML configuration (not needed with --once)')
-    .option('--sysfs-root <dir>', 'where sys/ and proc/ are, for tests (default: of the configuration, else /)')
-    .option('--once', 'print one reading and end', false)
-    .option('--bundle <file>', 'write the shim into one file, a release for `lattice artifact put`, and end')
+    .option('--sysfs-root <dir>', 'root of sys/ and proc/ (default: from the configuration, else /)')
+    .option('--once', 'print one reading and exit', false)
+    .option('--bundle <file>', 'bundle the shim into one file for `lattice artifact put` and exit')
     .addOption(jsonOption())
     .addHelpText(
       'after',

@@ -13,5 +13,5 @@ export function accountLine(account: ReadingAccount): string {
   if (rejected > 0) terms.push(`${count(rejected)} rejected`);
   if (lost > 0) terms.push(`${count(lost)} lost`);
   if (missing > 0) terms.push(`${count(missing)} missing`);
-  return `${count(sent)} sent = ${terms.join(' + ')} · ${count(duplicates)} duplicates left out`;
+  return `${count(sent)} sent = ${terms.join(' + ')} · ${count(duplicates)} duplicates skipped`;
 }

@@ -15,7 +15,7 @@ export function agreementText(statuses: readonly AgreementStatus[]): string | un
   const best = bestAgreement(statuses);
   if (best === undefined) return undefined;
   const { driver, leader, term, revision, members, found = [] } = best;
-  const who = leader === undefined ? 'NO LEADER: nothing can be agreed on' : `${leader} leads`;
+  const who = leader === undefined ? 'NO LEADER: changes cannot commit' : `${leader} is the leader`;
   const rows = members.map((member) => [
     member.name,
     member.name === leader ? 'leader' : member.role,
@@ -25,12 +25,12 @@ export function agreementText(statuses: readonly AgreementStatus[]): string | un
     member.address ?? '',
   ]);
   return [
-    `Agreement (${driver})  ${who}, term ${term}, revision ${count(revision)}`,
+    `Cluster (${driver})  ${who}, term ${term}, revision ${count(revision)}`,
     table(['MEMBER', 'ROLE', 'STATE', 'RTT', 'LOG', 'ADDRESS'], rows),
     ...roomLine(members, leader),
     ...found.map(
       ({ name, address, by }) =>
-        `Found ${name} at ${address} (${by}), which is no member: lattice gateway add ${name} ${address}`,
+        `Found ${name} at ${address} (${by}), not a member: lattice gateway add ${name} ${address}`,
     ),
   ].join('\n');
 }
@@ -41,14 +41,14 @@ type Member = AgreementStatus['members'][number];
 function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undefined): string {
   switch (seems) {
     case 'suspect':
-      return 'NO ANSWER';
+      return 'SUSPECT';
     case 'dead':
       return 'DEAD';
     case 'left':
       return 'STOPPED';
     case 'alive':
       // The member that tells it is connected with all others but itself.
-      return isUp === undefined ? (name === leader ? 'up' : '–') : isUp ? 'up' : 'AWAY';
+      return isUp === undefined ? (name === leader ? 'up' : '–') : isUp ? 'up' : 'UNREACHABLE';
   }
 }
 
@@ -60,25 +60,25 @@ function roomLine(members: readonly Member[], leader: string | undefined): strin
   const spare = there - (Math.floor(voters.length / 2) + 1);
   const room =
     spare < 0
-      ? 'too few to agree on anything'
+      ? 'no quorum'
       : spare === 0
-        ? 'when one more goes, nothing can be agreed on'
-        : `${count(spare)} more may go`;
-  return [`${count(there)} of ${count(voters.length)} voters are there: ${room}.`];
+        ? 'one more failure loses quorum'
+        : `quorum survives losing ${count(spare)} more`;
+  return [`${count(there)} of ${count(voters.length)} voters online: ${room}.`];
 }
 
 /** Why gateways take no part in what the others agree on, a line each. */
 export function absences(gateways: readonly { id: string; agreement?: AgreementStatus | undefined }[]): string[] {
   return gateways.flatMap(({ id, agreement }) => {
     if (agreement?.role === 'failed') {
-      const reason = (agreement.reason ?? 'it has failed').replace(/\.$/, '');
+      const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');
       return [
-        `${id} takes no part in the agreement: ${reason}. To begin anew: lattice gateway remove ${id}, start it again, lattice gateway add ${id} HOST:PORT`,
+        `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, restart it, lattice gateway add ${id} HOST:PORT`,
       ];
     }
     if (agreement?.role === 'waiting')
       return [
-        `${id} takes no part in the agreement yet: a new group begins once all its gateways are there, and one that comes later is taken in: lattice gateway add ${id} HOST:PORT`,
+        `${id} is waiting for the cluster to bootstrap. To join an existing cluster: lattice gateway add ${id} HOST:PORT`,
       ];
     return [];
   });

@@ -13,7 +13,7 @@ interface Waiting {
  */
 export function linksTable(brokers: readonly BrokerHealth[]): string | undefined {
   const rows = brokers.flatMap((broker) => [...linkRows(broker), ...streamRows(broker), ...bridgeRows(broker)]);
-  return rows.length === 0 ? undefined : table(['FROM', 'TO', 'STATE', 'RTT', 'WAITING', 'DROPPED'], rows);
+  return rows.length === 0 ? undefined : table(['FROM', 'TO', 'STATE', 'RTT', 'BACKLOG', 'DROPPED'], rows);
 }
 
 function linkRows({ node, links }: BrokerHealth): string[][] {
@@ -34,7 +34,7 @@ function streamRows({ node, links, streams }: BrokerHealth): string[][] {
     const drops = dropsText(stream.droppedBy);
     // A neighbour has its link's row, which has no room for what was lost while there was no way at all.
     if (neighbours.has(to) && drops === '') return [];
-    const state = isReachable ? (path.length > 1 ? `via ${path.slice(0, -1).join(', ')}` : 'reachable') : 'no way';
+    const state = isReachable ? (path.length > 1 ? `via ${path.slice(0, -1).join(', ')}` : 'reachable') : 'no route';
     return [[node, to, state, '–', waitingText(stream), drops]];
   });
 }

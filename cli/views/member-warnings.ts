@@ -18,10 +18,10 @@ export function memberWarnings(
       .filter(({ id }) => !members.has(id))
       .map(
         ({ id, address }) =>
-          `${id} is no member yet, and gets no devices until it is taken in: lattice gateway add ${id} ${address}`,
+          `${id} is not a member and gets no devices until added: lattice gateway add ${id} ${address}`,
       ),
     ...[...members]
       .filter((name) => !running.has(name))
-      .map((name) => `${name} does not run any more and still counts for the majority: lattice gateway remove ${name}`),
+      .map((name) => `${name} is not running but still counts towards quorum: lattice gateway remove ${name}`),
   ];
 }

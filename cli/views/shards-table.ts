@@ -33,14 +33,14 @@ export function shardsText(shards: MeshShards, each: boolean): string {
     '',
     each ? eachTable(rows) : groupedTable(rows),
     '',
-    `Map ${count(shards.map.epoch)}, as ${shards.map.gateway} goes by it.`,
+    `Shard map epoch ${count(shards.map.epoch)}, reported by ${shards.map.gateway}.`,
   ].join('\n');
 }
 
 function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[]): string {
   const names = [...new Set([...map.members, ...rows.map(({ owner }) => owner)])].sort();
   return table(
-    ['GATEWAY', 'WEIGHT', 'OWNS', 'STANDS BY', 'NEXT', 'DEVICES', 'LAG', 'KEPT', ''],
+    ['GATEWAY', 'WEIGHT', 'OWNS', 'STANDBY', 'NEXT', 'DEVICES', 'LAG', 'STANDBY LOG', ''],
     names.map((name) => {
       const owned = rows.filter(({ owner }) => owner === name);
       const sharding = gateways.find(({ id }) => id === name)?.sharding;
@@ -62,16 +62,16 @@ function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[])
 
 /** `epoch`: of the map that the gateway goes by, when it answers. */
 function remark(epoch: number | undefined, name: string, map: ShardsView): string {
-  if (epoch === undefined) return 'does not answer';
+  if (epoch === undefined) return 'unreachable';
   // It cannot hear the others, or is about to.
-  if (epoch < map.epoch) return `still goes by map ${count(epoch)}`;
-  return map.members.includes(name) ? '' : 'leaves';
+  if (epoch < map.epoch) return `stale epoch ${count(epoch)}`;
+  return map.members.includes(name) ? '' : 'leaving';
 }
 
 function groupedTable(rows: readonly ShardRow[]): string {
   const groups = Map.groupBy(rows, ({ owner, standBy, next }) => JSON.stringify([owner, standBy, next]));
   return table(
-    ['OWNER', 'STAND-BY', 'NEXT', 'SHARDS', ''],
+    ['OWNER', 'STANDBY', 'NEXT', 'SHARDS', ''],
     [...groups.values()]
       .map((group): [ShardRow, ShardRow[]] => [group[0] as ShardRow, group])
       .sort(([a], [b]) => (a.owner === b.owner ? a.shard - b.shard : a.owner < b.owner ? -1 : 1))
@@ -87,7 +87,7 @@ function groupedTable(rows: readonly ShardRow[]): string {
 
 function eachTable(rows: readonly ShardRow[]): string {
   return table(
-    ['SHARD', 'OWNER', 'STAND-BY', 'NEXT', 'DEVICES', 'LAG'],
+    ['SHARD', 'OWNER', 'STANDBY', 'NEXT', 'DEVICES', 'LAG'],
     rows.map(({ shard, owner, standBy, next, devices, lag }) => [
       `${shard}`,
       owner,

@@ -8,13 +8,11 @@ export function stateLines(gateways: readonly Pick<GatewayStatus, 'id' | 'state'
   if (most === undefined) return [];
   const { docs, entries, removals } = most.state;
   return [
-    `State    ${count(docs)} documents with ${count(entries)} values, shared by ${count(sharing.length)} gateways; ${count(removals)} removals kept`,
+    `State    ${count(docs)} documents with ${count(entries)} values, shared by ${count(sharing.length)} gateways; ${count(removals)} tombstones`,
     ...sharing.flatMap(({ id, state }) => [
-      ...(state.isWhole ? [] : [`         ${id} is taking in a large difference`]),
-      ...(state.refused > 0 ? [`         ${id} has refused ${count(state.refused)} messages of others`] : []),
-      ...(state.diverged > 0
-        ? [`         ${id} has found ${count(state.diverged)} times that another had not the same`]
-        : []),
+      ...(state.isWhole ? [] : [`         ${id} is catching up`]),
+      ...(state.refused > 0 ? [`         ${id} rejected ${count(state.refused)} peer messages`] : []),
+      ...(state.diverged > 0 ? [`         ${id} detected divergence ${count(state.diverged)} times`] : []),
     ]),
   ];
 }

@@ -3,7 +3,7 @@ import type { GatewayStatus } from '../../core/protocol/index.ts';
 
 type StoreStatus = NonNullable<GatewayStatus['stores']>[number];
 
-const REWRITES = { overwrites: 'takes its place', 'keeps-both': 'COUNTS TWICE', unknown: 'not known' };
+const REWRITES = { overwrites: 'overwritten', 'keeps-both': 'COUNTED TWICE', unknown: 'unknown' };
 
 /** The stores that the gateways copy to, each as all of them see it; undefined when they do not tell. */
 export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]): string | undefined {
@@ -17,13 +17,13 @@ export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]):
       count(seen.reduce((total, store) => total + of(store), 0));
     const rewrites = seen.find((store) => (store.rewrites ?? 'unknown') !== 'unknown')?.rewrites ?? 'unknown';
     const up = seen.filter(({ isUp }) => isUp).length;
-    const state = up === seen.length ? 'up' : up === 0 ? 'away' : `up for ${up} of ${seen.length}`;
+    const state = up === seen.length ? 'up' : up === 0 ? 'down' : `up for ${up} of ${seen.length}`;
     return [
       ...[name, state, sum(({ behind }) => behind), sum(({ rejected }) => rejected), sum(({ missed }) => missed)],
       REWRITES[rewrites],
     ];
   });
-  return table(['STORE', 'STATE', 'BEHIND', 'REFUSED', 'MISSED', 'A POINT THAT COMES AGAIN'], rows);
+  return table(['STORE', 'STATE', 'BACKLOG', 'REJECTED', 'MISSED', 'DUPLICATE POINTS'], rows);
 }
 
 /** What the leader found when it compared stores: a line for each two of which one lacked something, or that are being compared. */
@@ -35,7 +35,7 @@ export function repairLines(gateways: readonly Pick<GatewayStatus, 'repairs'>[])
       const found = `${count(differed)} of ${count(compared)} windows differed, ${count(copied)} points copied`;
       const now =
         state === 'compares' && atMs !== undefined
-          ? `; compares, back to ${new Date(atMs).toISOString().slice(0, 10)}`
+          ? `; comparing, back to ${new Date(atMs).toISOString().slice(0, 10)}`
           : state === 'failed'
             ? `; stopped: ${reason}`
             : '';

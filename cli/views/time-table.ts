@@ -8,7 +8,7 @@ import {
 } from '../../core/protocol/index.ts';
 import type { AskedClock, MeshNow } from '../clients/mesh-clocks.ts';
 
-const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REFUSED'] as const;
+const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REJECTED'] as const;
 
 /** Mesh time, where it comes from, and how the clock of each gateway goes. */
 export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined): string {
@@ -20,7 +20,7 @@ export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined)
     table(
       HEADINGS,
       asked.map(
-        ({ id, failure }) => rows.get(id) ?? [id, failure === undefined ? '–' : 'DOWN', failure ?? 'takes no part'],
+        ({ id, failure }) => rows.get(id) ?? [id, failure === undefined ? '–' : 'DOWN', failure ?? 'sync disabled'],
       ),
     ),
   ].join('\n');
@@ -30,7 +30,7 @@ function nowLine(asked: readonly AskedClock[], now: MeshNow | undefined): string
   const master = masterOf(asked);
   const by = master === undefined ? 'no master' : `${master.id} is the master, term ${master.time.term}`;
   const round = master === undefined ? '' : `, round ${count(master.time.round)}`;
-  if (now === undefined) return `Mesh time  not known (${by}${round})`;
+  if (now === undefined) return `Mesh time  unknown (${by}${round})`;
   const shown = new Date(now.ms).toISOString();
   return `Mesh time  ${shown} ± ${shortDuration(now.uncertaintyMs)}, ${now.kind} (${by}${round})`;
 }
@@ -38,7 +38,7 @@ function nowLine(asked: readonly AskedClock[], now: MeshNow | undefined): string
 function referenceLines(reference: unknown): string[] {
   if (reference === undefined) return [];
   const { data } = timeReferenceSchema.safeParse(reference);
-  if (data === undefined) return ['Reference  in a form that is not known here'];
+  if (data === undefined) return ['Reference  unrecognised format'];
   const { kind, stratum, lastSample, fault, servers } = data;
   const parts = [
     kind,
@@ -84,7 +84,7 @@ function cellsOf(row: ClockRow): string[] {
     signed(frequencyPpm, (ppm) => ppm.toFixed(2)),
     path === undefined ? roundTrip : `${roundTrip} ${path}`,
     samples === undefined ? '–' : count(samples),
-    verdict === 'apart' ? 'APART' : (verdict ?? '–'),
+    verdict === 'apart' ? 'OUTLIER' : (verdict ?? '–'),
     Object.entries(row.refused)
       .map(([reason, times]) => `${reason} ${count(times)}`)
       .join(', '),

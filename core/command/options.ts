@@ -29,9 +29,9 @@ export const configOption = (): Option => new Option('--config <file>', 'YAML co
 export function connectionOptions(command: Command): Command {
   return command
     .addOption(dataOption())
-    .option('--broker <url>', 'for example mqtt://127.0.0.1:1884 (default: the first of the data folder)')
-    .option('--username <name>', 'user name (default: the operator; none at a broker of another mesh)')
-    .option('--password <word>', 'password (default: that of the operator; none at a broker of another mesh)');
+    .option('--broker <url>', "broker URL, such as mqtt://127.0.0.1:1884 (default: the mesh's first broker)")
+    .option('--username <name>', 'username (default: the operator, for this mesh only)')
+    .option('--password <word>', "password (default: the operator's, for this mesh only)");
 }
 
 /** Makes an action of a function that resolves with an exit code. */

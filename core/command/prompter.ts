@@ -21,7 +21,7 @@ export class TerminalPrompter implements Prompter {
     process.stderr.write(question);
     this.#answers ??= this.#open();
     const { value, done } = await this.#answers.next();
-    if (done) throw new LatticeError('USAGE', 'Nobody answered.');
+    if (done) throw new LatticeError('USAGE', 'Input ended at a prompt.');
     return (value as string).trim();
   }
 

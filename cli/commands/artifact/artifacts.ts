@@ -50,10 +50,9 @@ export async function putArtifact(
     const told = { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
     if (options.json) printJson(told);
     else {
-      const fewest =
-        uploaded.copiesMin === undefined ? '' : `, each on the disks of ${uploaded.copiesMin} gateways or more`;
+      const fewest = uploaded.copiesMin === undefined ? '' : `, each to at least ${uploaded.copiesMin} gateways`;
       process.stdout.write(
-        `${name}@${version} is there: ${sizeBytes} bytes in ${chunks.length} chunks, ${uploaded.sent} of them sent${fewest}.\n`,
+        `Published ${name}@${version}: ${sizeBytes} bytes in ${chunks.length} chunks, ${uploaded.sent} uploaded${fewest}.\n`,
       );
     }
     return EXIT.ok;
@@ -73,7 +72,7 @@ export async function listArtifacts({ data, json, name }: Options & { name?: str
       ...[one.name, String(one.version), one.label ?? '', String(one.sizeBytes)],
       ...[new Date(one.atMs).toISOString(), `${one.publicKey.slice(0, 16)}…`],
     ]);
-    process.stdout.write(`${table(['NAME', 'VERSION', 'LABEL', 'BYTES', 'SINCE', 'SIGNED BY'], rows)}\n`);
+    process.stdout.write(`${table(['NAME', 'VERSION', 'LABEL', 'BYTES', 'CREATED', 'SIGNED BY'], rows)}\n`);
   }
   return EXIT.ok;
 }
@@ -91,12 +90,12 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
   const isWhole = copies.copiesMin > 0;
   if (json) printJson({ ...signature, ...copies, isWhole });
   else {
-    const rows = copies.gateways.map(({ gateway, whole }) => [gateway, whole < 0 ? 'no answer' : String(whole)]);
-    const all = `Each of the ${copies.chunks} chunks is whole at ${copies.copiesMin} gateways or more.`;
+    const rows = copies.gateways.map(({ gateway, whole }) => [gateway, whole < 0 ? 'unreachable' : String(whole)]);
+    const all = `All ${copies.chunks} chunks have at least ${copies.copiesMin} intact replicas.`;
     const lines = [
-      signature.isSigned ? 'The signature fits.' : `THE SIGNATURE DOES NOT FIT: ${signature.reason}`,
-      isWhole ? all : 'CHUNKS ARE LOST: put the same file there again.',
-      table(['GATEWAY', 'WHOLE CHUNKS'], rows),
+      signature.isSigned ? 'The signature is valid.' : `INVALID SIGNATURE: ${signature.reason}`,
+      isWhole ? all : 'CHUNKS ARE LOST: upload the same file again.',
+      table(['GATEWAY', 'INTACT CHUNKS'], rows),
     ];
     process.stdout.write(`${lines.join('\n')}\n`);
   }
@@ -104,7 +103,7 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
 }
 
 export async function removeArtifact({ data, json, artifact }: Options & { artifact: string }): Promise<number> {
-  if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Name the version that is to go: NAME@VERSION.');
+  if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Specify the version to remove: NAME@VERSION.');
   const endpoints = loadEndpoints(resolve(data));
   const path = pathOf(artifact);
   await there(endpoints, path, artifact);
@@ -113,7 +112,7 @@ export async function removeArtifact({ data, json, artifact }: Options & { artif
     askAnyGateway(endpoints, `${path}/remove`, {}),
   );
   if (json) printJson({ removed: artifact });
-  else process.stdout.write(`${artifact} is gone; its chunks go in an hour.\n`);
+  else process.stdout.write(`Removed ${artifact}; its chunks are deleted after an hour.\n`);
   return EXIT.ok;
 }
 
@@ -143,7 +142,7 @@ async function openContents(file: string): Promise<FileHandle> {
 async function hashesOf(contents: FileHandle, file: string): Promise<{ chunks: string[]; sizeBytes: number }> {
   const { size: sizeBytes } = await contents.stat();
   if (sizeBytes === 0 || sizeBytes > ARTIFACT_BYTES_MAX) {
-    throw new LatticeError('USAGE', `${file} has ${sizeBytes} bytes; an artifact has 1 to ${ARTIFACT_BYTES_MAX}.`);
+    throw new LatticeError('USAGE', `${file} has ${sizeBytes} bytes; the size must be 1 to ${ARTIFACT_BYTES_MAX}.`);
   }
   const chunks: string[] = [];
   for (let at = 0; at < sizeBytes; at += CHUNK_BYTES) chunks.push(chunkHash(await chunkAt(contents, at)));

@@ -8,11 +8,11 @@ const load = () => import('./artifacts.ts');
 export function addArtifactCommands(program: Command): void {
   const artifact = program
     .command('artifact')
-    .description('releases for devices: signed, in chunks that the gateways hold together')
+    .description('manage signed releases for OTA updates')
     .addHelpText(
       'after',
       `
-A device takes a release from the nearest gateway when a roll-out tells it to (\`lattice rollout\`), and checks every chunk.
+During a \`lattice rollout\`, devices download from the nearest gateway and verify every chunk.
 
 Examples:
   $ lattice artifact put shim shim.mjs
@@ -21,18 +21,18 @@ Examples:
     );
   artifact
     .command('put')
-    .description('sign a file and give it to the gateways')
-    .argument('<artifact>', 'NAME, or NAME@VERSION with a version above all before (default: one more than the newest)')
-    .argument('<file>', 'its contents, at most 512 MiB')
-    .option('--label <text>', 'what people call the version (default: nothing)')
-    .option('--key <file>', 'private key to sign with (default: the key of the site, made of its secret)')
+    .description('sign a file and upload it to the gateways')
+    .argument('<artifact>', 'NAME, or NAME@VERSION above every earlier version (default: latest + 1)')
+    .argument('<file>', 'file to upload, at most 512 MiB')
+    .option('--label <text>', 'human-readable version label')
+    .option('--key <file>', 'private signing key (default: derived from the site key)')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Each chunk is on the disks of as many gateways as \`artifacts.copies\` says before it counts. When it is interrupted, the same
-command goes on where it was. It is entered in the ledger.
+Each chunk is replicated to \`artifacts.copies\` gateways. Repeat the command to resume an interrupted upload.
+Recorded in the audit log.
 
 Examples:
   $ lattice artifact put shim shim.mjs --label 0.3.1
@@ -45,23 +45,24 @@ Examples:
     );
   artifact
     .command('ls')
-    .description('the artifacts that there are')
-    .argument('[name]', 'only the versions of this one')
+    .description('list artifacts')
+    .argument('[name]', 'list only this artifact')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText('after', '\nExamples:\n  $ lattice artifact ls\n  $ lattice artifact ls shim --json')
     .action(run(async (options, name) => (await load()).listArtifacts({ ...options, name })));
   artifact
     .command('verify')
-    .description('check the signature, and have the gateways read every chunk again')
-    .argument('<artifact>', 'NAME for the newest, or NAME@VERSION')
-    .option('--public-key <hex>', 'the key that it has to be signed by (default: that of the site)')
+    .description('verify the signature and every stored chunk')
+    .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
+    .option('--public-key <hex>', "expected signing key (default: the site's)")
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Exit code 1 when the signature does not fit, or a chunk is nowhere whole. A gateway copies damaged chunks anew by itself.
+Exit code 1 if the signature is invalid or a chunk has no intact replica. Gateways repair corrupt chunks
+automatically.
 
 Examples:
   $ lattice artifact verify shim
@@ -72,25 +73,25 @@ Examples:
     );
   artifact
     .command('rm')
-    .description('remove a version; its chunks go after an hour')
+    .description('remove a version; its chunks are deleted after an hour')
     .argument('<artifact>', 'NAME@VERSION')
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText('after', '\nThe version never comes again.\n\nExample:\n  $ lattice artifact rm shim@3')
+    .addHelpText('after', '\nThe version number cannot be reused.\n\nExample:\n  $ lattice artifact rm shim@3')
     .action(
       run(async (options, artifactName) => (await load()).removeArtifact({ ...options, artifact: artifactName })),
     );
   artifact
     .command('key')
-    .description('print the public key that devices need, and make the private one if there is none')
-    .argument('[file]', 'private key, PEM, readable by you alone (default: the key of the site)')
+    .description('print the public signing key, creating the private key if needed')
+    .argument('[file]', 'private key file, PEM (default: derived from the site key)')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Devices that have the site's secret know the key of the site. Others, and all that are to take releases signed by a key of
-yours, have it in \`updates.keys\` of their configuration.
+Devices that hold the site key trust the site's signing key. For other devices or your own key, add the public key
+to \`updates.keys\` in the device configuration.
 
 Examples:
   $ lattice artifact key

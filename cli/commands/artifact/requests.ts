@@ -24,6 +24,6 @@ export async function askAnyGateway(
     }
     return answerOf(response, body !== undefined);
   }
-  const why = errnoOf((fault as Error | undefined)?.cause) ?? 'no answer in time';
-  throw new LatticeError('UNREACHABLE', `No gateway of the mesh answers: ${why}.`, { cause: fault });
+  const why = errnoOf((fault as Error | undefined)?.cause) ?? 'timed out';
+  throw new LatticeError('UNREACHABLE', `No gateway responded: ${why}.`, { cause: fault });
 }

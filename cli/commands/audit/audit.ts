@@ -41,7 +41,9 @@ export async function auditList(options: AuditOptions): Promise<number> {
     JSON.stringify(details),
   ]);
   process.stdout.write(
-    rows.length === 0 ? 'The ledger is empty.\n' : `${table(['NO', 'AT', 'BY', 'ACT', 'DETAILS'], rows)}\n`,
+    rows.length === 0
+      ? 'The audit log is empty.\n'
+      : `${table(['SEQ', 'TIME', 'AUTHOR', 'OPERATION', 'DETAILS'], rows)}\n`,
   );
   return EXIT.ok;
 }
@@ -49,7 +51,7 @@ export async function auditList(options: AuditOptions): Promise<number> {
 export async function auditRevoke({ name, ...options }: SiteOptions & { name: string }): Promise<number> {
   const sequence = await revokeAuthor(openSite(options), name);
   if (options.json) printJson({ revoked: name, sequence });
-  else process.stdout.write(`What ${name} signs from now on is refused (entry ${sequence}).\n`);
+  else process.stdout.write(`Revoked the signing key of ${name} (entry ${sequence}).\n`);
   return EXIT.ok;
 }
 
@@ -65,13 +67,13 @@ export async function auditVerify(options: VerifyOptions): Promise<number> {
   const { file, headHash } = options;
   const unfit = [options.rootKey, headHash].find((hex) => hex !== undefined && !/^[0-9a-f]{64}$/.test(hex));
   if (unfit !== undefined)
-    throw new LatticeError('USAGE', `${unfit} is no key and no hash: these have 64 digits, 0 to 9 and a to f.`);
+    throw new LatticeError('USAGE', `${unfit} is not a key or hash: expected 64 lowercase hex digits.`);
   const rootKey = options.rootKey ?? siteRootKey(siteKeyOf(resolve(options.data))).publicKey;
   const trust: Trust = { rootKey, ...(headHash === undefined ? {} : { headHash }) };
   const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyAuditLogFile(file, trust);
   if (options.json) printJson(verdict);
   else if (verdict.ok) {
-    process.stdout.write(`${verdict.count} entries hold together; the newest is ${verdict.headHash}.\n`);
+    process.stdout.write(`Verified ${verdict.count} entries; the head hash is ${verdict.headHash}.\n`);
   }
   if (verdict.ok) return EXIT.ok;
   if (!options.json) throw auditLogError(verdict);

@@ -5,31 +5,25 @@ import { siteOptions } from '../../arguments/site-options.ts';
 const load = () => import('./audit.ts');
 
 export function addAuditCommands(program: Command): void {
-  const audit = program.command('audit').description('the ledger of administrative acts');
-  const fileOption = (): Option => new Option('--file <file>', 'an exported ledger (default: that of the mesh)');
+  const audit = program.command('audit').description('list and verify the audit log');
+  const fileOption = (): Option => new Option('--file <file>', 'exported audit log (default: the live log)');
   siteOptions(audit.command('list'))
     .description('print the entries')
     .addOption(fileOption())
     .addHelpText(
       'after',
-      '\nWith --json the entries are printed as they are kept: that is an export.\n\nExamples:\n  $ lattice audit list\n  $ lattice audit list --json > ledger.ndjson',
+      '\n--json exports the log as NDJSON.\n\nExamples:\n  $ lattice audit list\n  $ lattice audit list --json > ledger.ndjson',
     )
     .action(run(async (options) => (await load()).auditList(options)));
   siteOptions(audit.command('verify'))
-    .description('check that no entry was changed, left out or added')
+    .description('verify the hash chain and signatures')
     .addOption(fileOption())
-    .option(
-      '--root-key <hex>',
-      'public key that the ledger was begun with (default: that of the site in the data folder)',
-    )
-    .option(
-      '--head-hash <hex>',
-      'hash of the newest entry, where it is known: else a ledger that was cut short looks whole',
-    )
+    .option('--root-key <hex>', 'root public key of the log (default: from the data folder)')
+    .option('--head-hash <hex>', 'expected hash of the last entry; needed to detect truncation')
     .addHelpText(
       'after',
       `
-Exit code 1 when it does not hold together; the first bad entry is named. With --file no gateway is asked.
+Exit code 1 if verification fails; the first bad entry is reported. --file works offline.
 
 Examples:
   $ lattice audit verify
@@ -37,12 +31,12 @@ Examples:
     )
     .action(run(async (options) => (await load()).auditVerify(options)));
   siteOptions(audit.command('revoke <name>'))
-    .description('let a gateway or an operator sign nothing more, as when a machine was stolen')
+    .description("revoke a gateway's or operator's signing key")
     .addHelpText(
       'after',
       `
-What they have signed stays good. With a new key they are introduced again, by whoever holds the key of the site. A gateway is taken out of the
-group before: as a leader it could not do what has to be entered.
+Existing entries stay valid. A holder of the site key can enrol a new key. Remove a gateway from the cluster first:
+as leader it could not perform audited operations.
 
 Example:
   $ lattice gateway remove gateway-3 && lattice audit revoke gateway-3`,

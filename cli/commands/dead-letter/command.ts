@@ -5,13 +5,13 @@ import { dataOption, jsonOption, run, whole } from '../../../core/command/option
 export function addDeadLetterCommands(program: Command): void {
   const letters = program
     .command('dead-letter')
-    .description('readings that a store refused for good: look at them, write them again, let them go')
+    .description('list, replay or discard readings that a store rejected')
     .addHelpText(
       'after',
       `
-A gateway keeps what a store refuses, with the store's reason: a metric that was a number and is a text now, a stamp beyond the
-store's retention. When the cause is gone, \`replay\` writes it again. Each gateway keeps up to 64 MiB, the newest. A metric keeps its kind
-as long as the store has its measurement: it is the device that has to send what it sent before.
+Each gateway keeps the latest 64 MiB of rejected points with the reason, such as a field type conflict or a
+timestamp outside retention. Fix the cause, then \`replay\`. A field's type is fixed while its measurement exists, so
+correct type conflicts on the device.
 
 Examples:
   $ lattice dead-letter list
@@ -20,21 +20,21 @@ Examples:
     );
   letters
     .command('list')
-    .description('what was refused, the oldest first, and why')
-    .option('--limit <n>', 'of each gateway', whole(1, 1_000), 50)
+    .description('list rejected points and reasons, oldest first')
+    .option('--limit <n>', 'maximum entries per gateway', whole(1, 1_000), 50)
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText('after', '\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
     .action(run(async (options) => (await load()).listDeadLetters(options)));
   const acts = [
-    ['replay', 'write letters again to the stores that refused them', 'Exit code 1 when some were refused again.'],
-    ['discard', 'let letters go for good', 'They cannot be had back.'],
+    ['replay', 'retry writing dead letters to their stores', 'Exit code 1 if any could not be stored.'],
+    ['discard', 'delete dead letters', 'This cannot be undone.'],
   ] as const;
   for (const [act, description, more] of acts) {
     letters
       .command(`${act} [ids...]`)
       .description(description)
-      .option('--all', 'every letter of every gateway', false)
+      .option('--all', 'all dead letters on all gateways', false)
       .addOption(dataOption())
       .addOption(jsonOption())
       .addHelpText(

@@ -55,11 +55,9 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
     ]),
   );
   const total = pages.reduce((sum, page) => sum + page.total, 0);
-  const more = total > rows.length ? `${count(total)} in all; --limit shows more.\n` : '';
+  const more = total > rows.length ? `${count(total)} in total; --limit shows more.\n` : '';
   process.stdout.write(
-    rows.length === 0
-      ? 'No store has refused anything.\n'
-      : `${table(['ID', 'AT', 'POINT', 'REASON', 'STORE'], rows)}\n${more}`,
+    rows.length === 0 ? 'No dead letters.\n' : `${table(['ID', 'TIME', 'POINT', 'REASON', 'STORE'], rows)}\n${more}`,
   );
   return EXIT.ok;
 }
@@ -69,7 +67,7 @@ export async function actOnDeadLetters(
   act: 'replay' | 'discard',
   { data, json, ids, all }: Options & { ids: string[]; all: boolean },
 ): Promise<number> {
-  if (all === ids.length > 0) throw new LatticeError('USAGE', 'Name letters as GATEWAY/NUMBER, or say --all.');
+  if (all === ids.length > 0) throw new LatticeError('USAGE', 'Specify either GATEWAY/NUMBER ids or --all.');
   const endpoints = loadEndpoints(resolve(data));
   const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
   const sum = { stored: 0, refused: [] as { id: string; reason: string }[], withoutStore: 0, discarded: 0 };
@@ -82,7 +80,7 @@ export async function actOnDeadLetters(
     sum.refused.push(...outcome.refused.map(({ id, reason }) => ({ id: `${gateway}/${id}`, reason })));
   }
   if (json) printJson(sum);
-  else process.stdout.write(act === 'discard' ? `${count(sum.discarded)} are gone.\n` : replayText(sum));
+  else process.stdout.write(act === 'discard' ? `${count(sum.discarded)} discarded.\n` : replayText(sum));
   return sum.refused.length + sum.withoutStore > 0 ? EXIT.failed : EXIT.ok;
 }
 
@@ -95,8 +93,8 @@ function replayText({
   refused: { id: string; reason: string }[];
   withoutStore: number;
 }): string {
-  const lines = [`${count(stored)} are stored now.`];
-  if (refused.length > 0) lines.push(`${count(refused.length)} were refused again:`);
+  const lines = [`${count(stored)} stored.`];
+  if (refused.length > 0) lines.push(`${count(refused.length)} rejected again:`);
   for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${reason}`);
   if (withoutStore > 0) lines.push(`${count(withoutStore)} belong to stores that are not configured any more.`);
   return `${lines.join('\n')}\n`;
@@ -112,7 +110,7 @@ function byGateway(ids: readonly string[], { gateways }: Endpoints): Map<string,
   for (const id of ids) {
     const [gateway = '', number = ''] = id.split('/');
     if (!/^\d+$/.test(number) || !gateways.some((one) => one.id === gateway)) {
-      throw new LatticeError('USAGE', `${id} is no letter of this mesh; \`lattice dead-letter list\` shows their ids.`);
+      throw new LatticeError('USAGE', `Invalid id ${id}; see \`lattice dead-letter list\`.`);
     }
     chosen.set(gateway, [...(chosen.get(gateway) ?? []), Number(number)]);
   }

@@ -5,12 +5,12 @@ import { run } from '../../../core/command/options.ts';
 export function addDetectCommand(program: Command): void {
   program
     .command('detect')
-    .description('run the anomaly detector of the gateways over recorded readings, and print its alerts')
+    .description('run anomaly detection on recorded readings')
     .argument('[file]', 'NDJSON of `lattice sub --json` or `lattice sim --dry-run` (default: standard input)')
     .addHelpText(
       'after',
       `
-A running mesh does this by itself: lattice sub 'mesh/v1/+/+/alert'
+For a running mesh's alerts: lattice sub 'mesh/v1/+/+/alert'
 
 Examples:
   $ lattice sim device-sim/scenarios/motes.yaml --dry-run --duration-s 2207 --truth truth.ndjson |

@@ -35,7 +35,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
     const lost = connectionLost(client).catch((cause: unknown) => {
       // A broker that refuses a message closes the connection: MQTT 3.1.1 has no other way to say so.
       if (!isAsked) throw cause;
-      throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection when it was to pass on the call.');
+      throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection before acknowledging the call.');
     });
     lost.catch(() => {});
     const caller = new DeviceCaller({
@@ -71,7 +71,7 @@ function paramsIn(text = '{}'): Record<string, unknown> {
     const json = JSON.parse(text) as Json;
     if (isObject(json)) return json;
   } catch {}
-  throw new LatticeError('USAGE', `The arguments are a JSON object, such as '{"lines":20}', and not ${text}.`);
+  throw new LatticeError('USAGE', `Arguments must be a JSON object such as '{"lines":20}', not ${text}.`);
 }
 
 /** As a person reads it: texts and lines without their quotes. */

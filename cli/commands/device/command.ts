@@ -8,26 +8,26 @@ export function addDeviceCommands(program: Command, entered: Entered): void {
   const device = program.command('device').description('add, inspect, call and remove devices');
   addDeviceAccountCommands(device, entered);
   connectionOptions(device.command('call <device> <method> [arguments]'))
-    .description('have a device carry out a method, once, and print its answer')
-    .option('--site <name>', 'site of the device (default: that of the data folder)')
-    .option('--timeout-s <n>', 'seconds that it may take, 1 to 600', whole(1, 600), 10)
-    .option('--id <text>', 'ask again for what was asked before (default: something new)')
+    .description('call a method on a device (RPC) and print the result')
+    .option('--site <name>', 'site of the device (default: from the data folder)')
+    .option('--timeout-s <n>', 'timeout in seconds, 1 to 600', whole(1, 600), 10)
+    .option('--id <text>', 'idempotency key, to retry an earlier call (default: random)')
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The arguments are a JSON object. Methods of our own devices, as far as each has them; \`identify\` tells:
-  ping                                   whether it hears
-  identify                               what it is, and its methods
-  read                                   its values now
-  logs      {"lines":20}                 its last lines of log
-  gpio      {"output":"fan","value":1}   sets an output; with "pulseMs":500 back after that
-  reboot                                 starts the machine anew
+Arguments are a JSON object. Built-in methods, where supported:
+  ping                             check connectivity
+  identify                         describe the device and list its methods
+  read                             return current values
+  logs {"lines":20}                return recent log lines
+  gpio {"output":"fan","value":1}  set an output; "pulseMs":500 reverts it after 500 ms
+  reboot                           reboot the machine
 
-A call is asked again each second until it is answered, and carried out once. Where the answer got lost, ask with the --id that the message
-names: it is kept, across a restart of the device too. Operators may call; whoever may read the mesh can see the answers.
+A call is retried every second and executed at most once. If the response is lost, retry with the --id from the
+error message; results survive a device restart. Only operators can call, but readers can see responses.
 
-Exit codes: 2 no such method or wrong arguments, 3 unknown, offline or too late, 1 it failed there.
+Exit codes: 1 method failed, 2 invalid method or arguments, 3 device unknown, offline or timed out.
 
 Examples:
   $ lattice device call this-machine ping
@@ -43,21 +43,21 @@ Examples:
 
   device
     .command('lock-out <device>')
-    .description('end the connections of a lost device, and refuse the passwords that it has')
-    .option('--site <name>', 'site of the device (default: that of the data folder)')
+    .description('disconnect a lost device and block its passwords')
+    .option('--site <name>', 'site of the device (default: from the data folder)')
     .option(
       '--issued-since <second>',
-      'but for passwords of cards that were written in this second (since 1970) or later',
+      'still accept passwords issued at or after this Unix time',
       whole(0, Number.MAX_SAFE_INTEGER),
     )
-    .addOption(new Option('--undo', 'let it in again with them').default(false).conflicts('issuedSince'))
+    .addOption(new Option('--undo', 'lift the lock-out').default(false).conflicts('issuedSince'))
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Each broker does so as soon as it hears of it, also one that is away now. It is entered in the ledger (\`lattice audit list\`).
-The device comes back with a card that \`lattice flash\` writes from now on, or after --undo.
+Offline brokers apply the lock-out when they reconnect. To restore access, write a new card with \`lattice flash\` or
+use --undo. Recorded in the audit log.
 
 Examples:
   $ lattice device lock-out kitchen

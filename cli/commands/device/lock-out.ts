@@ -47,8 +47,8 @@ export async function deviceLockOut(device: string, options: LockOutOptions, ent
     await lockOut(target, issuedSince, entered);
   }
   const told = undo
-    ? `${device} may connect again with the passwords that it had.`
-    : `${device} is locked out. A card that is written from now on lets it in again, and so does --undo.`;
+    ? `${device} may connect again with its existing passwords.`
+    : `${device} is locked out. To restore access, flash a new card or use --undo.`;
   process.stdout.write(`${json ? JSON.stringify({ site, device, isLockedOut: !undo }) : told}\n`);
   return EXIT.ok;
 }

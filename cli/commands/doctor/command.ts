@@ -4,13 +4,13 @@ import { dataOption, jsonOption, run, whole } from '../../../core/command/option
 export function addDoctorCommand(program: Command): void {
   program
     .command('doctor')
-    .description('send a marked reading over every path and name the hop where it stopped')
+    .description('probe every path and report the failing hop')
     .addOption(dataOption())
-    .option('--timeout-s <n>', 'seconds that a reading may take, 1 to 600', whole(1, 600), 10)
+    .option('--timeout-s <n>', 'probe timeout in seconds, 1 to 600', whole(1, 600), 10)
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nHops: broker, rights, link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
+      '\nHops: broker, rights (ACL), link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
     )
     .action(run(async (options) => (await import('./doctor.ts')).doctor(options)));
 }

@@ -61,20 +61,20 @@ function shardFaults(map: ShardsView | undefined): string[] {
   if (map === undefined || alone.length === 0 || map.members.length < 2) return [];
   const { what, remedy } = ERROR_CODES.SHARDS_WITHOUT_STAND_BY;
   const which = ranges(alone.map(({ shard }) => shard));
-  return [`Shards without a stand-by: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
+  return [`Shards without a standby: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
 }
 
 function doctorText(results: readonly ProbeResult[]): string {
   const rows = results.map(({ broker, gateway, ok, hop, reason, tookMs }) => [
     broker,
     gateway,
-    ok ? 'passed' : `STOPPED at ${hop}`,
+    ok ? 'passed' : `FAILED at ${hop}`,
     ok ? `${Math.round(tookMs)} ms` : (reason ?? ''),
   ]);
-  const lines = [table(['FROM', 'BY', 'RESULT', ''], rows)];
+  const lines = [table(['BROKER', 'GATEWAY', 'RESULT', ''], rows)];
   const codes = new Set(results.flatMap(({ code }) => (code === undefined ? [] : [code as ErrorCode])));
   for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${ERROR_CODES[code].remedy}`);
   if (results.every(({ ok }) => ok))
-    lines.push('Every path works: broker, rights, link, gateway, store, dashboard query.');
+    lines.push('Every path works: broker, rights (ACL), link, gateway, store, dashboard query.');
   return lines.join('\n');
 }

@@ -94,8 +94,8 @@ async function refusalOf(
 /** What to tell a person of a path that is not open; undefined for one that is. */
 export function warningOf({ broker, gateway, ok, hop, reason }: ProbeResult): string | undefined {
   if (ok) return undefined;
-  const where = `A probe from ${broker} by ${gateway} stopped at "${hop}"`;
-  return `${where} (${reason?.replace(/\.$/, '')}); readings wait on disk until it opens.`;
+  const where = `A probe from ${broker} via ${gateway} failed at "${hop}"`;
+  return `${where} (${reason?.replace(/\.$/, '')}); readings are buffered on disk until the path recovers.`;
 }
 
 /**
@@ -162,8 +162,8 @@ class Probe {
         Promise.all(others.map(async (other) => this.#awaitArrival(await this.#connect(other, clients), topic))),
       );
       await this.#hop('rights', () => this.#publish(sender, topic));
-      await this.#hop('gateway', () => this.#until('It has not come', () => this.#isAtGateway()));
-      await this.#hop('store', () => this.#until('It is not there', () => this.#isInStore()));
+      await this.#hop('gateway', () => this.#until('The probe did not arrive', () => this.#isAtGateway()));
+      await this.#hop('store', () => this.#until('The probe was not stored', () => this.#isInStore()));
       await this.#hop('dashboard query', () => this.#until('No data', () => this.#isOnDashboard()));
       await this.#hop('link', () => this.#awaitAtOthers(arrivals, () => this.#publish(sender, topic)));
     } finally {
@@ -181,7 +181,7 @@ class Probe {
 
   async #connect(broker: Endpoints['brokers'][number], clients: MqttClient[]): Promise<MqttClient> {
     const client = await this.#inTime(
-      `${broker.id} at ${hostPort(broker.host, broker.port)} does not answer`,
+      `${broker.id} at ${hostPort(broker.host, broker.port)} did not respond`,
       connectToBroker(this.#endpoints, broker),
     );
     clients.push(client);
@@ -195,7 +195,7 @@ class Probe {
         if (payload.toString().includes(`"probe":${this.#mark}`)) resolve();
       });
     });
-    await this.#inTime('No answer to a subscription', client.subscribeAsync(topic, { qos: 1 }));
+    await this.#inTime('No SUBACK', client.subscribeAsync(topic, { qos: 1 }));
     return { arrived };
   }
 
@@ -208,7 +208,7 @@ class Probe {
     const everywhere = Promise.all(arrivals.map(({ arrived }) => arrived)).then(() => {
       isEverywhere = true;
     });
-    await this.#until('It has not come to the other broker', async () => {
+    await this.#until('The probe did not reach the other brokers', async () => {
       await Promise.race([everywhere, delay(this.#clock, SEND_AGAIN_MS)]);
       if (!isEverywhere) await sendAgain();
       return isEverywhere;

@@ -5,17 +5,17 @@ import type { Entered } from '../device/lock-out.ts';
 export function addDrainCommand(program: Command, entered: Entered): void {
   program
     .command('drain <broker>')
-    .description('send the clients of a broker to the others, so that it can be stopped without anybody noticing')
+    .description('move clients off a broker for maintenance')
     .addOption(dataOption())
-    .option('--undo', 'let it take clients again', false)
-    .option('--wait', 'stay until it has no client left', false)
+    .option('--undo', 'accept clients again', false)
+    .option('--wait', 'wait until all clients have left', false)
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The broker takes no more clients and says so in the list that it serves. Devices and gateways of ours finish what is under
-way and go; after 5 s the connections of the others are closed, a few at a time. Links stay up, and operators and consoles
-stay connected. It lasts until --undo or a restart of the broker.
+The broker refuses new clients. Lattice devices and gateways finish in-flight messages and switch brokers; after 5
+s, other clients are disconnected in batches. Federation links, operators and consoles stay connected. A drain
+persists across restarts until --undo.
 
 Examples:
   $ lattice drain broker-1 --wait

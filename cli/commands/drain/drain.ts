@@ -89,7 +89,7 @@ class BrokerRemote {
       };
     });
     const late = delay(this.#clock, REPLY_TIMEOUT_MS, ended.signal).then(() => {
-      throw new LatticeError('UNREACHABLE', 'The broker does not answer to the command.');
+      throw new LatticeError('UNREACHABLE', 'The broker did not respond to the command.');
     });
     // Nobody may wait for it any more.
     late.catch(() => {});
@@ -110,7 +110,7 @@ function jsonLine(broker: string, { isDraining, clientsLeft }: DrainState): stri
 }
 
 function text(broker: string, { isDraining, clientsLeft }: DrainState): string {
-  if (!isDraining) return `${broker} takes clients.`;
-  if (clientsLeft === 0) return `${broker} is drained: it has no client left. Its links are up.`;
-  return `${broker} drains: ${count(clientsLeft)} ${clientsLeft === 1 ? 'client' : 'clients'} left.`;
+  if (!isDraining) return `${broker} is accepting clients.`;
+  if (clientsLeft === 0) return `${broker} is drained: no clients left. Its links stay up.`;
+  return `${broker} is draining: ${count(clientsLeft)} ${clientsLeft === 1 ? 'client' : 'clients'} left.`;
 }

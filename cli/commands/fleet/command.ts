@@ -2,28 +2,26 @@ import { type Command, Option } from 'commander';
 import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
 
 const siteOption = (): Option =>
-  new Option('--site <name>', 'a site, as often as needed (default: that of the data folder)').argParser(
+  new Option('--site <name>', 'site; repeatable (default: from the data folder)').argParser(
     (name: string, before: string[] | undefined) => [...(before ?? []), name],
   );
 
 /* The commands about what devices are to do. What carries them out is loaded when one is called. */
 export function addFleetCommands(program: Command): void {
-  const fleet = program
-    .command('fleet')
-    .description('what devices are to do: changed over several sites, at all or at none');
+  const fleet = program.command('fleet').description('change device settings atomically across sites');
 
   fleet
     .command('set')
-    .description('give devices settings, at all of the sites or at none')
-    .argument('<pairs...>', 'DEVICE/SETTING VALUE, as often as needed; null takes a setting away')
+    .description('change desired settings in one transaction')
+    .argument('<pairs...>', 'DEVICE/SETTING VALUE pairs; null deletes a setting')
     .addOption(siteOption())
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-A value is JSON where it can be read as such, else text. When a site cannot vote in time, or somebody else changes the same
-device at the same time, nothing is changed anywhere (TRANSACTION_ABORTED).
+Values are parsed as JSON, falling back to text. If a site times out or a concurrent change conflicts, nothing
+changes (TRANSACTION_ABORTED).
 
 Examples:
   $ lattice fleet set pump/mode eco
@@ -34,7 +32,7 @@ Examples:
 
   fleet
     .command('get <device>')
-    .description('what a device is to do')
+    .description("show a device's desired settings")
     .addOption(siteOption())
     .addOption(dataOption())
     .addOption(jsonOption())
@@ -43,12 +41,12 @@ Examples:
 
   fleet
     .command('status')
-    .description('the sites, and the changes that wait or are in doubt')
+    .description('show sites and pending or in-doubt transactions')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 while a site is away or a change is in doubt.\n\nExample:\n  $ lattice fleet status --json',
+      '\nExit code 1 if a site is unreachable or a transaction is in doubt.\n\nExample:\n  $ lattice fleet status --json',
     )
     .action(run(async (options) => (await import('./fleet.ts')).fleetStatus(options)));
 }

@@ -28,7 +28,7 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
   const rolledOut = (await ask(endpoints, '/changes', { changes })) as RolledOut;
   const { pendingSites } = rolledOut;
   print(json, rolledOut, () => [
-    ...rolledOut.devices.map((each) => `${each.site}/${each.device} is to have version ${each.version}.`),
+    ...rolledOut.devices.map((each) => `${each.site}/${each.device}: desired version ${each.version}.`),
     ...pendingSites.map((name) => `${name} has not confirmed yet; it gets the change when it can be reached.`),
   ]);
   return EXIT.ok;
@@ -41,7 +41,7 @@ export async function fleetGet({ data, json, site }: FleetOptions, device: strin
   for (const name of site ?? [endpoints.site]) {
     const desired = await ask(endpoints, `/desired/${encodeURIComponent(name)}/${encodeURIComponent(device)}`);
     if (desired === undefined) code = EXIT.failed;
-    const told = desired === undefined ? 'nothing is desired' : JSON.stringify(desired);
+    const told = desired === undefined ? 'no desired settings' : JSON.stringify(desired);
     print(json, { site: name, device, desired: desired ?? null }, () => [`${name}/${device}  ${told}`]);
   }
   return code;
@@ -54,13 +54,13 @@ export async function fleetStatus({ data, json }: FleetOptions): Promise<number>
   print(json, status, () => [
     table(
       ['SITE', 'STATE', ''],
-      sites.map((each) => [each.site, each.isReachable ? 'reachable' : 'AWAY', each.reason ?? '']),
+      sites.map((each) => [each.site, each.isReachable ? 'reachable' : 'UNREACHABLE', each.reason ?? '']),
     ),
     '',
     pending.length === 0
-      ? `No change waits. Decisions are made by ${decision}.`
+      ? `No pending transactions. Commit decisions: ${decision}.`
       : table(
-          ['CHANGE', 'STATE', 'SITES', 'WAITS AT'],
+          ['TRANSACTION', 'STATE', 'SITES', 'PENDING AT'],
           pending.map(({ id, state, participants, heldAt }) => [id, state, participants.join(), heldAt.join()]),
         ),
   ]);

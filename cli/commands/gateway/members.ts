@@ -68,7 +68,7 @@ export async function addMember(options: NamedOptions & { address: string; learn
   await changeMembers(options, { act: 'gateway.add', details, isTold: learner }, ({ members }) => {
     const taken = members.find((member) => member.name === name || member.address === address);
     if (taken === undefined) return change;
-    const reason = `${taken.name} is a member already, at ${taken.address}. One that has moved is removed first.`;
+    const reason = `${taken.name} is already a member at ${taken.address}. To change its address, remove it first.`;
     throw new LatticeError('MEMBER_CHANGE_REFUSED', reason);
   });
   if (learner) return EXIT.ok;
@@ -81,11 +81,11 @@ export async function promoteMember(options: NamedOptions): Promise<number> {
   return changeMembers(options, { act: 'gateway.promote', details: { name } }, ({ members }) => {
     const member = members.find((each) => each.name === name);
     if (member?.role !== 'learner' || member.address === undefined) {
-      const what = member === undefined ? 'no member of this group' : `a ${member.role} already`;
+      const what = member === undefined ? 'not a cluster member' : `already a ${member.role}`;
       throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} is ${what}.`);
     }
     if (member.match === 0) {
-      throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} has not been heard at ${member.address} yet.`);
+      throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} has not responded at ${member.address} yet.`);
     }
     return { change: 'add', name, address: member.address, role: 'voter' };
   });
@@ -102,8 +102,8 @@ async function caughtUp(site: Site, { name, address }: { name: string; address: 
     if (match !== undefined && wanted !== undefined && match >= wanted) return;
     await delay(DEPS.clock, LOOK_EVERY_MS);
   }
-  const next = `lattice gateway promote ${name} when it does, or lattice gateway remove ${name}`;
-  const detail = `${name} is a learner now, and does not vote: it does not follow yet at ${address}. Is it running, and the address right? Then: ${next}.`;
+  const next = `lattice gateway promote ${name} once it catches up, or lattice gateway remove ${name}`;
+  const detail = `${name} joined as a learner but has not caught up. Check that it is running at ${address}, then run ${next}.`;
   throw new LatticeError('COORDINATION_TIMEOUT', detail);
 }
 
@@ -121,7 +121,7 @@ export async function transferLead({ name, ...options }: NamedOptions): Promise<
     }),
   );
   if (options.json) printJson({ leader: name });
-  else process.stdout.write(`${name} leads.\n`);
+  else process.stdout.write(`${name} is the leader.\n`);
   return EXIT.ok;
 }
 

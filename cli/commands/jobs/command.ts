@@ -5,12 +5,12 @@ import { dataOption, jsonOption, run, whole } from '../../../core/command/option
 export function addJobsCommands(program: Command): void {
   const jobs = program
     .command('jobs')
-    .description('what the leader of the site does by the clock: when it ran, how it went, when it is due')
+    .description('list and run scheduled jobs')
     .usage('[options] | <command>')
     .addHelpText(
       'after',
       `
-Without a command it lists the jobs; see \`lattice jobs list --help\` for the options.
+The default command is \`list\`; see \`lattice jobs list --help\`.
 
 Examples:
   $ lattice jobs
@@ -18,14 +18,14 @@ Examples:
     );
   jobs
     .command('list', { isDefault: true })
-    .description('every job with its schedule, its last run and its next one')
+    .description('list jobs with their schedule, last run and next run')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Schedules are cron expressions in UTC, in \`jobs\` of the configuration of the gateways. The gateway that leads when a job is due runs
-it; a time that passed while nobody led is made up for. Exit code 1 when the last run of a job has failed.
+Schedules are cron expressions in UTC, under \`jobs\` in the gateway configuration. The leader runs them and catches
+up on missed runs. Exit code 1 if any job's last run failed.
 
 Examples:
   $ lattice jobs
@@ -34,8 +34,8 @@ Examples:
     .action(run(async (options) => (await load()).listJobs(options)));
   jobs
     .command('run <name>')
-    .description('run a job now, and wait until it has ended')
-    .option('--timeout-s <n>', 'seconds to wait for its end; it goes on all the same', whole(1, 86_400), 600)
+    .description('run a job and wait for it to finish')
+    .option('--timeout-s <n>', 'seconds to wait; the job continues after a timeout', whole(1, 86_400), 600)
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(

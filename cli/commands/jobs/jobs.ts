@@ -28,7 +28,7 @@ export async function runJob({ data, json, name, timeoutS }: Options & { name: s
   const endpoints = loadEndpoints(resolve(data));
   const { leader } = await readJobs(endpoints);
   const gateways = endpoints.gateways.filter(({ id }) => id === leader);
-  if (gateways.length === 0) throw new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway leads the site now.');
+  if (gateways.length === 0) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');
   const path = `/jobs/${encodeURIComponent(name)}/run`;
   const { startedAtMs } = (await askGateways({ ...endpoints, gateways }, path, {})) as { startedAtMs: number };
   const last = await endOf(endpoints, { name, startedAtMs, leader, timeoutMs: timeoutS * 1_000 });
@@ -43,15 +43,17 @@ export function jobsTable({ leader, jobs }: JobsView): string {
     ...[name, schedule, at(last?.startedAtMs), last?.gateway ?? '-'],
     last === undefined ? '-' : duration(last.durationMs),
     running === undefined ? (last?.outcome ?? '-') : 'running',
-    ...[at(nextDueMs), leader ?? 'nobody leads', last?.detail ?? ''],
+    ...[at(nextDueMs), leader ?? 'no leader', last?.detail ?? ''],
   ]);
-  return table(['JOB', 'SCHEDULE', 'LAST RUN (UTC)', 'BY', 'TOOK', 'RESULT', 'NEXT RUN (UTC)', 'BY', 'SAID'], rows);
+  return table(
+    ['JOB', 'SCHEDULE', 'LAST RUN (UTC)', 'GATEWAY', 'DURATION', 'RESULT', 'NEXT RUN (UTC)', 'LEADER', 'DETAIL'],
+    rows,
+  );
 }
 
 async function readJobs(endpoints: Endpoints): Promise<JobsView> {
   const { data } = jobsViewSchema.safeParse(await askGateways(endpoints, '/jobs'));
-  if (data === undefined)
-    throw new LatticeError('UNREACHABLE', 'The gateways answer in a form that is not known here.');
+  if (data === undefined) throw new LatticeError('UNREACHABLE', 'The gateways sent an invalid response.');
   return data;
 }
 
@@ -69,9 +71,9 @@ async function endOf(endpoints: Endpoints, { name, startedAtMs, leader, timeoutM
     const last = view.jobs.find((job) => job.name === name)?.last;
     if (last !== undefined && last.startedAtMs >= startedAtMs) return last;
     if (view.leader !== leader) {
-      throw new LatticeError('JOBS_ELSEWHERE', `${leader} lost the lead during the run, which ended with it.`);
+      throw new LatticeError('JOBS_ELSEWHERE', `The run was aborted because ${leader} lost leadership.`);
     }
     await delay(systemClock, POLL_MS);
   }
-  throw new LatticeError('COORDINATION_TIMEOUT', `${name} goes on; \`lattice jobs\` shows when it has ended.`);
+  throw new LatticeError('COORDINATION_TIMEOUT', `${name} is still running; check \`lattice jobs\`.`);
 }

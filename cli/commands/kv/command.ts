@@ -8,15 +8,15 @@ const prefixOption = (): Option => new Option('--prefix', 'every key that begins
 const load = () => import('./kv.ts');
 
 export function addKvCommands(program: Command): void {
-  const kv = program.command('kv').description('read, change and watch what the gateways agree on');
+  const kv = program.command('kv').description('read, write and watch the replicated KV store');
   siteOptions(kv.command('get <key>'))
     .description('print the value of a key')
     .addOption(prefixOption())
-    .option('--revision <n>', 'as of this revision of the store (default: the newest)', whole(1, REVISION_MAX))
+    .option('--revision <n>', 'read at this revision (default: latest)', whole(1, REVISION_MAX))
     .addOption(
       new Option(
         '--consistency <kind>',
-        'linearizable sees every acknowledged write; the others are faster and may be old',
+        'linearizable sees every acknowledged write; the others are faster and may be stale',
       )
         .choices(['linearizable', 'lease', 'serializable'])
         .default('linearizable'),
@@ -24,7 +24,7 @@ export function addKvCommands(program: Command): void {
     .addHelpText(
       'after',
       `
-Exit code 1 when there is no such key. Keys that begin with lattice/ are the mesh's own.
+Exit code 1 if the key does not exist. The lattice/ prefix is reserved.
 
 Examples:
   $ lattice kv get app/limit
@@ -33,12 +33,16 @@ Examples:
     .action(run(async (options, key) => (await load()).kvGet({ ...options, key })));
   siteOptions(kv.command('put <key> [value]'))
     .description('set the value of a key')
-    .option('--file <path>', 'take the value from a file; - is the standard input')
-    .option('--if-version <n>', 'only when the key has this version; 0 is when there is none', whole(0, REVISION_MAX))
+    .option('--file <path>', 'read the value from a file; - for standard input')
+    .option(
+      '--if-version <n>',
+      'write only if the key has this version; 0 if it must not exist',
+      whole(0, REVISION_MAX),
+    )
     .addHelpText(
       'after',
       `
-Exit code 1 when the key has another version.
+Exit code 1 on a version mismatch.
 
 Examples:
   $ lattice kv put app/limit 10
@@ -60,17 +64,13 @@ Examples:
     )
     .action(run(async (options, key) => (await load()).kvDelete({ ...options, key })));
   siteOptions(kv.command('watch <key>'))
-    .description('print changes as they come, until Ctrl-C')
+    .description('stream changes until Ctrl-C')
     .addOption(prefixOption())
-    .option(
-      '--from <revision>',
-      'begin with the changes of this revision (default: those from now on)',
-      whole(1, REVISION_MAX),
-    )
+    .option('--from <revision>', 'start at this revision (default: new changes only)', whole(1, REVISION_MAX))
     .addHelpText(
       'after',
       `
-Goes on, without a gap, when the leader or a gateway dies.
+The watch resumes without gaps after a gateway or leader failure.
 
 Examples:
   $ lattice kv watch app/ --prefix

@@ -59,20 +59,20 @@ export async function kvPut({ key, ifVersion, ...options }: PutOptions): Promise
   const found: KeyValue | undefined = result?.op === 'get' ? result.keyValues[0] : undefined;
   if (options.json) printJson({ succeeded, revision, ...(succeeded ? {} : { version: found?.version ?? 0 }) });
   else if (succeeded) process.stdout.write(`revision ${revision}\n`);
-  else process.stderr.write(`Not put: ${key} has version ${found?.version ?? 0}, not ${ifVersion}.\n`);
+  else process.stderr.write(`Not written: ${key} has version ${found?.version ?? 0}, not ${ifVersion}.\n`);
   return succeeded ? EXIT.ok : EXIT.failed;
 }
 
 async function readValue({ value, file }: Pick<PutOptions, 'value' | 'file'>): Promise<string> {
   if ((value === undefined) === (file === undefined))
-    throw new LatticeError('USAGE', 'Give VALUE or --file, one of the two.');
+    throw new LatticeError('USAGE', 'Specify either VALUE or --file.');
   // Bytes of an argument that are no text have been replaced before they come here.
   if (value !== undefined && !value.includes('\uFFFD')) return value;
   const bytes = file === undefined ? undefined : await readWhole(file);
   if (bytes !== undefined && isUtf8(bytes)) return bytes.toString();
   throw new LatticeError(
     'USAGE',
-    'The value is no text in UTF-8. Encode it, for example: base64 FILE | lattice kv put KEY --file -',
+    'The value is not valid UTF-8. Encode it, for example: base64 FILE | lattice kv put KEY --file -',
   );
 }
 

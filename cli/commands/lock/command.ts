@@ -6,18 +6,18 @@ const load = () => import('./lock.ts');
 
 export function addLockCommand(program: Command): void {
   siteOptions(program.command('lock <name> <command...>'))
-    .description('hold a lock of the site while a command runs')
+    .description('run a command under a distributed lock')
     .usage('[options] <name> -- <command...>')
-    .option('--timeout-s <n>', 'seconds to wait for the lock (default: as long as it takes)', whole(1, 31_536_000))
-    .option('--ttl-s <n>', 'seconds until others get the lock when this machine dies', whole(1, 3_600), 10)
+    .option('--timeout-s <n>', 'seconds to wait for the lock (default: no limit)', whole(1, 31_536_000))
+    .option('--ttl-s <n>', 'lease TTL in seconds; frees the lock if this machine fails', whole(1, 3_600), 10)
     .addHelpText(
       'after',
       `
-The command finds LATTICE_LOCK_NAME and LATTICE_FENCING_TOKEN in its environment. The token is greater than that of every
-earlier holder: a resource that refuses smaller ones is safe from a holder that stood still and does not know that its time is over.
+The command receives LATTICE_LOCK_NAME and LATTICE_FENCING_TOKEN in its environment. Tokens increase with each
+holder, so a resource can reject a stale holder.
 
-Ends with the exit code of the command; with 4 when somebody else held the lock for too long, and with 5 when it was lost while the
-command ran: then that was told to end by SIGTERM, and by SIGKILL after 5 s, and so was all that it had started unless this is a terminal. With --json, what becomes of the lock is told on the standard error output.
+Exits with the command's code, 4 if waiting timed out, or 5 if the lock was lost. On loss, the command gets SIGTERM,
+then SIGKILL after 5 s; outside a terminal, so does its process group. --json writes lock events to standard error.
 
 Examples:
   $ lattice lock backup -- ./backup.sh --full

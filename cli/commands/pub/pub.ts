@@ -11,7 +11,7 @@ export interface PubOptions extends ConnectionOptions {
 /** Publishes one message and waits for its acknowledgement. Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED. */
 export async function pub({ topic, message, qos, retain, ...connection }: PubOptions): Promise<number> {
   if (topic === '' || /[+#\0]/.test(topic)) {
-    throw new LatticeError('USAGE', `"${topic}" is no topic to publish to: it is empty, or has a wildcard in it.`);
+    throw new LatticeError('USAGE', `Invalid topic "${topic}": it must be non-empty, with no wildcard.`);
   }
   const client = await connectClient(connection);
   const isRefused = new Promise<boolean>((resolve) => {
@@ -20,7 +20,7 @@ export async function pub({ topic, message, qos, retain, ...connection }: PubOpt
   });
   const published = client.publishAsync(topic, message, { qos, retain }).then(() => false);
   if (await Promise.race([published, isRefused])) {
-    throw new LatticeError('PUBLISH_REFUSED', `The broker closed the connection instead of taking ${topic}.`);
+    throw new LatticeError('PUBLISH_REFUSED', `The broker closed the connection on a publish to ${topic}.`);
   }
   await client.endAsync();
   return EXIT.ok;

@@ -5,8 +5,8 @@ import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
 export function addQueryCommand(program: Command): void {
   program
     .command('query')
-    .description('ask any gateway about the whole fleet: percentiles, counts, newest values, what changed most')
-    .argument('<question...>', 'best in quotation marks')
+    .description('query live fleet-wide aggregates')
+    .argument('<question...>', 'query text, preferably quoted')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
@@ -16,13 +16,13 @@ export function addQueryCommand(program: Command): void {
 
   p95(m) median(m) quantile(m, 0.999)    percentiles, within 0.2 %
   count(m) mean(m) sum(m) min(m) max(m)  * stands for every metric
-  distinct(device) count(readings)       how many devices were heard, and how often
+  distinct(device) count(readings)       active devices, reading count
   last(m)                                the newest value of each device
   changes(m)                             devices whose values changed most; last 1m, 5m, 10m, 30m or 60m
-  total(readings)                        since ever; also duplicates and deadletters
+  total(readings)                        all-time total; also duplicates and deadletters
 
-NAME is site, gateway, metric or device. TIME is 10m unless said, and at most 24h; what is older, or of one device over time, the
-store knows. Whichever gateway answers, it answers for all, also while others are away: it says which, and since when.
+NAME is site, gateway, metric or device. TIME defaults to 10m, at most 24h. Query the store for older data
+or a device history. Results cover all gateways and name any that are offline.
 
 Examples:
   $ lattice query "p95(temperature) by site last 10m"

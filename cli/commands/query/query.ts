@@ -14,7 +14,7 @@ export async function query(options: { data: string; json: boolean }, words: str
   const asked = parseQuery(text);
   const answer = await askGateways(loadEndpoints(resolve(options.data)), `/query?q=${encodeURIComponent(text)}`);
   if (answer === undefined)
-    throw new LatticeError('UNREACHABLE', 'The gateways answer no questions; do they run this version?');
+    throw new LatticeError('UNREACHABLE', 'The gateways do not support queries; check their version.');
   if (options.json) printJson(answer);
   else process.stdout.write(`${answerText(answer as Answer, asked)}\n`);
   return EXIT.ok;
@@ -22,15 +22,15 @@ export async function query(options: { data: string; json: boolean }, words: str
 
 export function answerText(answer: Answer, asked: Query): string {
   const { rows, omitted, atMs, fromMs, relativeError, sources } = answer;
-  const lines = [rows.length === 0 ? 'Nothing is known of that.' : rowsText(answer, asked.source), ''];
-  if (omitted > 0) lines.push(`${omitted} more are left out; \`where\` and \`top\` narrow it.`);
+  const lines = [rows.length === 0 ? 'No matching data.' : rowsText(answer, asked.source), ''];
+  if (omitted > 0) lines.push(`${omitted} more rows omitted; narrow the query with \`where\` or \`top\`.`);
   const span = fromMs === undefined ? [] : [`of the last ${duration(atMs - fromMs)}`];
   const error = relativeError === 0 ? [] : [`within ${(100 * relativeError).toFixed(1)} %`];
   if (span.length + error.length > 0) lines.push(`Values ${[...span, ...error].join(', ')}.`);
   const away = sources.filter(({ isAway }) => isAway);
   const ago = ({ gateway, writtenMs }: Answer['sources'][number]): string =>
-    `${gateway} (heard ${duration(Math.max(0, atMs - writtenMs))} ago)`;
-  if (away.length > 0) lines.push(`AWAY, and known until then: ${away.map(ago).join(', ')}.`);
+    `${gateway} (last seen ${duration(Math.max(0, atMs - writtenMs))} ago)`;
+  if (away.length > 0) lines.push(`STALE data from offline gateways: ${away.map(ago).join(', ')}.`);
   else lines.push(`Fresh from ${sources.length === 1 ? 'the only gateway' : `all ${sources.length} gateways`}.`);
   return lines.join('\n');
 }
@@ -51,7 +51,7 @@ function rowsText({ rows, atMs, relativeError }: Answer, source: Query['source']
     { heading: 'TO', cell: (row) => (row.to === undefined ? undefined : text(row.to, row)) },
     { heading: 'READINGS', cell: ({ count }) => count?.toString() },
     {
-      heading: 'HEARD',
+      heading: 'LAST SEEN',
       cell: ({ seenMs }) => (seenMs === undefined ? undefined : `${duration(Math.max(0, atMs - seenMs))} ago`),
     },
   ];

@@ -43,9 +43,9 @@ export async function showRollouts({ data, json, id }: Options & { id?: string }
   const isShown = (one: RolloutView): boolean =>
     id === undefined ? one === all.at(-1) || !['done', 'halted'].includes(one.phase) : one.id === id;
   const shown = all.filter(isShown);
-  if (id !== undefined && shown.length === 0) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+  if (id !== undefined && shown.length === 0) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
   if (json) printJson(shown);
-  else process.stdout.write(shown.length === 0 ? 'There are no roll-outs.\n' : `${shown.map(textOf).join('\n\n')}\n`);
+  else process.stdout.write(shown.length === 0 ? 'There are no rollouts.\n' : `${shown.map(textOf).join('\n\n')}\n`);
   return shown.some(({ phase }) => phase === 'halted') ? EXIT.failed : EXIT.ok;
 }
 
@@ -63,7 +63,7 @@ async function change({ data, json }: Options, act: string, path: string, body: 
     askGateways(endpoints, `/rollouts${path}`, body),
   );
   if (done !== undefined) return done as RolloutView;
-  throw new LatticeError('ROLLOUT_UNKNOWN', 'The gateways of this mesh hold no releases: they have no `agreement`.');
+  throw new LatticeError('ROLLOUT_UNKNOWN', 'Rollouts need `agreement` in the gateway configuration.');
 }
 
 function print(json: boolean, view: RolloutView): void {
@@ -72,9 +72,9 @@ function print(json: boolean, view: RolloutView): void {
 }
 
 const PHASES: Record<RolloutView['phase'], string> = {
-  telling: 'under way',
-  watching: 'under way',
-  halting: 'is being halted',
+  telling: 'in progress',
+  watching: 'in progress',
+  halting: 'halting',
   halted: 'HALTED',
   done: 'done',
 };
@@ -86,7 +86,7 @@ function textOf({ id, name, version, phase, reason, wave, waves, failures }: Rol
   ]);
   return [
     `${id}: ${name}@${version} ${PHASES[phase]}${reason === undefined ? '.' : `. ${reason}`}`,
-    table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'AWAY', 'WAITING'], rows),
+    table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'OFFLINE', 'WAITING'], rows),
     ...failures.map(({ device, reason: why }) => `${device}: ${why}`),
   ].join('\n');
 }

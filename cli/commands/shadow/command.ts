@@ -5,13 +5,13 @@ import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
 export function addShadowCommands(program: Command): void {
   const shadow = program
     .command('shadow')
-    .description('how one device is to be, how it says that it is, and the difference')
+    .description('show or change a device shadow')
     .addHelpText(
       'after',
       `
-A change is agreed on by the gateways of the site. Without a majority it waits, and holds for whoever can be reached; when the
-majority is back it is agreed on, unless somebody has changed the same setting meanwhile: that is a conflict, which
-\`get\` shows and \`settle\` ends.
+A shadow holds desired and reported state and their delta. Without a quorum, a change stays pending but applies to
+reachable devices. It commits when quorum returns, unless the same setting changed meanwhile: \`get\` shows that
+conflict and \`settle\` resolves it.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000
@@ -21,16 +21,16 @@ Examples:
     .description('print the shadow of a device')
     .addHelpText(
       'after',
-      '\nExit code 1 when there is none, or there is a conflict.\n\nExamples:\n  $ lattice shadow get pi\n  $ lattice shadow get pi --json',
+      '\nExit code 1 if the shadow is missing or has a conflict.\n\nExamples:\n  $ lattice shadow get pi\n  $ lattice shadow get pi --json',
     )
     .action(run(async (given, device) => (await load()).shadowGet(given, device)));
   options(shadow.command('set <device> <pairs...>'))
-    .description('change what is desired of a device')
+    .description("change a device's desired state")
     .usage('[options] <device> <setting> <value> [<setting> <value> ...]')
     .addHelpText(
       'after',
       `
-A value is JSON where it can be read as such, else text. Objects are merged; null takes a setting away.
+Values are parsed as JSON, falling back to text. Objects are merged; null deletes a setting.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000
@@ -38,7 +38,7 @@ Examples:
     )
     .action(run(async (given, device, pairs) => (await load()).shadowSet(given, device, pairs)));
   options(shadow.command('settle <device> <setting> <value>'))
-    .description('end a conflict about a setting with a value, one of those shown or another')
+    .description('resolve a conflict by setting a value')
     .addHelpText('after', '\nExample:\n  $ lattice shadow settle pi intervalMs 1000')
     .action(
       run(async (given, device, setting, value) => (await load()).shadowSettle(given, device, { setting, value })),
@@ -51,7 +51,7 @@ Examples:
 
 function options(command: Command): Command {
   return command
-    .option('--site <name>', 'site of the device (default: that of the data folder)')
+    .option('--site <name>', 'site of the device (default: from the data folder)')
     .addOption(dataOption())
     .addOption(jsonOption());
 }

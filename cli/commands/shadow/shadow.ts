@@ -74,7 +74,7 @@ function lines({ state, version, waiting = [], conflicts = {} }: ShadowDocument)
   const settings = [...new Set([...Object.keys(desired), ...Object.keys(reported), ...Object.keys(conflicts)])].sort();
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
-    if (waiting.includes(setting)) return 'waits for a majority';
+    if (waiting.includes(setting)) return 'waiting for quorum';
     return setting in delta ? 'not reported yet' : '';
   };
   const rows = settings.map((setting) => [setting, told(desired[setting]), told(reported[setting]), stateOf(setting)]);
@@ -82,9 +82,9 @@ function lines({ state, version, waiting = [], conflicts = {} }: ShadowDocument)
     table(['SETTING', 'DESIRED', 'REPORTED', ''], rows),
     `Version ${version}.`,
     ...Object.entries(conflicts).flatMap(([setting, { agreed, written }]) => [
-      `${setting}: the gateways agree on ${told(agreed)}; written apart from them:`,
+      `${setting}: committed value ${told(agreed)}; conflicting writes:`,
       ...written.map(({ value, by, gateway }) => `  ${told(value)}  by ${by} at ${gateway}`),
-      `  End it with: lattice shadow settle DEVICE ${setting} VALUE`,
+      `  Resolve it with: lattice shadow settle DEVICE ${setting} VALUE`,
     ]),
   ];
 }

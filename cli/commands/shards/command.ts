@@ -6,31 +6,31 @@ import { SHARD_WEIGHT_MAX } from '../../../core/protocol/shard-weight.ts';
 export function addShardsCommands(program: Command): void {
   const shards = program
     .command('shards')
-    .description('which gateway has which part of the devices, and how much of the whole each takes')
+    .description('show and rebalance shard assignments')
     .usage('[options] | <command>')
     .addHelpText(
       'after',
       `
-Without a command it shows the shards; see \`lattice shards show --help\` for the options.
+The default command is \`show\`; see \`lattice shards show --help\`.
 
 Examples:
-  $ lattice shards                          who has what
-  $ lattice shards weight gateway-2 0.5     half as much for one gateway`,
+  $ lattice shards                          show assignments
+  $ lattice shards weight gateway-2 0.5     halve its weight`,
     );
   shards
     .command('show', { isDefault: true })
-    .description('the owner of every shard, and who stands by for it')
+    .description("show each shard's owner and standby")
     .option('--each', 'a line for each of the 64 shards', false)
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Devices are hashed onto 64 shards. The OWNER of a shard stores its readings; the STAND-BY keeps them until that is done, and
-becomes the owner when that one dies. NEXT is about to become owner or stand-by: it says first that it gets the readings. LAG is
-how many readings the owner has that the store has not; KEPT is what a gateway has on disk for others.
+Devices are hashed onto 64 shards. The OWNER stores a shard's readings; the STANDBY keeps a replica until they are
+stored and takes over on failure. NEXT is an incoming owner or standby. LAG counts readings not yet stored; STANDBY
+LOG is disk space used for other owners.
 
-Exit code 1 when a shard has no stand-by.
+Exit code 1 if a shard has no standby in a cluster of two or more.
 
 Examples:
   $ lattice shards
@@ -40,20 +40,20 @@ Examples:
     .action(run(async (options) => (await import('./show.ts')).shards(options)));
   shards
     .command('weight')
-    .description('let a gateway take more or less than the others')
-    .argument('<gateway>', 'its name')
-    .argument('<weight>', '1 is as much as the others, 0.5 half of it, 0 nothing', factor(0, SHARD_WEIGHT_MAX))
+    .description("set a gateway's relative share of the shards")
+    .argument('<gateway>', 'gateway name')
+    .argument('<weight>', '1 is a normal share, 0.5 half, 0 none', factor(0, SHARD_WEIGHT_MAX))
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Its shards move one by one, each when the other gateway gets its readings; nothing pauses. It is entered in the ledger. While a
-gateway has more to do than it can, the leader of the site multiplies its weight by less than 1 by itself.
+Shards move one at a time without pausing ingestion. The leader also lowers an overloaded gateway's weight
+automatically. Recorded in the audit log.
 
 Examples:
   $ lattice shards weight gateway-1 2
-  $ lattice shards weight gateway-3 0       empties it, as before maintenance
+  $ lattice shards weight gateway-3 0       drain it for maintenance
   $ lattice shards weight gateway-3 1`,
     )
     .action(

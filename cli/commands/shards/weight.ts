@@ -14,9 +14,9 @@ export async function setShardWeight(
   const path = `/shards/weights/${encodeURIComponent(name)}`;
   await entered(site, { act: 'fleet.shards.weight', details: { name, weight } }, async () => {
     const answer = await askGateways(endpoints, path, { weight });
-    if (answer === undefined) throw new LatticeError('COORDINATION_REJECTED', 'The shards of this mesh never move.');
+    if (answer === undefined) throw new LatticeError('COORDINATION_REJECTED', 'This mesh uses static sharding.');
   });
   if (json) printJson({ gateway: name, weight });
-  else process.stdout.write(`${name} is to have the weight ${weight}; \`lattice shards\` shows the shards moving.\n`);
+  else process.stdout.write(`Set the weight of ${name} to ${weight}; follow the rebalance with \`lattice shards\`.\n`);
   return EXIT.ok;
 }

@@ -13,39 +13,35 @@ export function addSimCommand(program: Command): void {
     .description('run a fleet of simulated or replayed devices')
     .argument('[scenario]', 'YAML scenario (see device-sim/scenarios)')
     .addOption(dataOption())
-    .option('--broker <url...>', 'MQTT URLs of brokers (default: those of the data folder)')
+    .option('--broker <url...>', 'MQTT URLs of brokers (default: from the data folder)')
     .option('--username <name>', 'one account for all devices (default: an account for each)')
     .option('--password <word>', 'its password (default: none)')
-    .option('--site <name>', 'site in the topics (default: that of the data folder, else of the scenario)')
-    .option('--seed <text>', 'the same seed gives the same values (default: of the scenario, else at random)')
+    .option('--site <name>', 'site in the topics (default: from the data folder, else of the scenario)')
+    .option('--seed <text>', 'random seed (default: from the scenario, else random)')
     .option(
       '--devices <n>',
-      'devices of the first simulated fleet, 0 leaves it out (default: of the scenario, else 20)',
+      'size of the first simulated fleet, 0 omits it (default: from the scenario, else 20)',
       whole(0, 100_000),
     )
     .option(
       '--interval-ms <n>',
-      'milliseconds between two readings of a simulated device (default: of the scenario, else 1000)',
+      'milliseconds between two readings of a simulated device (default: from the scenario, else 1000)',
       whole(10, 86_400_000),
     )
     .option(
       '--speed <factor>',
-      'speed of replayed data, 0.01 to 500; 1 is as recorded (default: of the scenario, else 1)',
+      'speed of replayed data, 0.01 to 500; 1 is as recorded (default: from the scenario, else 1)',
       factor(0.01, 500),
     )
-    .option(
-      '--duration-s <n>',
-      'stop after so many seconds (default: of the scenario, else never)',
-      whole(1, 31_536_000),
-    )
+    .option('--duration-s <n>', 'stop after N seconds (default: from the scenario, else never)', whole(1, 31_536_000))
     .option(
       '--readings <n>',
-      'stop after so many readings of all devices (default: of the scenario, else never)',
+      'stop after N readings of all devices (default: from the scenario, else never)',
       whole(1, Number.MAX_SAFE_INTEGER),
     )
     .option('--processes <n>', 'processes that share the devices, 1 to 64', whole(1, 64), 1)
-    .option('--no-check', 'without the subscriber that compares what is received with what was sent (default: with it)')
-    .option('--truth <file>', 'write down what went wrong on purpose, as NDJSON (default: not written)')
+    .option('--no-check', 'skip the subscriber that verifies delivery (default: verify)')
+    .option('--truth <file>', 'record injected faults as NDJSON (default: not written)')
     .option(
       '--metrics-port <n>',
       'serve /metrics for Prometheus on this machine (default: not served)',
@@ -58,16 +54,16 @@ export function addSimCommand(program: Command): void {
     .addHelpText(
       'after',
       `
-Stops on Ctrl-C too, and ends with what was sent, acknowledged, received, lost, duplicated and reordered, and how long it took.
+Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, received, lost, duplicate and reordered readings.
 Exit code 1 when readings are lost, or a budget of the scenario is exceeded.
 
-A scenario says all that can be simulated; each of these shows a part, with comments:
+Annotated scenarios:
   device-sim/scenarios/demo.yaml           rooms, and recorded readings of real sensors
   device-sim/scenarios/thousand.yaml       load, generators and budgets
-  device-sim/scenarios/ten-thousand.yaml   as many devices as one process bears
+  device-sim/scenarios/ten-thousand.yaml   10,000 devices
   device-sim/scenarios/faults.yaml         stuck, spike, drift, drop-out, empty battery, duplicates, reordering, wrong clocks
-  device-sim/scenarios/network.yaml        phases: a slow, a stalled and a cut network, and a broker out of reach
-  device-sim/scenarios/updates.yaml        devices that take signed releases, and one that does them no good
+  device-sim/scenarios/network.yaml        phases: a slow, a stalled and a cut network, and an unreachable broker
+  device-sim/scenarios/updates.yaml        OTA updates, including a faulty release
   device-sim/scenarios/csv.yaml            a CSV file at any speed, sizes of payloads, QoS, commands
 
 Examples:
@@ -90,10 +86,10 @@ Examples:
 
   sim
     .command('score')
-    .description('compare alerts with the truth of a run: precision and recall')
-    .argument('<truth>', 'what `lattice sim --truth` wrote')
-    .argument('<alerts>', "what `lattice sub 'mesh/v1/+/+/alert' --json` or `lattice detect` printed")
-    .option('--tolerance-s <n>', 'seconds after its end in which a fault may still be found', whole(0, 86_400), 10)
+    .description('score alerts against injected faults: precision and recall')
+    .argument('<truth>', 'file written by `lattice sim --truth`')
+    .argument('<alerts>', "output of `lattice sub 'mesh/v1/+/+/alert' --json` or `lattice detect`")
+    .option('--tolerance-s <n>', 'seconds after a fault ends in which an alert still counts', whole(0, 86_400), 10)
     .addOption(jsonOption())
     .addHelpText('after', '\nExample:\n  $ lattice sim score truth.ndjson alerts.ndjson')
     .action(

@@ -4,12 +4,12 @@ import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
 export function addStatusCommand(program: Command): void {
   program
     .command('status')
-    .description('the state of every part, and the account: sent = stored + buffered + dropped')
+    .description('show component health and delivery accounting')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
-      '\nExit code 1 when the account is open.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
+      '\nAccounting balances when sent = stored + buffered + dropped + rejected. Exit code 1 if readings are unaccounted for\nor cannot be checked, 3 if no broker or gateway responds.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
     )
     .action(run(async (options) => (await import('./status.ts')).status(options)));
 }

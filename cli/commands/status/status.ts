@@ -120,7 +120,7 @@ async function brokerHealth(
     });
     await subscribe(client, [meshFilter({ device: broker.id, kind: 'health' })], 0);
     const late = delay(clock, HEALTH_TIMEOUT_MS, ended.signal).then(() => {
-      throw new LatticeError('UNREACHABLE', 'it answers, and says nothing of its health');
+      throw new LatticeError('UNREACHABLE', 'connected, but received no health report');
     });
     return await Promise.race([health, late, connectionLost(client)]);
   } finally {
@@ -193,7 +193,7 @@ export function statusText(mesh: MeshStatus): string {
     ...mesh.gateways.flatMap(({ id, buffer }) =>
       buffer.refuses === undefined
         ? []
-        : [`${id} takes nothing in, and readings wait at the brokers: ${buffer.refuses}`],
+        : [`${id} has paused ingestion; readings queue at the brokers: ${buffer.refuses}`],
     ),
     ...takenOver(mesh),
     '',
@@ -201,32 +201,32 @@ export function statusText(mesh: MeshStatus): string {
     ...(clocks === undefined ? [] : [clocks, '']),
     ...(agreement === undefined ? [] : [agreement, ...absences(mesh.gateways), '']),
     ...stateLines(mesh.gateways),
-    `Account  ${accountLine(mesh.account)}`,
+    `Readings ${accountLine(mesh.account)}`,
     ...(mesh.storeCount === undefined
       ? []
-      : [`Store    ${count(mesh.storeCount)} numbered readings${mesh.storeLetsGo ? '; it lets old ones go' : ''}`]),
+      : [`Store    ${count(mesh.storeCount)} numbered readings${mesh.storeLetsGo ? '; retention applies' : ''}`]),
     ...(mesh.storeLacks === undefined || mesh.storeLacks === 0
       ? []
-      : [`Store    lacks ${count(mesh.storeLacks)} readings that were written to it: ${lackOf(mesh)}`]),
-    ...(mesh.storeError === undefined ? [] : [`Store    does not answer: ${mesh.storeError}`]),
-    ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} are told of by no gateway`] : []),
+      : [`Store    is missing ${count(mesh.storeLacks)} readings that were written to it: ${lackOf(mesh)}`]),
+    ...(mesh.storeError === undefined ? [] : [`Store    unavailable: ${mesh.storeError}`]),
+    ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
     mesh.closed
-      ? 'The account is closed: every reading is accounted for.'
-      : 'The account is open: readings are on their way or missing, or a part does not answer.',
+      ? 'Balanced: every reading is accounted for.'
+      : 'Not balanced: readings are in flight or missing, or a component is unreachable.',
   ].join('\n');
 }
 
 function lackOf({ gateways }: MeshStatus): string {
   const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));
   return wasAway
-    ? 'a store was away for longer than the buffers hold them. The job `repair` brings them (`lattice jobs run repair`: now)'
+    ? 'a store outage outlasted the buffers. To backfill now: lattice jobs run repair'
     : 'was its data removed?';
 }
 
 function gatewayState({ brokerUp, storeUp, buffer }: GatewayStatus): string {
-  if (buffer.refuses !== undefined) return 'NO ROOM';
-  if (!brokerUp) return 'broker away';
-  return storeUp ? 'up' : 'store away';
+  if (buffer.refuses !== undefined) return 'NO SPACE';
+  if (!brokerUp) return 'broker down';
+  return storeUp ? 'up' : 'store down';
 }
 
 /** What has become of the devices of gateways that do not answer, where shards move. */
@@ -234,8 +234,8 @@ function takenOver({ gateways, gatewaysDown, unownedShards }: MeshStatus): strin
   if (gatewaysDown.length === 0 || !movesShards(gateways)) return [];
   const names = gatewaysDown.map(({ id }) => id).join(', ');
   return unownedShards === 0
-    ? [`The other gateways look after the devices of ${names}.`]
-    : [`Nobody looks after the devices of ${names} yet: their readings wait at the brokers.`];
+    ? [`Other gateways have taken over the devices of ${names}.`]
+    : [`The devices of ${names} have not failed over yet; their readings queue at the brokers.`];
 }
 
 function fulfilled<T>(results: readonly PromiseSettledResult<T>[]): T[] {

@@ -5,12 +5,13 @@ import { configOption, dataOption, jsonOption, run, whole } from '../../../core/
 export function addStoreCommands(program: Command): void {
   const store = program
     .command('store')
-    .description('run the embedded time-series store (InfluxDB 1.x HTTP API), and look after its data')
+    .description('run or maintain the time-series store')
     .usage('--config <file> | <command>')
     .addHelpText(
       'after',
       `
-The commands ask the stores of the mesh in the data folder. When none runs, they open the files themselves.
+The store serves the InfluxDB 1.x HTTP API. Maintenance commands use the running stores, or open the files directly
+if none is running.
 
 Examples:
   $ lattice store --config .lattice/config/store.yaml      run it
@@ -25,13 +26,13 @@ Examples:
     .action(run(async ({ config }) => (await import('../../../store/main.ts')).runStore(config)));
   store
     .command('compact')
-    .description('pack all points and merge the files into as few as may be')
+    .description('run a full compaction')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The store does it by itself, in part and when there is enough to merge. Points beyond retention and deleted ones leave the disk.
+Merges files and frees the space of expired and deleted points. Partial compaction is automatic.
 
 Example:
   $ lattice store compact`,
@@ -39,13 +40,13 @@ Example:
     .action(run(async (options) => (await import('./store.ts')).storeCompact(options)));
   store
     .command('check')
-    .description('read every packed point and say what is damaged')
+    .description('check stored chunks for corruption')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Exit code 1 when something is damaged. The store goes on without it.
+Exit code 1 if a chunk is damaged. The store skips damaged chunks.
 
 Examples:
   $ lattice store check
@@ -54,14 +55,14 @@ Examples:
     .action(run(async (options) => (await import('./store.ts')).storeCheck(options)));
   store
     .command('backup <folder>')
-    .description('copy the store as it is now into a new folder, while it runs')
+    .description('take an online backup into a new folder')
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The folder is one of the machine that the store runs on. To restore, stop the store and put the folder in the place of its own
-(dataDir in its configuration). Of several stores each has a folder of its own in it.
+The folder is on the store's machine; several stores get one subfolder each. To restore, stop the store and replace
+its dataDir with the backup.
 
 Example:
   $ lattice store backup /var/backups/store-monday`,
@@ -69,18 +70,18 @@ Example:
     .action(run(async (options, folder) => (await import('./store.ts')).storeBackup(options, folder)));
   store
     .command('repair <url>')
-    .description('give the store what another one has and it lacks: an embedded store, or an InfluxDB')
-    .option('--db <name>', 'the database there (default: the name that it has here)')
-    .option('--give', 'the other way round: give that one what the store of the mesh has', false)
-    .option('--days <n>', 'only what is newer (default: everything)', whole(1, 36_500))
+    .description('backfill missing points from another store or InfluxDB')
+    .option('--db <name>', 'remote database (default: the local name)')
+    .option('--give', 'copy from this mesh to the remote store instead', false)
+    .option('--days <n>', 'only the last N days (default: all)', whole(1, 36_500))
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Both are asked how much they have of each device by the day, then by the hour where that differs, and what differs is copied. Nothing is
-removed, and it can be cut off and called again. Stores of one mesh, and those that gateways copy to, are looked after by themselves (\`lattice jobs\`).
-Exit code 1 when points were refused.
+Compares each device's data by day, then by hour, and copies windows that differ. It deletes nothing and is safe to
+interrupt and repeat. The mesh's own stores and outputs are repaired automatically (\`lattice jobs\`). Exit code 1 if
+points were rejected.
 
 Examples:
   $ lattice store repair http://admin:secret@old-server:8086 --db sensors
@@ -89,13 +90,13 @@ Examples:
     .action(run(async (options, url) => (await import('./repair.ts')).storeRepair(options, url)));
   store
     .command('export [file]')
-    .description('write a database as line protocol, to a file or to the standard output')
-    .option('--db <name>', 'which database (default: that of the mesh)')
+    .description('export line protocol to a file or standard output')
+    .option('--db <name>', "database (default: the mesh's)")
     .addOption(dataOption())
     .addHelpText(
       'after',
       `
-The form is that of InfluxDB: \`influx -import -path FILE\` reads it too.
+The format is compatible with \`influx -import -path FILE\`.
 
 Examples:
   $ lattice store export readings.txt
@@ -104,15 +105,14 @@ Examples:
     .action(run(async (options, file) => (await import('./store.ts')).storeExport(options, file)));
   store
     .command('import <file>')
-    .description('store what an export holds, or any file of line protocol; - is the standard input')
-    .option('--db <name>', 'where to, when the file does not say (default: the database of the mesh)')
+    .description('import an export or line protocol file; - for standard input')
+    .option('--db <name>', "database, unless the file names one (default: the mesh's)")
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-Points that are there already stay as they are, so an import that was interrupted can be run again. Exit code 1 when lines
-were refused.
+An interrupted import is safe to repeat. Exit code 1 if lines were rejected.
 
 Examples:
   $ lattice store import readings.txt

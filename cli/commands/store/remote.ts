@@ -53,9 +53,9 @@ export class StoreRemote {
   #refusal({ statusCode }: IncomingMessage, body: string): LatticeError {
     if (statusCode === 429) return new LatticeError('AUTH_THROTTLED', `${this.url} is throttling logins.`);
     if (statusCode === UNAUTHORIZED)
-      return new LatticeError('STORE_AUTH', `${this.url} refused the operator's account.`);
+      return new LatticeError('STORE_AUTH', `${this.url} rejected the operator's credentials.`);
     const reason = errorIn(body).replace(/\.$/, '');
-    return new LatticeError('STORE_REFUSED', `${this.url} answered ${statusCode}: ${reason}.`);
+    return new LatticeError('STORE_REFUSED', `${this.url} returned HTTP ${statusCode}: ${reason}.`);
   }
 }
 
@@ -107,6 +107,6 @@ function errorIn(body: string): string {
   try {
     return String((JSON.parse(body) as { error?: unknown }).error ?? body);
   } catch {
-    return body.trimStart().startsWith('<') ? 'a web page, so it is no store' : body.trim();
+    return body.trimStart().startsWith('<') ? 'an HTML page, not a store response' : body.trim();
   }
 }

@@ -57,7 +57,7 @@ function sideOf(target: { url: string; database: string; username?: string; pass
 function addressOf(text: string): { url: string; username?: string; password?: string } {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw new LatticeError('USAGE', `${text} is no address such as http://name:password@host:8086.`);
+    throw new LatticeError('USAGE', `${text} is not a URL such as http://name:password@host:8086.`);
   }
   const [username, password] = [url.username, url.password].map(decodeURIComponent) as [string, string];
   url.username = '';
@@ -66,6 +66,6 @@ function addressOf(text: string): { url: string; username?: string; password?: s
 }
 
 function summaryOf({ compared, differed, copied, refused }: RepairCounts): string {
-  const refusals = refused === 0 ? '' : `, ${count(refused)} were refused`;
+  const refusals = refused === 0 ? '' : `, ${count(refused)} were rejected`;
   return `${count(differed)} of ${count(compared)} windows differed, ${count(copied)} points copied${refusals}`;
 }

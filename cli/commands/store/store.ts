@@ -53,7 +53,7 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
       dir: isOne ? directory : join(directory, id),
     }));
     const what = isOne ? 'the store' : `${stores.length} stores`;
-    print(json, { ...done, directory }, `${directory} has ${what}: ${filesText(done)}, ${bytes(done.bytes)}.`);
+    print(json, { ...done, directory }, `Backed up ${what} to ${directory}: ${filesText(done)}, ${bytes(done.bytes)}.`);
     return EXIT.ok;
   });
 }
@@ -85,7 +85,7 @@ export function storeImport({ data, json, db }: StoreOptions & { db?: string }, 
       if (refusal !== undefined) result.refusals.push(refusal);
     }
     const isWhole = result.refusals.length === 0;
-    const verdict = isWhole ? 'all are stored' : `some were refused:\n${result.refusals.join('\n')}`;
+    const verdict = isWhole ? 'all are stored' : `some were rejected:\n${result.refusals.join('\n')}`;
     print(json, result, `${count(result.lines)} lines: ${verdict}.`);
     return isWhole ? EXIT.ok : EXIT.failed;
   });

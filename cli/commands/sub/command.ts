@@ -3,16 +3,16 @@ import { connectionOptions, jsonOption, qosOption, run, whole } from '../../../c
 
 export function addSubCommand(program: Command): void {
   connectionOptions(program.command('sub [filters...]'))
-    .description('print messages as they come (default: every reading)')
+    .description('print MQTT messages (default: all readings)')
     .addOption(qosOption())
-    .option('--count <n>', 'end after so many messages (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
+    .option('--count <n>', 'exit after N messages (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
 Examples:
   $ lattice sub
-  $ lattice sub 'mesh/v1/+/+/deadletter'              what was refused, and why
+  $ lattice sub 'mesh/v1/+/+/deadletter'              rejected messages
   $ lattice sub 'mesh/v1/home/mote-1/#' --count 5 --json`,
     )
     .action(

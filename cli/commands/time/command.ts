@@ -5,34 +5,34 @@ import { dataOption, jsonOption, run, whole } from '../../../core/command/option
 export function addTimeCommands(program: Command): void {
   const time = program
     .command('time')
-    .description('the time of the mesh, and how the clock of every gateway goes')
+    .description('show, set or serve mesh time')
     .usage('[options] | <command>')
     .addHelpText(
       'after',
       `
-Without a command it shows the clocks; see \`lattice time show --help\` for the options.
+The default command is \`show\`; see \`lattice time show --help\`.
 
 Examples:
   $ lattice time                                    every clock, once
-  $ lattice time --watch                            again each second
-  $ lattice time set --to reference --yes           step to the reference outside`,
+  $ lattice time --watch                            refresh every second
+  $ lattice time set --to reference --yes           step to the external reference`,
     );
   time
     .command('show', { isDefault: true })
-    .description('mesh time with its uncertainty, and the clock of every gateway')
+    .description("show mesh time, its uncertainty and each gateway's clock")
     .addOption(dataOption())
-    .option('--watch', 'again and again, until Ctrl-C', false)
-    .option('--interval-s <n>', 'seconds between two pictures of --watch', whole(1, 3600), 1)
-    .option('--iterations <n>', 'end --watch after so many (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
+    .option('--watch', 'refresh until Ctrl-C', false)
+    .option('--interval-s <n>', 'refresh interval in seconds', whole(1, 3600), 1)
+    .option('--iterations <n>', 'exit after N refreshes (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-BEHIND is what a clock is behind mesh time: as its master has measured it, else what it has still to catch up. The true
-time lies within ±. KIND says with what the clock is synchronised: NONE, relative (the other gateways alone) or absolute (UTC).
+BEHIND is the offset from mesh time as measured by the master, or else the remaining slew. ± is the error bound.
+KIND is NONE (unsynchronised), relative (to the other gateways) or absolute (UTC).
 
-Exit code 1 when a gateway does not answer, its clock is not synchronised, may be wrong by more than is allowed or disagrees
-with the others, or when two gateways contradict each other about the time; with --watch by the last picture.
+Exit code 1 if a gateway is unreachable, unsynchronised, over its error limit or inconsistent with the others; 3 if
+none responds. With --watch, the last refresh counts.
 
 Examples:
   $ lattice time
@@ -42,16 +42,16 @@ Examples:
     .action(run(async (options) => (await import('./show.ts')).time(options)));
   time
     .command('set')
-    .description('set the time of the mesh, at its master')
-    .requiredOption('--to <time>', 'reference, wall (the clock of the machine of the master), or a moment in ISO 8601')
-    .option('--yes', 'it may go backwards by it, and what is ordered by time with it', false)
+    .description('step mesh time')
+    .requiredOption('--to <time>', "reference, wall (the master's system clock) or an ISO 8601 timestamp")
+    .option('--yes', 'confirm that time may go backwards', false)
     .addOption(dataOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-All clocks of the mesh jump; otherwise they only ever go faster or slower. It is entered in the ledger. Without --yes nothing is
-done (exit code 4).
+Steps every mesh clock instead of slewing it, which can reorder timestamps. Requires --yes (otherwise exit code 4).
+Recorded in the audit log.
 
 Examples:
   $ lattice time set --to reference --yes
@@ -60,22 +60,22 @@ Examples:
     .action(run(async (options) => (await import('./set.ts')).setTime(options)));
   time
     .command('serve')
-    .description('answer NTP clients of the site (chronyd, ntpdate, microcontrollers) with the time of the mesh')
+    .description('serve mesh time over NTP')
     .addOption(dataOption())
-    .option('--host <address>', 'where to listen', '127.0.0.1')
-    .option('--port <n>', 'UDP port; 123 is what clients expect, and needs special rights', whole(0, 65_535), 1123)
-    .option('--server <host:port...>', 'gateways that answer devices (default: those of the data folder)')
-    .option('--device <name>', 'the account by which it asks them', 'time-server')
+    .option('--host <address>', 'listen address', '127.0.0.1')
+    .option('--port <n>', 'UDP port; the standard port 123 needs privileges', whole(0, 65_535), 1123)
+    .option('--server <host:port...>', 'upstream gateways (default: from the data folder)')
+    .option('--device <name>', 'device account for the gateways', 'time-server')
     .option('--password <word>', 'its password, with --server')
     .addHelpText(
       'after',
       `
-It follows the gateways as a device does, until Ctrl-C. A gateway can do the same by itself: time.ntp in its configuration.
-Until it is synchronised it answers that it is not, and clients wait.
+Synchronises with the gateways and runs until Ctrl-C. Responses are marked unsynchronised until the first sync. A
+gateway can also serve NTP itself: see \`time.ntp\`.
 
 Examples:
   $ lattice time serve
-  $ chronyd -Q -t 5 'server 127.0.0.1 port 1123 iburst'        what a client makes of it; sets nothing
+  $ chronyd -Q -t 5 'server 127.0.0.1 port 1123 iburst'        test without setting the clock
   $ sudo lattice time serve --host 0.0.0.0 --port 123`,
     )
     .action(run(async (options) => (await import('./serve.ts')).serveTime(options)));

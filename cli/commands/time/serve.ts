@@ -45,7 +45,7 @@ export function serveTime(options: ServeTimeOptions): Promise<number> {
     });
     await server.start();
     source.start();
-    log.info(server.address, 'answers NTP clients with the time of the mesh');
+    log.info(server.address, 'serving mesh time over NTP');
     return {
       detail: { ...server.address },
       stop: async () => {
@@ -69,7 +69,7 @@ function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   const dataDir = resolve(data);
   const { gateways } = loadEndpoints(dataDir);
   const siteKey = readSecrets(dataDir)?.siteKey;
-  if (siteKey === undefined) throw new LatticeError('UNREACHABLE', `${dataDir} holds no secrets of a mesh.`);
+  if (siteKey === undefined) throw new LatticeError('UNREACHABLE', `${dataDir} has no secrets.json.`);
   // A mesh of `lattice up` answers devices on the port numbers of the gateways' HTTP.
   const servers = gateways.map(({ http }) => ({ host: hostOf(http), port: Number(new URL(http).port) }));
   return { servers, device, password: derivedPassword(siteKey, 'device', device) };

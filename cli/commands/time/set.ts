@@ -32,13 +32,13 @@ const SET_TIMEOUT_MS = 10_000;
 export async function setTime(options: SetTimeOptions): Promise<number> {
   const to = timeTarget(options.to);
   if (!options.yes) {
-    const what = 'The time of the mesh may go backwards by it, and what is ordered by time with it; say --yes.';
+    const what = 'Mesh time may go backwards and reorder timestamps; confirm with --yes.';
     throw new LatticeError('REFUSED_FOR_SAFETY', what);
   }
   const endpoints = loadEndpoints(resolve(options.data));
   const master = masterOf(await askClocks(endpoints, DEPS.clock));
   if (master === undefined) {
-    throw new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway that answers is the master of the time.');
+    throw new LatticeError('COORDINATION_UNAVAILABLE', 'No time master is reachable.');
   }
   const clock = await entered(openSite(options), { act: 'time.set', details: { to: options.to } }, () =>
     setAt(endpoints, master.id, to),
@@ -53,8 +53,8 @@ export function timeTarget(text: string): TimeTarget {
   const isMoment = z.iso.datetime({ offset: true }).safeParse(text).success;
   const { data } = timeTargetSchema.safeParse({ to: isMoment ? Date.parse(text) : text });
   if (data !== undefined) return data.to;
-  const forms = 'reference, wall, or a moment from 2000 on with its zone, as 2030-01-31T12:00:00Z';
-  throw new LatticeError('USAGE', `"${text}" is no time to set: --to takes ${forms}.`);
+  const forms = 'reference, wall, or a timestamp from 2000 on with a time zone, such as 2030-01-31T12:00:00Z';
+  throw new LatticeError('USAGE', `Invalid time "${text}": --to takes ${forms}.`);
 }
 
 async function setAt(endpoints: Endpoints, id: string, to: TimeTarget): Promise<ClockStatus> {
@@ -66,6 +66,6 @@ async function setAt(endpoints: Endpoints, id: string, to: TimeTarget): Promise<
     throw lost(url, errnoOf((error as Error).cause) !== 'ECONNREFUSED', error);
   }
   const { data } = clockStatusSchema.safeParse(await answerOf(response, true));
-  if (data === undefined) throw new LatticeError('UNREACHABLE', `${id} answers in a form that is not known here.`);
+  if (data === undefined) throw new LatticeError('UNREACHABLE', `${id} sent an invalid response.`);
   return data;
 }

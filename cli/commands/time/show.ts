@@ -61,11 +61,11 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, clear =
 export function timeFaults(asked: readonly AskedClock[]): string[] {
   const answered = asked.filter(({ failure }) => failure === undefined);
   return [
-    ...asked.flatMap(({ id, failure }) => (failure === undefined ? [] : [`${id} does not answer`])),
+    ...asked.flatMap(({ id, failure }) => (failure === undefined ? [] : [`${id} is unreachable`])),
     ...(answered.length > 0 && answered.every((each) => each.time === undefined)
-      ? ['No gateway takes part in the time of the mesh']
+      ? ['No gateway has clock sync enabled']
       : []),
     ...clockFaults(asked).map(({ text }) => text),
-    ...contradictions(asked).map(([one, other]) => `${one} and ${other} contradict each other about the time`),
+    ...contradictions(asked).map(([one, other]) => `${one} and ${other} report inconsistent times`),
   ];
 }

@@ -7,13 +7,13 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir } = endpoints;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
   return `
-  Lattice runs.
+  Lattice is running.
 
   Console      ${withHost(console, host)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}
   WebSocket    ${brokers.map(({ wsPort }) => `ws://${hostPort(host, wsPort)}`).join('   ')}
   Store        ${stores.map(({ url }) => withHost(url, host)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
-  User name    ${username}
+  Username     ${username}
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
   Data         ${dataDir}

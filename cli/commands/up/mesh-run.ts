@@ -180,7 +180,7 @@ export class MeshRun {
     const warnings = results.map(warningOf).filter((warning) => warning !== undefined);
     for (const warning of warnings.slice(0, WARNINGS_MAX)) this.#options.onWarning(warning);
     const left = warnings.length - WARNINGS_MAX;
-    if (left > 0) this.#options.onWarning(`${left} more paths are not open; \`lattice doctor\` names each.`);
+    if (left > 0) this.#options.onWarning(`${left} more paths failed; see \`lattice doctor\`.`);
   }
 
   async #warnOfMembers(): Promise<void> {

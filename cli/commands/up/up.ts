@@ -65,7 +65,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     ...counts,
     network,
     dataDir,
-    onRestarting: (name, reason) => tell(`${name} ${reason}; starting it again.`),
+    onRestarting: (name, reason) => tell(`${name} ${reason}; restarting.`),
     onWarning: tell,
     onFatal: fatal.reject,
   });
@@ -82,7 +82,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   } finally {
     await run.stop();
   }
-  say(`Stopped. The data is in ${dataDir}; the next start goes on from it.`);
+  say(`Stopped. The data is in ${dataDir}.`);
   return EXIT.ok;
 }
 
@@ -98,7 +98,7 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const devices = statuses.reduce((total, status) => total + status.devices, 0);
     const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
     const silent = endpoints.gateways.length - statuses.length;
-    const line = `${count(devices)} devices · ${accountLine(meshAccount(statuses).account)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways do not answer` : ''}`;
+    const line = `${count(devices)} devices · ${accountLine(meshAccount(statuses).account)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
     process.stdout.write(
       isTerminal ? `${clearLine}  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}` : `${line}\n`,
     );

@@ -14,7 +14,7 @@ function withPassword(command: Command): Command {
 }
 
 export function addUserCommands(program: Command, entered: Entered): void {
-  const user = program.command('user').description('manage the accounts of people, dashboards and integrations');
+  const user = program.command('user').description('manage user and integration accounts');
   withPassword(
     define(
       user,

@@ -44,7 +44,7 @@ describe('lattice sub', () => {
   it('names the filter that the broker refuses', async () => {
     broker = await onSubscribe((packet, socket) => socket.write(suback(packet, 0x80)));
     const { code, stderr } = await lattice('sub', 'secret/#', '--broker', broker.url);
-    expect(stderr).toMatch(/^TOPIC_FORBIDDEN: No right to subscribe to secret\/#\./);
+    expect(stderr).toMatch(/^TOPIC_FORBIDDEN: Not authorized to subscribe to secret\/#\./);
     expect(code).toBe(1);
   });
 });

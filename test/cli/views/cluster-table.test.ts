@@ -29,9 +29,9 @@ describe('what is told of the agreement', () => {
 
   it('names the leader, the term, and the state of each member', () => {
     const text = agreementText([follower]) as string;
-    expect(text).toContain('g1 leads, term 3, revision 9');
+    expect(text).toContain('g1 is the leader, term 3, revision 9');
     expect(text).toMatch(/^g1 +leader +up +1\.2 ms/m);
-    expect(text).toMatch(/^g3 +learner +AWAY/m);
+    expect(text).toMatch(/^g3 +learner +UNREACHABLE/m);
   });
 
   it('says who seems to be there, and who was found beside', () => {
@@ -44,9 +44,9 @@ describe('what is told of the agreement', () => {
     const found = [{ name: 'g4', address: '10.0.0.4:7400', by: 'mdns' as const, seenAgoMs: 12 }];
     const text = agreementText([{ ...follower, members, found }]) as string;
     expect(text).toMatch(/^g1 +leader +up /m);
-    expect(text).toMatch(/^g2 +voter +NO ANSWER/m);
+    expect(text).toMatch(/^g2 +voter +SUSPECT/m);
     expect(text).toMatch(/^g3 +learner +DEAD/m);
-    expect(text).toContain('1 of 2 voters are there: too few to agree on anything.');
+    expect(text).toContain('1 of 2 voters online: no quorum.');
     expect(text).toContain('lattice gateway add g4 10.0.0.4:7400');
   });
 
@@ -56,11 +56,11 @@ describe('what is told of the agreement', () => {
       members: states.map((seems, at) => ({ name: `g${at + 1}`, role: 'voter', seems })),
     });
     const text = (...states: Member['seems'][]) => agreementText([site(states)]) as string;
-    expect(text('alive', 'alive', 'alive')).not.toContain('voters are there');
-    expect(text('alive', 'alive', 'dead')).toMatch(
-      /2 of 3 voters are there: when one more goes, nothing can be agreed on\.$/,
+    expect(text('alive', 'alive', 'alive')).not.toContain('voters online');
+    expect(text('alive', 'alive', 'dead')).toMatch(/2 of 3 voters online: one more failure loses quorum\.$/);
+    expect(text('alive', 'alive', 'alive', 'alive', 'left')).toMatch(
+      /4 of 5 voters online: quorum survives losing 1 more\.$/,
     );
-    expect(text('alive', 'alive', 'alive', 'alive', 'left')).toMatch(/4 of 5 voters are there: 1 more may go\.$/);
   });
 
   it('says that nobody leads, and why a gateway takes no part', () => {
@@ -68,8 +68,6 @@ describe('what is told of the agreement', () => {
     const failed: AgreementStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
     const told = absences([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
     expect(told).toHaveLength(1);
-    expect(told[0]).toMatch(
-      /^g2 takes no part in the agreement: Its log is damaged\. To begin anew: lattice gateway remove g2/,
-    );
+    expect(told[0]).toMatch(/^g2 is out of the cluster: Its log is damaged\. To rejoin: lattice gateway remove g2/);
   });
 });

@@ -14,7 +14,7 @@ describe('the table of links', () => {
     const broken = { ...links[1]!, ...away, state: 'down' as const, dropped: 3, droppedBy: { volatile: 3, hops: 0 } };
     const text = linksTable([brokerHealth('broker-1', [], { links: [links[0]!, broken] })]);
     expect(text?.split('\n')).toEqual([
-      'FROM      TO        STATE  RTT     WAITING                        DROPPED',
+      'FROM      TO        STATE  RTT     BACKLOG                        DROPPED',
       'broker-1  broker-2  up     0.8 ms  0',
       'broker-1  broker-3  down   –       1 200 records, 1.5 MiB, 5 min  volatile 3',
     ]);
@@ -33,7 +33,7 @@ describe('the table of links', () => {
     const lines = text?.split('\n').map((line) => line.replace(/ {2,}/g, ' | '));
     expect(lines?.slice(2)).toEqual([
       'broker-1 | broker-4 | via broker-2, broker-3 | – | 0',
-      'broker-1 | broker-5 | no way | – | 1 200 records, 1.5 MiB, 5 min | age 7',
+      'broker-1 | broker-5 | no route | – | 1 200 records, 1.5 MiB, 5 min | age 7',
       'broker-1 | cloud (bridge) | refused: no rights | – | 5 messages, 640 B | down 2',
     ]);
   });

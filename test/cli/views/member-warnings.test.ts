@@ -11,10 +11,10 @@ const running = (...ids: string[]) => ids.map((id) => ({ id, address: `host:${id
 it('a mesh with other gateways than agreed on is told whom to add and whom to remove', () => {
   expect(memberWarnings(running('g1', 'g2'), [status('g1', 'g2')])).toEqual([]);
   expect(memberWarnings(running('g1', 'g2'), [status('g1')])).toEqual([
-    expect.stringMatching(/^g2 is no member yet.*: lattice gateway add g2 host:g2$/),
+    expect.stringMatching(/^g2 is not a member.*: lattice gateway add g2 host:g2$/),
   ]);
   expect(memberWarnings(running('g1'), [status('g1', 'g2')])).toEqual([
-    expect.stringMatching(/^g2 does not run any more.*: lattice gateway remove g2$/),
+    expect.stringMatching(/^g2 is not running.*: lattice gateway remove g2$/),
   ]);
 });
 

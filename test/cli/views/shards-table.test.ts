@@ -55,11 +55,11 @@ describe('the shards as people read them', () => {
   it('stand in one line when the same gateways have them', () => {
     const text = shardsText(mesh, false);
     expect(text).toMatch(/^g1 +1 +4 +0 +0 +2 +3 +2\.0 KiB$/m);
-    expect(text).toMatch(/^g2 +2 × 0\.9 +1 +4 +0 +– +– +– +does not answer$/m);
+    expect(text).toMatch(/^g2 +2 × 0\.9 +1 +4 +0 +– +– +– +unreachable$/m);
     expect(text).toMatch(/^g1 +g2 +– +4 +0-2 4$/m);
-    expect(shardsText({ ...mesh, map: { ...mesh.map, epoch: 12 } }, false)).toMatch(/^g1 .*still goes by map 9$/m);
+    expect(shardsText({ ...mesh, map: { ...mesh.map, epoch: 12 } }, false)).toMatch(/^g1 .*stale epoch 9$/m);
     expect(text).toMatch(/^g2 +NONE +– +1 +5$/m);
-    expect(text).toMatch(/Map 9, as g1 goes by it\.$/);
+    expect(text).toMatch(/Shard map epoch 9, reported by g1\.$/);
   });
 
   it('have a line each when that is asked for', () => {

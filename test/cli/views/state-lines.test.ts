@@ -23,10 +23,10 @@ test('one line while all is well, and what is not stands below it', () => {
       { id: 'a', state: well },
       { id: 'b', state: { ...well, docs: 30 } },
     ]),
-  ).toEqual(['State    34 documents with 183 values, shared by 2 gateways; 2 removals kept']);
+  ).toEqual(['State    34 documents with 183 values, shared by 2 gateways; 2 tombstones']);
   expect(stateLines([{ id: 'a', state: { ...well, isWhole: false, refused: 1, diverged: 3 } }]).slice(1)).toEqual([
-    '         a is taking in a large difference',
-    '         a has refused 1 messages of others',
-    '         a has found 3 times that another had not the same',
+    '         a is catching up',
+    '         a rejected 1 peer messages',
+    '         a detected divergence 3 times',
   ]);
 });

@@ -12,8 +12,8 @@ describe('the table of stores', () => {
     ]);
     const rows = text?.split('\n').map((line) => line.split(/\s{2,}/));
     expect(rows?.slice(1)).toEqual([
-      ['influx http://i', 'up for 1 of 2', '5', '2', '0', 'takes its place'],
-      ['vm', 'up', '2', '1', '0', 'COUNTS TWICE'],
+      ['influx http://i', 'up for 1 of 2', '5', '2', '0', 'overwritten'],
+      ['vm', 'up', '2', '1', '0', 'COUNTED TWICE'],
     ]);
   });
 

@@ -43,11 +43,11 @@ describe('the account of readings', () => {
 
   it('is one line, with what is not nought', () => {
     expect(accountLine(account({ sent: 1_234, stored: 1_200, buffered: 34 }))).toBe(
-      '1 234 sent = 1 200 stored + 34 buffered + 0 dropped · 0 duplicates left out',
+      '1 234 sent = 1 200 stored + 34 buffered + 0 dropped · 0 duplicates skipped',
     );
     const open = account({ sent: 10, stored: 1, dropped: 2, rejected: 3, missing: 4, duplicates: 5 });
     expect(accountLine(open)).toBe(
-      '10 sent = 1 stored + 0 buffered + 2 dropped + 3 rejected + 4 missing · 5 duplicates left out',
+      '10 sent = 1 stored + 0 buffered + 2 dropped + 3 rejected + 4 missing · 5 duplicates skipped',
     );
   });
 

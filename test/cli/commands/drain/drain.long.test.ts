@@ -28,7 +28,7 @@ describe('lattice drain', () => {
     const { data, port } = await setUp();
     const client = await connect(port, credentials('device', 'd1'));
     const { code, stdout } = await lattice('drain', 'b1', '--wait', '--data', data);
-    expect(stdout).toBe('b1 drains: 1 client left.\nb1 is drained: it has no client left. Its links are up.\n');
+    expect(stdout).toBe('b1 is draining: 1 client left.\nb1 is drained: no clients left. Its links stay up.\n');
     expect(code).toBe(0);
     await eventually(() => expect(client.mqtt.connected).toBe(false));
     const undone = await lattice('drain', 'b1', '--undo', '--json', '--data', data);

@@ -78,7 +78,7 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   // A site that begins enters nothing before its ledger is begun.
   const pairs = ['pump/mode', 'eco', 'pump/level', '3', 'lamp/on', 'true'];
   await eventually(async () => expect(await fleetSet(options, pairs)).toBe(0));
-  expect(printed.join('')).toContain('south/lamp is to have version 1.');
+  expect(printed.join('')).toContain('south/lamp: desired version 1.');
   printed = [];
   expect(await fleetGet({ ...options, json: true }, 'pump')).toBe(0);
   expect(printed.map((line) => JSON.parse(line))).toMatchObject(
@@ -108,6 +108,6 @@ test('a roll-out over two sites of real gateways, from the command line', async 
 
   await running.pop()?.stop();
   expect(await fleetStatus(options)).toBe(1);
-  expect(printed.join('')).toMatch(/south\s+AWAY/);
+  expect(printed.join('')).toMatch(/south\s+UNREACHABLE/);
   await expect(fleetSet(options, ['pump/mode', 'full'])).rejects.toMatchObject({ code: 'TRANSACTION_ABORTED' });
 });

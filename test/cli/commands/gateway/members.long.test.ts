@@ -21,10 +21,10 @@ describe('lattice gateway and lattice audit', () => {
     await eventually(() => expect(raft.member('gateway-4').group.status?.leader).toBeDefined());
     expect((await site.run('gateway promote gateway-4')).stdout).toContain('gateway-4 (voter)');
     const heir = ['gateway-1', 'gateway-2'].find((name) => raft.member(name).group.status?.leader !== name) as string;
-    expect(await site.run(`gateway transfer ${heir}`)).toMatchObject({ code: 0, stdout: `${heir} leads.\n` });
+    expect(await site.run(`gateway transfer ${heir}`)).toMatchObject({ code: 0, stdout: `${heir} is the leader.\n` });
     await eventually(async () => expect((await raft.leader()).name).toBe(heir));
     const list = await site.run('gateway list');
-    expect(list.stdout).toContain(`${heir} leads`);
+    expect(list.stdout).toContain(`${heir} is the leader`);
     expect(list.stdout).toMatch(/gateway-4 +voter/);
     expect((await site.run('gateway remove gateway-4')).stdout).not.toContain('gateway-4');
     const audit = await site.run('audit list');
@@ -49,16 +49,16 @@ describe('lattice gateway and lattice audit', () => {
     });
     const mistyped = await site.run('gateway add gateway-6 127.0.0.1:9');
     expect(mistyped.stderr).toContain(
-      'gateway-6 is a learner now, and does not vote: it does not follow yet at 127.0.0.1:9',
+      'gateway-6 joined as a learner but has not caught up. Check that it is running at 127.0.0.1:9',
     );
-    expect((await site.run('gateway promote gateway-6')).stderr).toContain('has not been heard at 127.0.0.1:9 yet');
+    expect((await site.run('gateway promote gateway-6')).stderr).toContain('has not responded at 127.0.0.1:9 yet');
     for (const name of ['gateway-6', 'gateway-5']) expect((await site.run(`gateway remove ${name}`)).code).toBe(0);
     await eventually(() => expect(raft.member('gateway-5').group.status).toBeUndefined());
   });
 
   it('says why a change is refused, and enters that too', async () => {
     const { code, stderr } = await site.run('gateway promote gateway-1');
-    expect(stderr).toMatch(/^MEMBER_CHANGE_REFUSED: gateway-1 is a voter already/);
+    expect(stderr).toMatch(/^MEMBER_CHANGE_REFUSED: gateway-1 is already a voter/);
     expect(code).toBe(1);
     const unknown = await site.run('gateway remove gateway-9');
     expect(unknown.stderr).toMatch(/^MEMBER_CHANGE_REFUSED: .*gateway-9/);
@@ -69,20 +69,22 @@ describe('lattice gateway and lattice audit', () => {
     const revoked = await site.run('audit revoke operator');
     expect(revoked).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(/^What operator signs from now on is refused/),
+      stdout: expect.stringMatching(/^Revoked the signing key of operator/),
     });
     expect((await site.run('gateway transfer gateway-1')).stderr).toMatch(/^AUTHOR_REVOKED: /);
     await rm(join(site.data, 'operator.key'));
-    expect((await site.run('audit revoke nobody')).stderr).toMatch(/^COORDINATION_REJECTED: nobody is no author/);
+    expect((await site.run('audit revoke nobody')).stderr).toMatch(
+      /^COORDINATION_REJECTED: nobody is not an audit log author/,
+    );
   });
 
   it('verifies the ledger of the mesh and an exported one, and names the entry that was changed', async () => {
-    expect((await site.run('audit verify')).stdout).toMatch(/^\d+ entries hold together/);
+    expect((await site.run('audit verify')).stdout).toMatch(/^Verified \d+ entries/);
     const file = join(site.data, 'ledger.ndjson');
     await writeFile(file, (await site.run('audit list --json')).stdout);
     expect((await site.run('audit verify', '--file', file)).code).toBe(0);
-    expect((await site.run('audit verify --root-key zz')).stderr).toMatch(/^USAGE: zz is no key/);
-    expect((await site.run('gateway list --gateway foo')).stderr).toMatch(/^USAGE: foo is no address/);
+    expect((await site.run('audit verify --root-key zz')).stderr).toMatch(/^USAGE: zz is not a key/);
+    expect((await site.run('gateway list --gateway foo')).stderr).toMatch(/^USAGE: foo is not a gateway URL/);
     const changed = (await readFile(file, 'utf8')).replace('gateway-4', 'gateway-5');
     await writeFile(file, changed);
     const { code, stderr } = await site.run('audit verify', '--file', file);

@@ -28,7 +28,7 @@ describe('lattice kv', () => {
   it('puts only over the version that is named', async () => {
     expect((await site.run('kv put once 1 --if-version 0')).code).toBe(0);
     const late = await site.run('kv put once 2 --if-version 0');
-    expect(late).toMatchObject({ code: 1, stderr: 'Not put: once has version 1, not 0.\n' });
+    expect(late).toMatchObject({ code: 1, stderr: 'Not written: once has version 1, not 0.\n' });
     expect((await site.run('kv get once')).stdout).toBe('1\n');
   });
 

@@ -51,8 +51,8 @@ describe('gateways that do not answer', () => {
     });
 
   it('are told of with what has become of their devices', () => {
-    expect(text(0)).toContain('The other gateways look after the devices of g2.');
-    expect(text(21)).toContain('Nobody looks after the devices of g2 yet');
+    expect(text(0)).toContain('Other gateways have taken over the devices of g2.');
+    expect(text(21)).toContain('The devices of g2 have not failed over yet');
     expect(text(0, false)).not.toContain('devices of g2');
   });
 });

@@ -63,14 +63,14 @@ describe('lattice time set', () => {
   it('ends with 3 while nobody is the master', async () => {
     master = undefined;
     const { code, stderr } = await site.run('time set --yes', '--to', 'wall');
-    expect(stderr).toMatch(/^COORDINATION_UNAVAILABLE: No gateway that answers is the master/);
+    expect(stderr).toMatch(/^COORDINATION_UNAVAILABLE: No time master is reachable/);
     expect(code).toBe(3);
   });
 
   it('knows a command without a mesh: help with examples, and faults of usage', async () => {
     expect((await site.run('time set --help')).stdout).toContain('$ lattice time set --to reference --yes');
     const { code, stderr } = await site.run('time set --yes', '--to', 'noon');
-    expect(stderr).toMatch(/^USAGE: "noon" is no time to set/);
+    expect(stderr).toMatch(/^USAGE: Invalid time "noon"/);
     expect(code).toBe(2);
   });
 });

@@ -44,7 +44,7 @@ describe('lattice time', () => {
     expect(text()).toContain('Reference  ntp, stratum 2, ntp1.example:123 ± 8.50 ms');
     expect(text()).toContain('ntp1.example:123 selected, stratum 1, offset -250 µs, ± 8.50 ms, round trip 12 ms');
     expect(text()).toContain('ntp2.example:123 unreachable, timeout');
-    expect(text()).toMatch(/^GATEWAY +ROLE +KIND +BEHIND +± +PPM +RTT +SAMPLES +VERDICT +REFUSED$/m);
+    expect(text()).toMatch(/^GATEWAY +ROLE +KIND +BEHIND +± +PPM +RTT +SAMPLES +VERDICT +REJECTED$/m);
     expect(text()).toMatch(/^gateway-1 +member +absolute +\+12 µs +420 µs +-12\.50 +210 µs udp +64 +accepted$/m);
     expect(text()).toMatch(/^gateway-2 +master +absolute +\+0 µs +420 µs +-12\.50 +– +– +–$/m);
     expect(text()).toMatch(/^gateway-3 +member +absolute +-1\.50 ms .* 210 µs tcp +64 +accepted +malformed 2$/m);
@@ -75,7 +75,7 @@ describe('lattice time', () => {
     [
       'contradicts the others',
       () => now({ ms: Date.now() - 60_000 }),
-      /gateway-1 and gateway-2 contradict each other about the time\..*gateway-1 and gateway-3/s,
+      /gateway-1 and gateway-2 report inconsistent times\..*gateway-1 and gateway-3/s,
     ],
   ])('ends with 1 when a clock %s, and names it', async (_what, clock, words) => {
     mesh.times.set('gateway-1', clock);
@@ -87,18 +87,18 @@ describe('lattice time', () => {
     const apart = [memberStatus('gateway-1', { verdict: 'apart' })];
     mesh.times.set('gateway-2', () => now({ members: apart }));
     expect(await show()).toBe(1);
-    expect(text()).toMatch(/^gateway-1 .* APART$/m);
+    expect(text()).toMatch(/^gateway-1 .* OUTLIER$/m);
     expect(text()).toContain("gateway-1's clock disagrees with the others.");
   });
 
   it('passes over a gateway that takes no part, and says so when none does', async () => {
     mesh.times.set('gateway-1', () => undefined);
     expect(await show()).toBe(0);
-    expect(text()).toMatch(/^gateway-1 +– +takes no part$/m);
+    expect(text()).toMatch(/^gateway-1 +– +sync disabled$/m);
     for (const id of mesh.times.keys()) mesh.times.set(id, () => undefined);
     expect(await show()).toBe(1);
-    expect(text()).toContain('Mesh time  not known (no master)');
-    expect(text()).toContain('No gateway takes part in the time of the mesh.');
+    expect(text()).toContain('Mesh time  unknown (no master)');
+    expect(text()).toContain('No gateway has clock sync enabled.');
   });
 
   it('goes by the clocks that there are while the master is away, and ends with 3 when nobody answers', async () => {
@@ -106,7 +106,7 @@ describe('lattice time', () => {
     expect(await show()).toBe(1);
     expect(text()).toMatch(/^Mesh time {2}\d.* absolute \(no master\)$/m);
     expect(text()).toMatch(/^gateway-2 +DOWN +http/m);
-    expect(text()).toContain('gateway-2 does not answer.');
+    expect(text()).toContain('gateway-2 is unreachable.');
     await mesh.kill('gateway-1');
     await mesh.kill('gateway-3');
     expect(await show()).toBe(3);
@@ -115,10 +115,10 @@ describe('lattice time', () => {
   it('says that a gateway answers in a form that it does not know, and does not show half of it', async () => {
     mesh.times.set('gateway-3', () => ({ ...now(), kind: 'perfect' }) as never);
     expect(await show()).toBe(1);
-    expect(text()).toMatch(/^gateway-3 +DOWN +gateway-3 answers in a form that is not known here/m);
+    expect(text()).toMatch(/^gateway-3 +DOWN +gateway-3 sent an invalid response/m);
     mesh.times.set('gateway-2', () => now({ reference: 'the sun' }));
     await show();
-    expect(text()).toContain('Reference  in a form that is not known here');
+    expect(text()).toContain('Reference  unrecognised format');
   });
 
   it('watches, and ends by the last picture', async () => {

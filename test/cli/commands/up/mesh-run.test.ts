@@ -45,7 +45,7 @@ describe('MeshRun', () => {
     const endpoints = await run.start();
     expect(warnings).toEqual([
       expect.stringMatching(
-        /^A probe from broker-1 by gateway-1 stopped at "broker" \(.*\); readings wait on disk until/,
+        /^A probe from broker-1 via gateway-1 failed at "broker" \(.*\); readings are buffered on disk until/,
       ),
     ]);
     expect(notes()).toEqual(expect.arrayContaining(['start shim', 'start sim']));

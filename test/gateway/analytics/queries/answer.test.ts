@@ -128,6 +128,6 @@ describe('a question to one gateway', () => {
     const text = answerText(answer, parseQuery(question));
     expect(text).toMatch(/^SITE +VALUE +READINGS\nnorth +10 °C +2\n/);
     expect(answerText(ask('count(temperature)'), parseQuery('count(temperature)'))).toMatch(/^VALUE +READINGS\n2 +2\n/);
-    expect(text).toContain('AWAY, and known until then: north/gateway-2 (heard 2 min ago)');
+    expect(text).toContain('STALE data from offline gateways: north/gateway-2 (last seen 2 min ago)');
   });
 });

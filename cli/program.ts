@@ -1,0 +1,102 @@
+import { Command } from 'commander';
+import { VERSION } from '../core/version.ts';
+import { addArtifactCommands } from './commands/artifact/command.ts';
+import { addAuditCommands } from './commands/audit/command.ts';
+import { addBrokerCommand } from './commands/broker.ts';
+import { addCompletionCommand } from './commands/completion.ts';
+import { addConsoleCommand } from './commands/console.ts';
+import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
+import { addDetectCommand } from './commands/detect/command.ts';
+import { addDeviceCommands } from './commands/device/command.ts';
+import type { Entered } from './commands/device/lock-out.ts';
+import { addDoctorCommand } from './commands/doctor/command.ts';
+import { addDrainCommand } from './commands/drain/command.ts';
+import { addFlashCommand } from './commands/flash.ts';
+import { addFleetCommands } from './commands/fleet/command.ts';
+import { addGatewayCommands } from './commands/gateway/command.ts';
+import { addJobsCommands } from './commands/jobs/command.ts';
+import { addKvCommands } from './commands/kv/command.ts';
+import { addLockCommand } from './commands/lock/command.ts';
+import { addPubCommand } from './commands/pub/command.ts';
+import { addQueryCommand } from './commands/query/command.ts';
+import { addRolloutCommands } from './commands/rollout/command.ts';
+import { addShadowCommands } from './commands/shadow/command.ts';
+import { addShardsCommands } from './commands/shards/command.ts';
+import { addShimCommand } from './commands/shim.ts';
+import { addSimCommand } from './commands/sim/command.ts';
+import { addStatusCommand } from './commands/status/command.ts';
+import { addStoreCommands } from './commands/store/command.ts';
+import { addSubCommand } from './commands/sub/command.ts';
+import { addTimeCommands } from './commands/time/command.ts';
+import { addTopCommand } from './commands/top/command.ts';
+import { addUpCommand } from './commands/up/command.ts';
+import { addUserCommands } from './commands/user/command.ts';
+
+const HELP = `
+Examples:
+  $ lattice up                  start a mesh on this machine
+  $ lattice device add kitchen  create MQTT credentials for a device
+  $ lattice sub                 stream readings
+  $ lattice status              check health and delivery
+  $ lattice doctor              find where readings get stuck
+
+Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
+4 refused for safety or lock held, 5 lock lost or card partly written.`;
+
+/** Records an operation in the audit log. */
+const entered: Entered = async (data, act, deed) =>
+  (await import('./clients/audit-log.ts')).enteredIfHeard(data, act, deed);
+
+/** The command tree; implementations load on demand. `entry` is the script that `up` spawns. */
+export function createProgram(entry: string): Command {
+  const program = new Command('lattice')
+    .description('An IoT sensor mesh: federated MQTT brokers, edge gateways and a time-series store for Grafana.')
+    .version(VERSION)
+    .showHelpAfterError('See --help.')
+    .addHelpText('after', HELP);
+
+  program.commandsGroup('Everyday:');
+  addUpCommand(program, entry);
+  addStatusCommand(program);
+  addDeviceCommands(program, entered);
+  addSubCommand(program);
+  addPubCommand(program);
+  addTopCommand(program);
+  addDoctorCommand(program);
+
+  program.commandsGroup('Devices and updates:');
+  addSimCommand(program);
+  addFlashCommand(program, entered);
+  addShimCommand(program);
+  addShadowCommands(program);
+  addFleetCommands(program);
+  addArtifactCommands(program);
+  addRolloutCommands(program);
+
+  program.commandsGroup('Data:');
+  addQueryCommand(program);
+  addStoreCommands(program);
+  addDeadLetterCommands(program);
+  addDetectCommand(program);
+
+  program.commandsGroup('Administration:');
+  addUserCommands(program, entered);
+  addAuditCommands(program);
+  addJobsCommands(program);
+  addTimeCommands(program);
+  addShardsCommands(program);
+  addDrainCommand(program, entered);
+
+  program.commandsGroup('Coordination:');
+  addKvCommands(program);
+  addLockCommand(program);
+
+  program.commandsGroup('Services:');
+  addBrokerCommand(program);
+  addGatewayCommands(program);
+  addConsoleCommand(program);
+
+  program.commandsGroup('Help:');
+  addCompletionCommand(program);
+  return program.helpCommand(true);
+}
