@@ -23,6 +23,7 @@ export const factor =
 
 export const dataOption = (): Option => new Option('--data <dir>', 'data folder of the mesh').default('.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);
+export const meshOptions = (command: Command): Command => command.addOption(dataOption()).addOption(jsonOption());
 export const configOption = (): Option => new Option('--config <file>', 'YAML configuration').makeOptionMandatory();
 
 /** Options of the commands that are a client of one broker. */

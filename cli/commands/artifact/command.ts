@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
+import { meshOptions, run } from '../../../core/command/options.ts';
 
 /* The commands about artifacts. What carries them out is loaded when one is called. */
 
@@ -19,15 +19,12 @@ Examples:
   $ lattice artifact ls
   $ lattice artifact verify shim`,
     );
-  artifact
-    .command('put')
+  meshOptions(artifact.command('put'))
     .description('sign a file and upload it to the gateways')
     .argument('<artifact>', 'NAME, or NAME@VERSION above every earlier version (default: latest + 1)')
     .argument('<file>', 'file to upload, at most 512 MiB')
     .option('--label <text>', 'human-readable version label')
     .option('--key <file>', 'private signing key (default: derived from the site key)')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -43,21 +40,15 @@ Examples:
         (await load()).putArtifact({ ...options, artifact: artifactName, file }),
       ),
     );
-  artifact
-    .command('ls')
+  meshOptions(artifact.command('ls'))
     .description('list artifacts')
     .argument('[name]', 'list only this artifact')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText('after', '\nExamples:\n  $ lattice artifact ls\n  $ lattice artifact ls shim --json')
     .action(run(async (options, name) => (await load()).listArtifacts({ ...options, name })));
-  artifact
-    .command('verify')
+  meshOptions(artifact.command('verify'))
     .description('verify the signature and every stored chunk')
     .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
     .option('--public-key <hex>', "expected signing key (default: the site's)")
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -71,22 +62,16 @@ Examples:
     .action(
       run(async (options, artifactName) => (await load()).verifyArtifact({ ...options, artifact: artifactName })),
     );
-  artifact
-    .command('rm')
+  meshOptions(artifact.command('rm'))
     .description('remove a version; its chunks are deleted after an hour')
     .argument('<artifact>', 'NAME@VERSION')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText('after', '\nThe version number cannot be reused.\n\nExample:\n  $ lattice artifact rm shim@3')
     .action(
       run(async (options, artifactName) => (await load()).removeArtifact({ ...options, artifact: artifactName })),
     );
-  artifact
-    .command('key')
+  meshOptions(artifact.command('key'))
     .description('print the public signing key, creating the private key if needed')
     .argument('[file]', 'private key file, PEM (default: derived from the site key)')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

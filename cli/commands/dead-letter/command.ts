@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about what stores refused. What carries them out is loaded when one is called. */
 export function addDeadLetterCommands(program: Command): void {
@@ -18,12 +18,9 @@ Examples:
   $ lattice dead-letter replay gateway-1/17 gateway-1/18
   $ lattice dead-letter replay --all`,
     );
-  letters
-    .command('list')
+  meshOptions(letters.command('list'))
     .description('list rejected points and reasons, oldest first')
     .option('--limit <n>', 'maximum entries per gateway', whole(1, 1_000), 50)
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText('after', '\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
     .action(run(async (options) => (await load()).listDeadLetters(options)));
   const acts = [
@@ -31,12 +28,9 @@ Examples:
     ['discard', 'delete dead letters', 'This cannot be undone.'],
   ] as const;
   for (const [act, description, more] of acts) {
-    letters
-      .command(`${act} [ids...]`)
+    meshOptions(letters.command(`${act} [ids...]`))
       .description(description)
       .option('--all', 'all dead letters on all gateways', false)
-      .addOption(dataOption())
-      .addOption(jsonOption())
       .addHelpText(
         'after',
         `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\n\nExamples:\n  $ lattice dead-letter ${act} gateway-1/17\n  $ lattice dead-letter ${act} --all`,

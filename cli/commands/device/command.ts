@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { connectionOptions, dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { connectionOptions, jsonOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
 import type { Entered } from './lock-out.ts';
 
@@ -41,8 +41,7 @@ Examples:
       }),
     );
 
-  device
-    .command('lock-out <device>')
+  meshOptions(device.command('lock-out <device>'))
     .description('disconnect a lost device and block its passwords')
     .option('--site <name>', 'site of the device (default: from the data folder)')
     .option(
@@ -51,8 +50,6 @@ Examples:
       whole(0, Number.MAX_SAFE_INTEGER),
     )
     .addOption(new Option('--undo', 'lift the lock-out').default(false).conflicts('issuedSince'))
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

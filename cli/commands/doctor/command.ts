@@ -1,13 +1,10 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
 export function addDoctorCommand(program: Command): void {
-  program
-    .command('doctor')
+  meshOptions(program.command('doctor'))
     .description('probe every path and report the failing hop')
-    .addOption(dataOption())
     .option('--timeout-s <n>', 'probe timeout in seconds, 1 to 600', whole(1, 600), 10)
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       '\nHops: broker, rights (ACL), link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',

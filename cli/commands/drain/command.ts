@@ -1,15 +1,12 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
+import { meshOptions, run } from '../../../core/command/options.ts';
 import type { Entered } from '../device/lock-out.ts';
 
 export function addDrainCommand(program: Command, entered: Entered): void {
-  program
-    .command('drain <broker>')
+  meshOptions(program.command('drain <broker>'))
     .description('move clients off a broker for maintenance')
-    .addOption(dataOption())
     .option('--undo', 'accept clients again', false)
     .option('--wait', 'wait until all clients have left', false)
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
+import { meshOptions, run } from '../../../core/command/options.ts';
 
 const siteOption = (): Option =>
   new Option('--site <name>', 'site; repeatable (default: from the data folder)').argParser(
@@ -10,13 +10,10 @@ const siteOption = (): Option =>
 export function addFleetCommands(program: Command): void {
   const fleet = program.command('fleet').description('change device settings atomically across sites');
 
-  fleet
-    .command('set')
+  meshOptions(fleet.command('set'))
     .description('change desired settings in one transaction')
     .argument('<pairs...>', 'DEVICE/SETTING VALUE pairs; null deletes a setting')
     .addOption(siteOption())
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -30,20 +27,14 @@ Examples:
     )
     .action(run(async (options, pairs) => (await import('./fleet.ts')).fleetSet(options, pairs)));
 
-  fleet
-    .command('get <device>')
+  meshOptions(fleet.command('get <device>'))
     .description("show a device's desired settings")
     .addOption(siteOption())
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText('after', '\nExample:\n  $ lattice fleet get pump --site north --site south')
     .action(run(async (options, device) => (await import('./fleet.ts')).fleetGet(options, device)));
 
-  fleet
-    .command('status')
+  meshOptions(fleet.command('status'))
     .description('show sites and pending or in-doubt transactions')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       '\nExit code 1 if a site is unreachable or a transaction is in doubt.\n\nExample:\n  $ lattice fleet status --json',

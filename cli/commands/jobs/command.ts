@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about what the leader of the site does by the clock. What carries them out is loaded when one is called. */
 export function addJobsCommands(program: Command): void {
@@ -16,11 +16,8 @@ Examples:
   $ lattice jobs
   $ lattice jobs run rollups`,
     );
-  jobs
-    .command('list', { isDefault: true })
+  meshOptions(jobs.command('list', { isDefault: true }))
     .description('list jobs with their schedule, last run and next run')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -32,12 +29,9 @@ Examples:
   $ lattice jobs --json`,
     )
     .action(run(async (options) => (await load()).listJobs(options)));
-  jobs
-    .command('run <name>')
+  meshOptions(jobs.command('run <name>'))
     .description('run a job and wait for it to finish')
     .option('--timeout-s <n>', 'seconds to wait; the job continues after a timeout', whole(1, 86_400), 600)
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       '\nExit code 1 when the run has failed.\n\nExamples:\n  $ lattice jobs run rollups\n  $ lattice jobs run ledger-verify --json',

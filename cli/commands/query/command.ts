@@ -1,14 +1,11 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
+import { meshOptions, run } from '../../../core/command/options.ts';
 
 /* The command that asks about the whole fleet. What carries it out is loaded when it is called. */
 export function addQueryCommand(program: Command): void {
-  program
-    .command('query')
+  meshOptions(program.command('query'))
     .description('query live fleet-wide aggregates')
     .argument('<question...>', 'query text, preferably quoted')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

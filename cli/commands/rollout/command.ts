@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { dataOption, factor, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { factor, meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about roll-outs. What carries them out is loaded when one is called. */
 
@@ -28,8 +28,7 @@ Examples:
   $ lattice rollout status
   $ lattice rollout halt shim-7`,
     );
-  rollout
-    .command('start')
+  meshOptions(rollout.command('start'))
     .description('start a rollout that halts if too many devices fail')
     .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
     .addOption(
@@ -44,8 +43,6 @@ Examples:
     )
     .option('--failing-max <percent>', 'halt if more than this percentage of targeted devices fail', factor(0, 100), 5)
     .option('--patience-s <n>', 'update timeout per device, in seconds', whole(1, 604_800), 900)
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -59,12 +56,9 @@ Examples:
   $ lattice rollout start shim --site north --site south`,
     )
     .action(run(async (options, artifact) => (await load()).startRollout({ ...options, artifact })));
-  rollout
-    .command('status')
+  meshOptions(rollout.command('status'))
     .description('show rollout progress by wave')
     .argument('[id]', 'rollout id (default: active rollouts and the latest)')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       '\nExit code 1 if a listed rollout is halted.\n\nExamples:\n  $ lattice rollout status\n  $ lattice rollout status shim-7 --json',
@@ -74,12 +68,9 @@ Examples:
     ['halt', 'halt a rollout', 'Updates in progress finish; no new ones start.'],
     ['resume', 'resume a halted rollout', 'Failed devices retry the update.'],
   ] as const) {
-    rollout
-      .command(command)
+    meshOptions(rollout.command(command))
       .description(description)
       .argument('<id>', 'rollout id from `lattice rollout status`')
-      .addOption(dataOption())
-      .addOption(jsonOption())
       .addHelpText('after', `\n${help}\n\nExample:\n  $ lattice rollout ${command} shim-7`)
       .action(run(async (options, id) => (await load()).changeRollout({ ...options, id, change: command })));
   }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, factor, jsonOption, run } from '../../../core/command/options.ts';
+import { factor, meshOptions, run } from '../../../core/command/options.ts';
 import { SHARD_WEIGHT_MAX } from '../../../core/protocol/shard-weight.ts';
 
 /* The commands about shards. What carries them out is loaded when one is called. */
@@ -17,12 +17,9 @@ Examples:
   $ lattice shards                          show assignments
   $ lattice shards weight gateway-2 0.5     halve its weight`,
     );
-  shards
-    .command('show', { isDefault: true })
+  meshOptions(shards.command('show', { isDefault: true }))
     .description("show each shard's owner and standby")
     .option('--each', 'a line for each of the 64 shards', false)
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -38,13 +35,10 @@ Examples:
   $ lattice shards --json`,
     )
     .action(run(async (options) => (await import('./show.ts')).shards(options)));
-  shards
-    .command('weight')
+  meshOptions(shards.command('weight'))
     .description("set a gateway's relative share of the shards")
     .argument('<gateway>', 'gateway name')
     .argument('<weight>', '1 is a normal share, 0.5 half, 0 none', factor(0, SHARD_WEIGHT_MAX))
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { configOption, dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { configOption, dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about the embedded store. What carries them out is loaded when one is called. */
 export function addStoreCommands(program: Command): void {
@@ -24,11 +24,8 @@ Examples:
     .addOption(configOption())
     .addHelpText('after', '\nExample:\n  $ lattice store --config .lattice/config/store.yaml')
     .action(run(async ({ config }) => (await import('../../../store/main.ts')).runStore(config)));
-  store
-    .command('compact')
+  meshOptions(store.command('compact'))
     .description('run a full compaction')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -38,11 +35,8 @@ Example:
   $ lattice store compact`,
     )
     .action(run(async (options) => (await import('./store.ts')).storeCompact(options)));
-  store
-    .command('check')
+  meshOptions(store.command('check'))
     .description('check stored chunks for corruption')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -53,11 +47,8 @@ Examples:
   $ lattice store check --json`,
     )
     .action(run(async (options) => (await import('./store.ts')).storeCheck(options)));
-  store
-    .command('backup <folder>')
+  meshOptions(store.command('backup <folder>'))
     .description('take an online backup into a new folder')
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -68,14 +59,11 @@ Example:
   $ lattice store backup /var/backups/store-monday`,
     )
     .action(run(async (options, folder) => (await import('./store.ts')).storeBackup(options, folder)));
-  store
-    .command('repair <url>')
+  meshOptions(store.command('repair <url>'))
     .description('backfill missing points from another store or InfluxDB')
     .option('--db <name>', 'remote database (default: the local name)')
     .option('--give', 'copy from this mesh to the remote store instead', false)
     .option('--days <n>', 'only the last N days (default: all)', whole(1, 36_500))
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -103,12 +91,9 @@ Examples:
   $ lattice store export | gzip > readings.txt.gz`,
     )
     .action(run(async (options, file) => (await import('./store.ts')).storeExport(options, file)));
-  store
-    .command('import <file>')
+  meshOptions(store.command('import <file>'))
     .description('import an export or line protocol file; - for standard input')
     .option('--db <name>', "database, unless the file names one (default: the mesh's)")
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about the time of the mesh. What carries them out is loaded when one is called. */
 export function addTimeCommands(program: Command): void {
@@ -17,14 +17,11 @@ Examples:
   $ lattice time --watch                            refresh every second
   $ lattice time set --to reference --yes           step to the external reference`,
     );
-  time
-    .command('show', { isDefault: true })
+  meshOptions(time.command('show', { isDefault: true }))
     .description("show mesh time, its uncertainty and each gateway's clock")
-    .addOption(dataOption())
     .option('--watch', 'refresh until Ctrl-C', false)
     .option('--interval-s <n>', 'refresh interval in seconds', whole(1, 3600), 1)
     .option('--iterations <n>', 'exit after N refreshes (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `
@@ -40,13 +37,10 @@ Examples:
   $ lattice time --json`,
     )
     .action(run(async (options) => (await import('./show.ts')).time(options)));
-  time
-    .command('set')
+  meshOptions(time.command('set'))
     .description('step mesh time')
     .requiredOption('--to <time>', "reference, wall (the master's system clock) or an ISO 8601 timestamp")
     .option('--yes', 'confirm that time may go backwards', false)
-    .addOption(dataOption())
-    .addOption(jsonOption())
     .addHelpText(
       'after',
       `

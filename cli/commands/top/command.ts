@@ -1,14 +1,11 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
 export function addTopCommand(program: Command): void {
-  program
-    .command('top')
+  meshOptions(program.command('top'))
     .description('show status continuously')
-    .addOption(dataOption())
     .option('--interval-s <n>', 'refresh interval in seconds', whole(1, 3600), 2)
     .option('--iterations <n>', 'exit after N refreshes (default: never)', whole(1, Number.MAX_SAFE_INTEGER))
-    .addOption(jsonOption())
     .addHelpText('after', '\nExamples:\n  $ lattice top\n  $ lattice top --iterations 1 --json')
     .action(run(async (options) => (await import('./top.ts')).top(options)));
 }
