@@ -12,7 +12,7 @@ import { jobsConfigSchema } from './jobs/scheduler/index.ts';
 import { storeTargetSchema } from './outputs/index.ts';
 import { bufferConfigSchema } from './pipeline/buffer/index.ts';
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 
 /** The configuration of one gateway process. */
@@ -32,7 +32,7 @@ export const gatewayConfigSchema = z.strictObject({
       url: brokerUrlSchema.optional().describe('Preferred broker. Default: the first of `urls`.'),
       urls: z.array(brokerUrlSchema).max(64).default([]).describe('Failover brokers.'),
     })
-    .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls has to name a broker')
+    .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls must name a broker')
     .describe('Brokers to consume from; more are discovered through them.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
@@ -84,7 +84,7 @@ export const gatewayConfigSchema = z.strictObject({
       'MQTT discovery format. Home Assistant also reads `openhab`, without per-sensor availability. After a change, clear the old retained messages under `homeassistant/`.',
     ),
   anomalies: anomaliesConfigSchema.prefault({}).describe('Anomaly detection on readings.'),
-  artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases. Needs the `raft` driver.'),
+  artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases. Needs `agreement`.'),
   retention: retentionConfigSchema.prefault({}).describe('Embedded store retention; the same on all gateways.'),
   log: z
     .strictObject({

@@ -308,7 +308,7 @@ class Gateway {
     const health = gatewayHealth(this.#status(), Math.round(this.#site.meshClock.wallMs()));
     const topic = meshTopic(this.#config.site, this.#config.id, 'health');
     this.#client.publish(topic, JSON.stringify(health), { qos: 0, retain: true }).catch((error: unknown) => {
-      this.#deps.log.warn({ reason: messageOf(error) }, 'health could not be published');
+      this.#deps.log.warn({ reason: messageOf(error) }, 'failed to publish health');
     });
   }
 }

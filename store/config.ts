@@ -59,7 +59,7 @@ export const storeConfigSchema = z.strictObject({
       name: z.string().describe("This store's name in `members`."),
       placedBy: z.string().min(1).default(PLACED_BY).describe('Tag to shard by; gateways need `device`.'),
     })
-    .refine(({ name, members }) => members.some((member) => member.name === name), 'name has to be one of the members')
+    .refine(({ name, members }) => members.some((member) => member.name === name), 'name must be one of the members')
     .optional()
     .describe('Sharding and replication across stores. Default: this store holds all data.'),
   retention: z

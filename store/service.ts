@@ -33,12 +33,11 @@ export async function startStore(
     onClockAhead: (aheadMs) =>
       log.warn(
         { aheadHours: Math.round(aheadMs / MS_PER_HOUR) },
-        'the clock is far ahead of when this store was last at work: no points are deleted for their age until it has been so for an hour',
+        "clock is far ahead of this store's last activity; retention is paused for an hour",
       ),
   });
   const { damaged } = engine.stats();
-  if (damaged > 0)
-    log.warn({ damaged }, 'parts of the store could not be read and are left out; see `lattice store check`');
+  if (damaged > 0) log.warn({ damaged }, 'skipped unreadable parts of the store; see `lattice store check`');
   const { limits, site } = config;
   const shared = await openGroup(config, { engine, clock, log });
   const app = buildStoreApp({ engine, authenticator, limits, clock, site, log, shared });
@@ -71,7 +70,7 @@ export async function startStore(
   const bound = (app.server.address() as AddressInfo).port;
   let stopped: Promise<void> | undefined;
   const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;
-  log.info({ url, db: config.database }, 'the store listens');
+  log.info({ url, db: config.database }, 'store listening');
   return {
     detail: { url, db: config.database },
     stop() {

@@ -41,7 +41,7 @@ export function artifactRoutes(
       const { name, version } = checked(releaseParams, params);
       const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);
       if (artifact !== undefined) return artifact;
-      throw new LatticeError('ARTIFACT_UNKNOWN', `There is no ${name} of version ${version} here.`);
+      throw new LatticeError('ARTIFACT_UNKNOWN', `Artifact ${name} version ${version} not found.`);
     };
 
     scope.get('', async () =>

@@ -11,10 +11,10 @@ export type Fleet = Pick<Sites, 'rollOut' | 'desired' | 'status'>;
 /** Devices that one change names at most; all sites together. */
 const DEVICES_MAX = 60;
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const settingsSchema = z
   .record(z.string().min(1).max(128), z.json())
-  .refine((settings) => Object.keys(settings).length > 0, 'names no setting');
+  .refine((settings) => Object.keys(settings).length > 0, 'must contain at least one setting');
 export const changesSchema = z.strictObject({
   changes: z
     .array(z.strictObject({ site: meshName, device: meshName, settings: settingsSchema }))
@@ -47,7 +47,9 @@ export function fleetRoutes(fleet: Fleet): (app: FastifyInstance) => Promise<voi
     app.get('/desired/:site/:device', async (request, reply) => {
       const { site, device } = parsed(deviceSchema, request.params);
       const desired = await fleet.desired(site, device);
-      return desired ?? reply.code(404).send({ code: 'NOT_FOUND', what: `Nothing is desired of ${site}/${device}.` });
+      return (
+        desired ?? reply.code(404).send({ code: 'NOT_FOUND', what: `${site}/${device} has no desired configuration.` })
+      );
     });
     app.get('/status', () => fleet.status());
   };
@@ -56,7 +58,7 @@ export function fleetRoutes(fleet: Fleet): (app: FastifyInstance) => Promise<voi
 function parsed<T>(schema: z.ZodType<T>, value: unknown): T {
   const result = schema.safeParse(value);
   if (result.success) return result.data;
-  throw new LatticeError('COORDINATION_REJECTED', `The request does not fit: ${z.prettifyError(result.error)}`);
+  throw new LatticeError('COORDINATION_REJECTED', `Invalid request: ${z.prettifyError(result.error)}`);
 }
 
 function answerError(reply: FastifyReply, error: unknown): FastifyReply {

@@ -11,7 +11,7 @@ const patternSchema = z
   .string()
   .max(129)
   .regex(/^[\w.*-]+\/[\w.*-]+$/, 'SITE/DEVICE')
-  .refine((pattern) => pattern.split('*').length <= 5, 'has more than 4 *');
+  .refine((pattern) => pattern.split('*').length <= 5, 'must contain at most 4 wildcards (*)');
 
 export const requestSchema = z.strictObject({
   name: artifactNameSchema,

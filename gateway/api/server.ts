@@ -89,7 +89,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
     const { site, device } = request.params;
     const entry = options.device(site, device);
     return (
-      entry ?? reply.code(404).send({ code: 'NOT_FOUND', what: `This gateway knows no device ${site}/${device}.` })
+      entry ?? reply.code(404).send({ code: 'NOT_FOUND', what: `Device ${site}/${device} not found on this gateway.` })
     );
   });
   if (options.fleet !== undefined) void app.register(fleetRoutes(options.fleet), { prefix: '/v1/fleet' });

@@ -8,7 +8,7 @@ import { requireOperator } from './require-operator.ts';
 /** What the routes need of the shadows. */
 export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const deviceSchema = z.strictObject({ site: meshName, device: meshName });
 export const settlementSchema = z.strictObject({ setting: z.string().min(1).max(128), value: z.json() });
 
@@ -22,7 +22,7 @@ export function shadowRoutes(shadows: ShadowsApi): (app: FastifyInstance) => Pro
     app.get('/', async (request) => {
       const { site, device } = deviceOf(request);
       const found = shadows.get(site, device);
-      if (found === undefined) throw new LatticeError('SHADOW_UNKNOWN', `Nothing is known of ${site}/${device}.`);
+      if (found === undefined) throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow.`);
       return found;
     });
     app.post('/', { bodyLimit: SHADOW_BYTES_MAX }, async (request) => {

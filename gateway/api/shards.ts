@@ -19,7 +19,7 @@ export function shardsRoutes(shards: ShardsApi | undefined): FastifyPluginAsync 
   return async (scope) => {
     answerErrors(scope);
     if (shards === undefined) {
-      const none = { code: 'NOT_FOUND', what: 'The shards of this gateway never move.' };
+      const none = { code: 'NOT_FOUND', what: 'This gateway uses static shard assignment.' };
       scope.get('', (_request, reply) => reply.code(404).send(none));
       return;
     }
@@ -29,7 +29,7 @@ export function shardsRoutes(shards: ShardsApi | undefined): FastifyPluginAsync 
       const { gateway } = request.params;
       const { weight } = checked(weightSchema, request.body);
       if (!shards.view().members.includes(gateway)) {
-        throw new LatticeError('COORDINATION_REJECTED', `${gateway} is none of the gateways that divide the shards.`);
+        throw new LatticeError('COORDINATION_REJECTED', `${gateway} is not one of the gateways that share the shards.`);
       }
       await shards.setWeight(gateway, weight);
       return { gateway, weight };

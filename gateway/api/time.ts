@@ -18,7 +18,7 @@ export function timeRoutes(time: TimeService | undefined): FastifyPluginAsync {
   return async (scope) => {
     answerErrors(scope);
     if (time === undefined) {
-      const none = { code: 'NOT_FOUND', what: 'This gateway takes no part in the time of the mesh.' };
+      const none = { code: 'NOT_FOUND', what: 'Clock synchronization is not running on this gateway.' };
       scope.get('', (_request, reply) => reply.code(404).send(none));
       scope.post('/set', (_request, reply) => reply.code(404).send(none));
       return;

@@ -4,7 +4,7 @@ import { AVERAGE_NAMES, CLOCK_NODE_DEFAULTS } from './core/index.ts';
 import { deviceTimeSchema } from './devices/index.ts';
 import { referenceSchema } from './reference/index.ts';
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 const listen = z.strictObject({
   host: z.string().min(1).default('127.0.0.1').describe('Address to bind.'),

@@ -40,10 +40,10 @@ export class ClockNotes {
     const { log, uncertaintyMsMax } = this.#options;
     switch (note.kind) {
       case 'synchronised':
-        log.info(note, 'follows the time of the mesh');
+        log.info(note, 'synchronized to mesh time');
         break;
       case 'set':
-        log.warn(note, "the mesh's time was set");
+        log.warn(note, 'mesh time was set');
         break;
       case 'refused':
         this.#tellRefusal(note.from, note.reason, note);
@@ -54,11 +54,11 @@ export class ClockNotes {
       case 'uncertain':
         log.error(
           { code: 'CLOCK_UNCERTAIN' satisfies ErrorCode, ...note, uncertaintyMsMax },
-          'the time of the mesh is not known well enough',
+          'clock uncertainty exceeds its limit',
         );
         break;
       case 'certain':
-        log.info(note, 'the time of the mesh is known well enough again');
+        log.info(note, 'clock uncertainty is within its limit again');
         break;
     }
   }
@@ -82,7 +82,7 @@ export class ClockNotes {
     this.#refusalsTold.set(key, nowMs);
     log.warn(
       { code: 'CLOCK_MESSAGE_REFUSED' satisfies ErrorCode, ...details },
-      'a message or a probe about time was refused',
+      'rejected a clock sync message or probe',
     );
   }
 }

@@ -182,18 +182,18 @@ export class ClockService {
     const node = this.#node;
     if (node === undefined || !node.isMaster) {
       const master = node?.status(nowMs).master;
-      const hint = master === undefined ? 'No gateway leads now.' : `${master} leads.`;
-      throw new LatticeError('TIME_NOT_MASTER', `This gateway does not lead its site. ${hint}`);
+      const hint = master === undefined ? 'There is no leader.' : `The leader is ${master}.`;
+      throw new LatticeError('TIME_NOT_MASTER', `This gateway is not the site leader. ${hint}`);
     }
     const reference = node.referenceNow(nowMs);
     if (to === 'reference' && reference === undefined) {
-      throw new LatticeError('TIME_NO_REFERENCE', 'This gateway has heard of no reference outside lately.');
+      throw new LatticeError('TIME_NO_REFERENCE', 'This gateway has no recent sample from an external time reference.');
     }
     const beforeMs = node.at(nowMs).ms;
     const ms = to === 'reference' ? (reference?.ms ?? beforeMs) : to === 'wall' ? clock.wallMs() : to;
     const isAbsolute = to === 'reference' && reference !== undefined;
     const uncertaintyMs = isAbsolute ? reference.uncertaintyMs : 0;
-    log.warn({ to, byMs: ms - beforeMs }, "a person sets the mesh's time");
+    log.warn({ to, byMs: ms - beforeMs }, 'operator is setting mesh time');
     this.#do({ type: 'set', shownMs: ms, uncertaintyMs, kind: isAbsolute ? 'absolute' : 'relative' });
     return this.status();
   }
@@ -201,7 +201,7 @@ export class ClockService {
   status(): ClockStatus {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (this.#node === undefined) throw new LatticeError('INTERNAL', 'The clock was asked before it was started.');
+    if (this.#node === undefined) throw new LatticeError('INTERNAL', 'The clock service has not been started.');
     const status = this.#node.status(nowMs);
     const { uncertaintyMs, master, correctionMs, refused, members, ...rest } = status;
     const reference = this.#reference?.state();
@@ -252,7 +252,7 @@ export class ClockService {
   }
 
   #onSlept(forMs: number): void {
-    this.#options.log.warn({ forMs }, 'the machine has slept');
+    this.#options.log.warn({ forMs }, 'system resumed from suspend');
     this.#do({ type: 'slept', forMs });
   }
 
@@ -297,9 +297,7 @@ export class ClockService {
     const { log } = this.#options;
     this.#saving = this.#saving
       .then(() => writeSavedClock(this.#path, saved))
-      .catch((error: unknown) =>
-        log.warn({ reason: messageOf(error) }, 'the frequency of the clock could not be kept'),
-      );
+      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock frequency'));
   }
 
   #ntpReading(monotonicMs: number) {

@@ -38,8 +38,7 @@ export function querySeries(answer: Answer): QuerySeries[] {
   if (answer.status === 400) throw queryError(reasonOf(answer.body));
   if (answer.status !== 200) throw unexpected(answer);
   const parsed = resultsSchema.safeParse(tryParseJson(answer.body));
-  if (!parsed.success)
-    throw new LatticeError('STORE_UNREACHABLE', 'The store answered with something else than results.');
+  if (!parsed.success) throw new LatticeError('STORE_UNREACHABLE', 'The store returned an invalid query response.');
   return parsed.data.results.flatMap((result) => {
     if (result.error !== undefined) throw queryError(result.error);
     return result.series.map(({ name, tags, columns, values }) => ({
@@ -56,7 +55,7 @@ export function usageIn(answer: Answer): StoreUsage {
   if (answer.status !== 200) throw unexpected(answer);
   const usage = usageSchema.safeParse(tryParseJson(answer.body));
   if (usage.success) return usage.data;
-  throw new LatticeError('QUERY_UNSUPPORTED', 'This store does not tell at /health what it holds.');
+  throw new LatticeError('QUERY_UNSUPPORTED', 'This store does not report its usage at /health.');
 }
 
 /** When our store was started, by what it tells at /health; undefined for another store. */
@@ -75,7 +74,7 @@ function queryError(reason: string): LatticeError {
 }
 
 function unexpected(answer: Answer): LatticeError {
-  return new LatticeError('STORE_UNREACHABLE', `The store answered ${answer.status}: ${reasonOf(answer.body)}.`);
+  return new LatticeError('STORE_UNREACHABLE', `The store returned HTTP ${answer.status}: ${reasonOf(answer.body)}.`);
 }
 
 const REASON_LENGTH_MAX = 500;

@@ -131,7 +131,7 @@ export class ColumnarEngine implements Engine {
     this.#assertOpen();
     const bytes = request.body.byteLength;
     if (this.#queueBytes > 0 && this.#queueBytes + bytes > this.#queueBytesMax) {
-      throw new LatticeError('STORE_BUSY', `${this.#queueBytes} bytes wait to be stored.`);
+      throw new LatticeError('STORE_BUSY', `The write queue is full (${this.#queueBytes} bytes).`);
     }
     this.#queueBytes += bytes;
     try {
@@ -183,7 +183,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async backup(directory: string): Promise<Maintenance> {
-    if (existsSync(directory)) throw new LatticeError('CONFIG_INVALID', `${directory} is there already.`);
+    if (existsSync(directory)) throw new LatticeError('CONFIG_INVALID', `${directory} already exists.`);
     return summaryOf(await this.#compactor.backup(directory));
   }
 

@@ -104,8 +104,8 @@ function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
   if (found.length > 0 && isCatalogueLost(places.catalogue)) {
     throw new LatticeError(
       'REFUSED_FOR_SAFETY',
-      `${places.catalogue} and its copy are missing, without which nobody can tell what is in the ${found.length} files of ${places.chunks}. ` +
-        'Bring the whole folder back from a backup; or move those files away, and the store starts without their points.',
+      `${places.catalogue} and its copy are missing; the ${found.length} files in ${places.chunks} cannot be read without them. ` +
+        'Restore the whole directory from a backup, or move those files elsewhere to start the store without their points.',
     );
   }
   const stored = readCatalogue(places.catalogue);

@@ -53,7 +53,7 @@ function assertUnused(dataDir: string): void {
   try {
     db.exec('BEGIN EXCLUSIVE');
   } catch (cause) {
-    throw new LatticeError('DATA_LOCKED', `Another process keeps its store in ${dataDir}.`, { cause });
+    throw new LatticeError('DATA_LOCKED', `Another process is using the store in ${dataDir}.`, { cause });
   } finally {
     db.close();
   }

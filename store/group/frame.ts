@@ -26,7 +26,7 @@ export function decodeFrame(frame: Buffer): { header: unknown; columns: Float64A
   let at = startOf(textEnd - 4);
   const columns = header.lengths.map((length) => {
     const end = at + length * WORD_BYTES;
-    if (end > frame.length) throw new RangeError('the frame is cut off');
+    if (end > frame.length) throw new RangeError('the frame is truncated');
     // A copy, since doubles have to begin at a multiple of eight.
     const column = new Float64Array(new Uint8Array(frame.subarray(at, end)).buffer);
     at = end;

@@ -124,7 +124,7 @@ export class GroupEngine implements Engine {
   }
 
   close(): Promise<void> {
-    return Promise.reject(new LatticeError('INTERNAL', 'A view of a group has nothing to close.'));
+    return Promise.reject(new LatticeError('INTERNAL', 'A cluster view cannot be closed.'));
   }
 
   #policy(

@@ -140,7 +140,7 @@ export class RemoteMember implements Member {
       try {
         return read(bytes);
       } catch (cause) {
-        throw new MemberOffline(this.name, new Error(`answers in another form: ${messageOf(cause)}`, { cause }));
+        throw new MemberOffline(this.name, new Error(`invalid response: ${messageOf(cause)}`, { cause }));
       }
     }
     const { error, code } = refusalIn(bytes);

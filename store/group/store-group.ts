@@ -73,7 +73,7 @@ export class StoreGroup {
         if (fault === undefined) return result;
         return {
           ...result,
-          messages: [...(result.messages ?? []), { level: 'warning', text: `partial answer: ${fault}` }],
+          messages: [...(result.messages ?? []), { level: 'warning', text: `partial result: ${fault}` }],
         };
       } catch (error) {
         if (!(error instanceof MemberOffline) || attempt > this.#options.members.length) throw error;
@@ -150,7 +150,7 @@ export class StoreGroup {
     const missing = placement.partsWithout(new Set(schemas.keys()));
     if (missing.length === 0) return undefined;
     const away = members.filter((_, at) => !schemas.has(at)).map(({ name }) => name);
-    return `${away.join(', ')} did not answer, and nobody else has ${missing.length} of the 64 parts of the data`;
+    return `${away.join(', ')} did not respond; ${missing.length} of the 64 shards have no available replica`;
   }
 
   /** `isRead`: whether the series of a measurement will be asked for. */
@@ -206,7 +206,7 @@ export class StoreGroup {
     const { members } = this.#options;
     const removes = change.type.startsWith('drop') || change.type === 'deleteRange';
     if (removes && this.#away.size > 0) {
-      throw new LatticeError('STORE_MEMBER_AWAY', `${this.away.join(', ')} did not answer; nothing was deleted.`);
+      throw new LatticeError('STORE_MEMBER_AWAY', `${this.away.join(', ')} did not respond; nothing was deleted.`);
     }
     await Promise.all(members.filter((_, at) => !this.#away.has(at)).map((member) => member.change(change)));
   }
@@ -214,7 +214,7 @@ export class StoreGroup {
   #noteAway(name: string, error: unknown): void {
     const at = this.#options.members.findIndex((member) => member.name === name);
     if (at < 0 || this.#away.has(at)) return;
-    this.#options.log.warn({ member: name, err: error }, 'a store of the group does not answer');
+    this.#options.log.warn({ member: name, err: error }, 'store cluster member unreachable');
     this.#passOver(at);
   }
 
@@ -242,7 +242,7 @@ export class StoreGroup {
       // It may have missed another one since.
       if (!isBack || this.#missed.has(at)) continue;
       this.#away.delete(at);
-      log.info({ member: member.name, dropped: this.#missed.dropped }, 'a store of the group answers again');
+      log.info({ member: member.name, dropped: this.#missed.dropped }, 'store cluster member reachable again');
       return;
     }
   }

@@ -30,7 +30,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   });
   app.setErrorHandler((error, request, reply) => {
     const status = statusOf(error);
-    if (status >= 500) request.log.error({ err: error }, 'a request failed');
+    if (status >= 500) request.log.error({ err: error }, 'request failed');
     sendError(reply, status, messageFor(error));
   });
   app.setNotFoundHandler((_request, reply) => sendError(reply, 404, 'not found'));
@@ -60,7 +60,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
     const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
       const identity = await authenticate(deps.authenticator, request, reply, parametersOf(request));
       if (identity === undefined || identity.role === 'gateway') return identity !== undefined;
-      sendError(reply, 403, `"${identity.username}" is no machine of this site`);
+      sendError(reply, 403, `"${identity.username}" is not a machine account of this site`);
       return false;
     };
     app.register(async (scope) => {

@@ -65,7 +65,7 @@ export async function authenticate(
       return result.identity;
     }
     if (result.outcome === 'throttled') {
-      sendError(reply.header('retry-after', result.retryAfterS), 429, 'authorization failed: too many tries');
+      sendError(reply.header('retry-after', result.retryAfterS), 429, 'authorization failed: too many attempts');
       return undefined;
     }
   }

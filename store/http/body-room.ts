@@ -4,7 +4,7 @@ import type { WriteAnswer } from './write.ts';
 
 export const BUSY = {
   status: 503,
-  message: 'too much is being sent at once',
+  message: 'too much request data in flight',
   code: 'STORE_BUSY',
 } as const satisfies WriteAnswer;
 

@@ -18,7 +18,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
       const parameters = parametersOf(request);
       const identity = await authenticate(authenticator, request, reply, parameters);
       if (identity === undefined) return reply;
-      if (identity.role !== 'operator') return sendError(reply, 403, `"${identity.username}" is no operator`);
+      if (identity.role !== 'operator') return sendError(reply, 403, `"${identity.username}" is not an operator`);
       return answer(parameters, reply);
     };
   app.post(

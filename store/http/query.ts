@@ -44,7 +44,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
     if (text.trim() === '') return sendError(reply, 400, 'missing required parameter "q"');
     const statements = parseQuery(text);
     if (!mayDo(identity, 'write') && !statements.every(isReadOnly)) {
-      return sendError(reply, 403, `"${identity.username}" may only read`);
+      return sendError(reply, 403, `"${identity.username}" has read-only access`);
     }
     const encoder = encoderFor(request, parameters);
     const results = resultsOf(statements, text, parameters, { deps, running, request, reply });
@@ -110,7 +110,7 @@ async function* resultsOf(
           : group.execute(statement, context, allowsParts));
         yield { statementId, result };
       } catch (error) {
-        if (statusOf(error) >= 500) request.log.error({ err: error }, 'a statement failed');
+        if (statusOf(error) >= 500) request.log.error({ err: error }, 'statement failed');
         hasFailed = true;
         yield { statementId, result: { error: messageFor(error) } };
       }

@@ -95,7 +95,7 @@ export function refusalOf(
 /** In influxd's words, which clients match: `partial write` means that the good points are stored. */
 export function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: WriteOutcome): WriteAnswer {
   if (fencedBy !== undefined) {
-    return { status: 409, message: `a greater token was seen: ${fencedBy}`, code: 'FENCED' };
+    return { status: 409, message: `stale fencing token; the highest seen is ${fencedBy}`, code: 'FENCED' };
   }
   if (dropped > 0) return { status: 400, message: `partial write: ${dropReason} dropped=${dropped}` };
   if (malformed.length === 0) return { status: 204 };
@@ -111,6 +111,6 @@ function fenceOf(request: FastifyRequest): FencingToken | undefined {
   const header = request.headers[FENCE_HEADER];
   if (header === undefined) return undefined;
   const fence = parseFence(String(header));
-  if (fence === undefined) throw new BodyError(400, `${FENCE_HEADER} is not scope:token`);
+  if (fence === undefined) throw new BodyError(400, `${FENCE_HEADER} must be scope:token`);
   return fence;
 }

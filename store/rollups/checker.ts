@@ -66,7 +66,7 @@ export class RollupChecker {
         rollup.abandonCheck();
         const what = { measurement: source.name, level: rollup.level, reason: messageOf(error) };
         if (!this.#stopped.signal.aborted)
-          this.#options.log.warn(what, 'rollups could not be compared with the readings');
+          this.#options.log.warn(what, 'failed to verify rollups against raw readings');
         return;
       }
     }

@@ -90,7 +90,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
 
     it('has one listener a channel', () => {
       const stop = a.onFrame('c', () => {});
-      expect(() => a.onFrame('c', () => {})).toThrow('has a listener already');
+      expect(() => a.onFrame('c', () => {})).toThrow('already has a listener');
       stop();
       a.onFrame('c', () => {});
     });
@@ -235,11 +235,11 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       });
       await expect(send('breaks')).rejects.toMatchObject({
         code: 'RPC_FAILED',
-        message: expect.stringMatching(/fault of the receiver/),
+        message: expect.stringMatching(/internal error in the receiver/),
       });
       await expect(send('returns early')).rejects.toMatchObject({
         code: 'RPC_FAILED',
-        message: expect.stringMatching(/not read to its end/),
+        message: expect.stringMatching(/not fully read/),
       });
       await expect(send('nobody listens')).rejects.toMatchObject({ code: 'RPC_FAILED' });
       await expect(a.sendStream('nobody', 's', Buffer.alloc(0), [])).rejects.toMatchObject({ code: 'RPC_UNREACHABLE' });

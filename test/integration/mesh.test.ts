@@ -135,7 +135,7 @@ describe('lattice up', () => {
       expect(code, stderr).toBe(0);
       return JSON.parse(stdout);
     });
-    expect(last).toMatchObject({ outcome: 'succeeded', detail: expect.stringMatching(/^\d+ points of a minute/) });
+    expect(last).toMatchObject({ outcome: 'succeeded', detail: expect.stringMatching(/^\d+ minute rollups/) });
     const { leader, jobs } = JSON.parse((await lattice('jobs', '--json', '--data', mesh.dataDir)).stdout);
     const rollups = jobs.find(({ name }: { name: string }) => name === 'rollups');
     expect(rollups).toMatchObject({ schedule: '* * * * *', last: { gateway: leader, outcome: 'succeeded' } });

@@ -89,7 +89,7 @@ describe('a store with fences', () => {
     const refused = await write('a:2');
     expect({ ...refused, text: JSON.parse(refused.text) }).toEqual({
       status: 409,
-      text: { error: 'a greater token was seen: 3', code: 'FENCED' },
+      text: { error: 'stale fencing token; the highest seen is 3', code: 'FENCED' },
     });
     expect((await write('a')).status).toBe(400);
   });

@@ -175,7 +175,7 @@ export class MemoryTransport implements Transport {
     }
     const begin = { channel, bytes: Buffer.from(meta), stampMs: this.hlc.now() };
     const broken = Promise.withResolvers<never>();
-    const breakOff = () => broken.reject(new LatticeError('RPC_UNREACHABLE', 'The connection ended within a stream.'));
+    const breakOff = () => broken.reject(new LatticeError('RPC_UNREACHABLE', 'The connection closed during a stream.'));
     connection.signal.addEventListener('abort', breakOff);
     try {
       await Promise.race([broken.promise, other.receiveStream(this.own, begin, source)]);
@@ -217,7 +217,7 @@ export class MemoryTransport implements Transport {
     const { channel, bytes: meta, stampMs } = begin;
     const believedMs = this.#believed(from, stampMs);
     const listener = this.#listeners.streamListener(channel, peerIdOf(from, this.own.site));
-    if (listener === undefined) throw new LatticeError('RPC_FAILED', `Nobody listens to ${channel}.`);
+    if (listener === undefined) throw new LatticeError('RPC_FAILED', `No listener on channel ${channel}.`);
     let isRead = false;
     let fault: { cause: unknown } | undefined;
     async function* chunks(): AsyncGenerator<Buffer> {
@@ -225,7 +225,7 @@ export class MemoryTransport implements Transport {
         for await (const bytes of source) yield Buffer.from(bytes);
       } catch (cause) {
         fault = { cause };
-        throw new LatticeError('RPC_UNREACHABLE', 'A stream broke off.');
+        throw new LatticeError('RPC_UNREACHABLE', 'A stream was interrupted.');
       }
       isRead = true;
     }
@@ -233,10 +233,10 @@ export class MemoryTransport implements Transport {
       await listener(peerIdOf(from, this.own.site), meta, chunks(), believedMs);
     } catch (error) {
       if (fault !== undefined) throw fault.cause;
-      const reason = error instanceof LatticeError ? error.message : 'a fault of the receiver.';
-      throw new LatticeError('RPC_FAILED', `The stream was not taken: ${reason}`);
+      const reason = error instanceof LatticeError ? error.message : 'internal error in the receiver.';
+      throw new LatticeError('RPC_FAILED', `The stream was rejected: ${reason}`);
     }
-    if (!isRead) throw new LatticeError('RPC_FAILED', 'The stream was not read to its end.');
+    if (!isRead) throw new LatticeError('RPC_FAILED', 'The stream was not fully read.');
     this.#counters.streamsReceived += 1;
   }
 

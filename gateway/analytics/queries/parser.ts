@@ -53,7 +53,7 @@ class Parser {
     const { by = [], where = [], last } = clauses;
     const hasTime = source.kind !== 'last' && source.kind !== 'total';
     if (source.kind === 'changes' && top !== undefined && top > CHANGES_MAX) {
-      throw new LatticeError('QUERY_INVALID', `Changes are known of the ${CHANGES_MAX} greatest alone.`);
+      throw new LatticeError('QUERY_INVALID', `changes() tracks only the ${CHANGES_MAX} largest changes.`);
     }
     return { source, by, where, lastMs: hasTime ? (last ?? LAST_MS) : undefined, top };
   }
@@ -107,7 +107,7 @@ class Parser {
 
   #part(): number {
     const part = Number(this.#token.text);
-    if (this.#token.kind !== 'number' || part > 1) this.#fail('a part from 0 to 1, such as 0.95');
+    if (this.#token.kind !== 'number' || part > 1) this.#fail('a quantile from 0 to 1, such as 0.95');
     this.#next++;
     return part;
   }
@@ -115,8 +115,7 @@ class Parser {
   #group(known: readonly Group[]): Group {
     const { text } = this.#token;
     if ((GROUPS as readonly string[]).includes(text) && !known.includes(text as Group)) {
-      const instead =
-        text === 'device' ? '; of single devices there are last() and changes(), and the store has the rest' : '';
+      const instead = text === 'device' ? '; for single devices use last() or changes(), or query the store' : '';
       this.#fail(`${known.join(' or ')}${instead}`);
     }
     return this.#oneOf(known);
@@ -132,7 +131,7 @@ class Parser {
   #span(source: Source): number {
     if (source.kind === 'last' || source.kind === 'total') {
       this.#next--;
-      this.#fail(`the end: ${source.kind}() has no time`);
+      this.#fail(`the end: ${source.kind}() takes no time range`);
     }
     const spans = CHANGE_SPANS_MIN.map((minutes) => `${minutes}m`);
     const [, count, unit] = /^(\d+)(\D+)$/.exec(this.#token.text) ?? [];
@@ -140,7 +139,7 @@ class Parser {
     if (source.kind === 'changes') {
       if (!CHANGE_SPANS_MIN.some((minutes) => minutes * 60_000 === ms)) this.#fail(`one of ${spans.join(', ')}`);
     } else if (this.#token.kind !== 'duration' || !(ms > 0 && ms <= LAST_MS_MAX)) {
-      this.#fail('a time of at most a day, such as 30s, 10m or 24h; the store knows what is older');
+      this.#fail('a duration of at most a day, such as 30s, 10m or 24h; query the store for older data');
     }
     this.#next++;
     return ms;
@@ -188,7 +187,7 @@ class Parser {
 
   #fail(expected: string): never {
     const { kind, text, at } = this.#token;
-    const found = kind === 'end' ? 'the question ends' : `there is "${text}"`;
+    const found = kind === 'end' ? 'the query ends' : `there is "${text}"`;
     throw new LatticeError('QUERY_INVALID', `At character ${at} ${found}; expected: ${expected}.`);
   }
 }

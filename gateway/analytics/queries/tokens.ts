@@ -13,7 +13,8 @@ const TOKEN =
 
 /** Throws QUERY_INVALID, which says where. */
 export function tokensOf(text: string): Token[] {
-  if (text.length > TEXT_MAX) throw new LatticeError('QUERY_INVALID', `It is longer than ${TEXT_MAX} characters.`);
+  if (text.length > TEXT_MAX)
+    throw new LatticeError('QUERY_INVALID', `The query is longer than ${TEXT_MAX} characters.`);
   const tokens: Token[] = [];
   const end = text.trimEnd().length;
   let at = 0;
@@ -22,7 +23,7 @@ export function tokensOf(text: string): Token[] {
     const match = TOKEN.exec(text);
     if (match === null) {
       const wrong = at + (text.slice(at).match(/^\s*/)?.[0].length ?? 0);
-      throw new LatticeError('QUERY_INVALID', `At character ${wrong + 1}: "${text[wrong]}" means nothing here.`);
+      throw new LatticeError('QUERY_INVALID', `At character ${wrong + 1}: unexpected "${text[wrong]}".`);
     }
     const [kind, found] = Object.entries(match.groups ?? {}).find(([, value]) => value !== undefined) as [
       Token['kind'],

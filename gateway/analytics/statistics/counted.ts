@@ -23,7 +23,7 @@ export function encodeCounted({ position, throughMs }: Counted): Uint8Array {
 export function decodeCounted(bytes: unknown): Counted | undefined {
   return readBytes(bytes, (reader) => {
     const counted = { position: reader.varint(), throughMs: reader.list((from) => from.varint()) };
-    if (counted.throughMs.length !== SHARD_COUNT) throw new RangeError('Other shards than there are.');
+    if (counted.throughMs.length !== SHARD_COUNT) throw new RangeError('Shard count mismatch.');
     return counted;
   });
 }

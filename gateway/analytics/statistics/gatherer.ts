@@ -229,7 +229,7 @@ export class Gatherer {
       this.#leftOut.refused++;
       if (!this.#isRefusing) {
         const why = { code: codeOf(error), reason: messageOf(error) };
-        this.#options.log.error(why, 'the shared state does not take the statistics; readings are stored all the same');
+        this.#options.log.error(why, 'failed to write statistics to the CRDT state; readings are still stored');
       }
       this.#isRefusing = true;
     }

@@ -34,7 +34,7 @@ export const membersBody = z.strictObject({
       z.discriminatedUnion('change', [
         z.strictObject({
           change: z.literal('add'),
-          name: z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores'),
+          name: z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores'),
           address: addressSchema,
           role: z.enum(['voter', 'learner']),
         }),
@@ -64,7 +64,7 @@ function rangeOf({ key, prefix, from, to }: RangeFields): KeyRange {
     if (prefix !== undefined) return { prefix };
     if (from !== undefined && to !== undefined) return { from, to };
   }
-  throw new LatticeError('COORDINATION_REJECTED', 'The query has key, or prefix, or from and to.');
+  throw new LatticeError('COORDINATION_REJECTED', 'The query requires key, prefix, or from and to.');
 }
 
 const TIMEOUT_MS = { default: 5_000, max: 60_000 } as const;

@@ -12,7 +12,7 @@ export function checkNotReserved({ success, failure }: Transaction): void {
     if (operation.op === 'get') continue;
     const range = operation.op === 'put' ? { key: operation.key } : operation.range;
     if (!touchesReserved(range)) continue;
-    throw new LatticeError('KEY_RESERVED', `This would change what begins with ${RESERVED_PREFIX}.`);
+    throw new LatticeError('KEY_RESERVED', `Keys with the prefix ${RESERVED_PREFIX} are reserved.`);
   }
 }
 

@@ -61,7 +61,7 @@ export function coordinationRoutes({
     });
     if (agreement === undefined) {
       scope.all('/*', () => {
-        throw new LatticeError('COORDINATION_UNAVAILABLE', 'This gateway takes no part in what the gateways agree on.');
+        throw new LatticeError('COORDINATION_UNAVAILABLE', 'Consensus is not running on this gateway.');
       });
       return;
     }
@@ -99,7 +99,10 @@ export function coordinationRoutes({
     scope.get('/watch', (request, reply) => {
       const wanted = watchRequest(request.query);
       if (watches >= WATCHES_MAX) {
-        throw new LatticeError('COORDINATION_UNAVAILABLE', `This gateway serves ${WATCHES_MAX} watches already.`);
+        throw new LatticeError(
+          'COORDINATION_UNAVAILABLE',
+          `This gateway has reached its limit of ${WATCHES_MAX} watches.`,
+        );
       }
       // Who went while the password was checked is not told of again, and would keep the place for ever.
       if (reply.raw.destroyed) return reply.hijack();
@@ -150,7 +153,10 @@ function sendLines(reply: FastifyReply, values: AsyncIterable<unknown>): Fastify
 async function changeOptions(coordinator: Coordinator, { headers }: FastifyRequest): Promise<CallOptions> {
   const { options, isRepeated } = callHeaders(headers);
   if (isRepeated && (await coordinator.status()).driver !== 'raft') {
-    throw new LatticeError('COORDINATION_TIMEOUT', 'It may have been made already, and the store cannot tell.');
+    throw new LatticeError(
+      'COORDINATION_TIMEOUT',
+      'The outcome is unknown; the request may already have been applied.',
+    );
   }
   return options;
 }

@@ -58,5 +58,5 @@ export async function* watchLines(
 
 async function checkLed(coordinator: Coordinator): Promise<void> {
   const { leader } = await coordinator.status();
-  if (leader === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'This gateway knows of no leader.');
+  if (leader === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'This gateway has no known leader.');
 }

@@ -82,7 +82,7 @@ export class NtpServer {
     }
     socket.on('error', (error) => {
       this.#socketErrors += 1;
-      log.warn({ reason: messageOf(error) }, 'a fault of the NTP socket');
+      log.warn({ reason: messageOf(error) }, 'NTP socket error');
     });
   }
 

@@ -113,16 +113,16 @@ export class ProbeDriver {
     if ('fault' in decoded) {
       const { fault, sender } = decoded;
       if (fault === 'tag') this.#refuse(arrival, sender, 'forged');
-      else this.#refuse(arrival, sender, 'malformed', `${bytes.length} bytes do not fit: ${fault}`);
+      else this.#refuse(arrival, sender, 'malformed', `invalid packet of ${bytes.length} bytes: ${fault}`);
       return;
     }
     const { packet } = decoded;
     const { sender, receiver } = packet;
     if (receiver.site !== own.site || receiver.name !== own.name) {
-      this.#refuse(arrival, sender, 'misdirected', `meant for ${receiver.site}/${receiver.name}`);
+      this.#refuse(arrival, sender, 'misdirected', `addressed to ${receiver.site}/${receiver.name}`);
     } else if (sender.site !== own.site) this.#refuse(arrival, sender, 'unknownPeer');
     else if (bearer !== undefined && bearer !== sender.name) {
-      this.#refuse(arrival, sender, 'wrongPeer', `brought by ${bearer}`);
+      this.#refuse(arrival, sender, 'wrongPeer', `received from ${bearer}`);
     } else if (packet.kind === 'probe') this.#answer(packet, arrival);
     else this.#settle(packet, arrival);
   }

@@ -67,7 +67,7 @@ export class ProbePaths implements ProbeSource {
     const names = new Set(peers.map(({ name }) => name));
     for (const name of this.#choices.keys()) if (!names.has(name)) this.#choices.delete(name);
     for (const name of names) {
-      if (!this.#choices.has(name)) this.#choices.set(name, this.#choose(0, 'the best path, not tried yet'));
+      if (!this.#choices.has(name)) this.#choices.set(name, this.#choose(0, 'preferred path, not tried yet'));
     }
   }
 
@@ -95,9 +95,9 @@ export class ProbePaths implements ProbeSource {
     const choice = this.#choices.get(exchange.peer);
     if (choice !== undefined && at === choice.at) {
       choice.unanswered = 0;
-      choice.why = at === 0 ? 'the best path, and it answers' : choice.why;
+      choice.why = at === 0 ? 'preferred path, responding' : choice.why;
     } else if (choice !== undefined && at < choice.at) {
-      this.#choices.set(exchange.peer, this.#choose(at, `${this.#nameOf(at)} answers again`));
+      this.#choices.set(exchange.peer, this.#choose(at, `${this.#nameOf(at)} recovered`));
     }
     this.#listeners.tellExchange(exchange);
   }
@@ -110,7 +110,7 @@ export class ProbePaths implements ProbeSource {
     choice.unanswered += probes;
     if (choice.unanswered >= this.#unansweredMax) {
       const next = (at + 1) % this.#sources.length;
-      const why = `${choice.unanswered} probes by ${this.#nameOf(at)} were not answered`;
+      const why = `${choice.unanswered} probes over ${this.#nameOf(at)} timed out`;
       this.#choices.set(peer, this.#choose(next, why));
     }
     this.#listeners.tellUnanswered(unanswered);

@@ -20,15 +20,16 @@ export async function askChrony(run: RunCommand): Promise<Discipline | { unavail
  */
 export function parseTracking(csv: string): Discipline {
   const fields = csv.trim().split(',');
-  if (fields.length !== FIELDS) return { refused: `chronyc tracking gave ${fields.length} fields and not ${FIELDS}` };
+  if (fields.length !== FIELDS)
+    return { refused: `chronyc tracking returned ${fields.length} fields; expected ${FIELDS}` };
   const [refid, address, stratum, , systemTime, lastOffset, , , , , rootDelay, rootDispersion, , leap] = fields;
   if (leap === 'Not synchronised') return { refused: 'chronyd is not synchronised' };
-  if (refid === REFID_LOCAL) return { refused: 'chronyd follows its own clock (local), and no reference' };
+  if (refid === REFID_LOCAL) return { refused: 'chronyd uses its local clock and has no reference' };
   const numbers = [stratum, systemTime, lastOffset, rootDelay, rootDispersion].map(numberOf);
   const [stratumNumber = NaN, leftS = NaN, lastOffsetS = NaN, rootDelayS = NaN, rootDispersionS = NaN] = numbers;
   const uncertaintyMs = (rootDispersionS + rootDelayS / 2 + Math.abs(leftS) + Math.abs(lastOffsetS)) * 1_000;
   if (!Number.isInteger(stratumNumber) || !Number.isFinite(uncertaintyMs)) {
-    return { refused: 'chronyc tracking gave something that is no number' };
+    return { refused: 'chronyc tracking returned a non-numeric value' };
   }
   return { source: `chrony ${address || refid}`, stratum: stratumNumber, uncertaintyMs };
 }

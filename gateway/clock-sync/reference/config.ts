@@ -13,10 +13,7 @@ export const ntpReferenceSchema = z.strictObject({
     .array(serverSchema)
     .min(1)
     .max(16)
-    .refine(
-      (all) => new Set(all.map(({ host, port }) => `${host} ${port}`)).size === all.length,
-      'a server is named twice',
-    )
+    .refine((all) => new Set(all.map(({ host, port }) => `${host} ${port}`)).size === all.length, 'duplicate server')
     .describe('NTP servers; three or more can outvote a wrong one.'),
   serversMin: z.int().min(1).max(16).optional().describe('Usable servers required. Default: half, rounded up.'),
   pollMs: z.int().min(4_000).max(1_024_000).default(16_000).describe('Poll interval; doubles when rate-limited.'),

@@ -114,9 +114,9 @@ export class NtpReference implements TimeReference {
     for (const server of this.#servers) {
       const { name, association } = server;
       if (association.isEnded) {
-        this.#warnOnce(name, 'TIME_SERVER_REFUSES', `${name} says ${association.kissCode}.`);
+        this.#warnOnce(name, 'TIME_SERVER_REFUSES', `${name} sent kiss-o'-death ${association.kissCode}.`);
       } else if (statusOf(server, verdict) === 'falseticker') {
-        this.#warnOnce(name, 'TIME_SERVER_WRONG', `${name} contradicts the others.`);
+        this.#warnOnce(name, 'TIME_SERVER_WRONG', `${name} disagrees with the other time servers.`);
       } else {
         this.#warnOnce(name, undefined);
       }

@@ -20,10 +20,10 @@ export const runCommand: RunCommand = (file, args) =>
     execFile(file, [...args], options, (error, stdout, stderr) => {
       if (error === null) resolve({ stdout });
       else if (errnoOf(error) === 'ENOENT') resolve({ failed: `${file} is not installed` });
-      else if (error.killed === true) resolve({ failed: `${file} did not end within ${TIMEOUT_MS / 1_000} s` });
+      else if (error.killed === true) resolve({ failed: `${file} timed out after ${TIMEOUT_MS / 1_000} s` });
       // Other than an exit: it may not be run, or prints too much.
       else if (errnoOf(error) !== undefined) resolve({ failed: `${file}: ${error.message}` });
-      else resolve({ failed: `${file} says: ${lastLine(stderr) || lastLine(stdout) || error.message}` });
+      else resolve({ failed: `${file} failed: ${lastLine(stderr) || lastLine(stdout) || error.message}` });
     });
   });
 

@@ -25,7 +25,7 @@ const UNIT_MS: Record<string, number> = {
 export async function askTimesyncd(run: RunCommand, clock: Clock): Promise<Discipline | { unavailable: string }> {
   const shown = await run('timedatectl', ['show', '--property=NTPSynchronized', '--value']);
   if ('failed' in shown) return { unavailable: shown.failed };
-  if (shown.stdout.trim() !== 'yes') return { refused: 'systemd says that the clock is not synchronised' };
+  if (shown.stdout.trim() !== 'yes') return { refused: 'systemd reports that the clock is not synchronised' };
   const touched = await run('stat', ['--format=%Y', SYNCHRONISED_FILE]);
   const status = await run('timedatectl', ['timesync-status', '--no-pager']);
   if ('failed' in touched || 'failed' in status) {
@@ -45,7 +45,7 @@ export function parseTimesyncStatus(text: string, ageMs: number): Discipline {
     const colon = line.indexOf(':');
     if (colon > 0) fields.set(line.slice(0, colon).trim(), line.slice(colon + 1).trim());
   }
-  if (fields.get('Packet count') === '0') return { refused: 'timesyncd has had no answer yet' };
+  if (fields.get('Packet count') === '0') return { refused: 'timesyncd has had no response yet' };
   if (fields.get('Leap') === 'not synchronized') return { refused: "timesyncd's server is not synchronised" };
   const server = fields.get('Server') ?? '';
   const stratum = Number(fields.get('Stratum') ?? NaN);
@@ -54,7 +54,7 @@ export function parseTimesyncStatus(text: string, ageMs: number): Discipline {
   const delayMs = timeSpanMs(fields.get('Delay'));
   const uncertaintyMs = offsetMs + delayMs / 2 + distanceMs + (ageMs * DRIFT_PPM) / 1e6;
   if (!Number.isInteger(stratum) || !Number.isFinite(uncertaintyMs)) {
-    return { refused: 'timedatectl timesync-status lacks what the uncertainty is reckoned from' };
+    return { refused: 'timedatectl timesync-status lacks the fields needed to compute the uncertainty' };
   }
   // The stratum is the server's; the machine stands one below.
   return { source: `timesyncd ${server}`, stratum: stratum + 1, uncertaintyMs };

@@ -81,7 +81,7 @@ function tooFew(
 ): ReferenceFault | undefined {
   if (estimates.size >= serversMin) return undefined;
   const reasons = servers.filter((it) => !estimates.has(it)).map((it) => `${it.name}: ${whyNot(it)}`);
-  const count = `${estimates.size} of ${servers.length} time servers can be used, at least ${serversMin} must`;
+  const count = `${estimates.size} of ${servers.length} time servers are usable, ${serversMin} required`;
   return { code: 'TIME_REFERENCE_UNREACHABLE', detail: `${count}. ${reasons.join('; ')}.` };
 }
 
@@ -92,11 +92,11 @@ function disagreement(estimates: Verdict['estimates'], agreement: Agreement): Re
   const said = fromEarliest.map(
     ([{ name }, it]) => `${name} is ${(it.offsetMs - earliestMs).toFixed(3)} ± ${it.uncertaintyMs.toFixed(3)} ms`,
   );
-  return { code: 'TIME_REFERENCE_DISAGREEMENT', detail: `Against the earliest: ${said.join(', ')}.` };
+  return { code: 'TIME_REFERENCE_DISAGREEMENT', detail: `Offsets from the earliest: ${said.join(', ')}.` };
 }
 
 function whyNot({ association, poller }: JudgedServer): string {
   const { kissCode, lastRefusal } = association;
   if (kissCode !== undefined) return `kiss-o'-death ${kissCode}`;
-  return lastRefusal ?? poller.trouble ?? (association.reach === 0 ? 'no answer' : 'too far from UTC');
+  return lastRefusal ?? poller.trouble ?? (association.reach === 0 ? 'no response' : 'root distance too large');
 }

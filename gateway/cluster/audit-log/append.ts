@@ -92,7 +92,7 @@ export async function beginAuditLog(options: AuditLogOptions): Promise<AuditEntr
   const first = entryIn(foundAt(results, 0));
   const root = authorDetailsSchema.safeParse(first?.details);
   if (first !== undefined && root.data?.publicKey === key.publicKey) return first;
-  throw new LatticeError('LEDGER_INVALID', 'The ledger of this site was begun with another root key.');
+  throw new LatticeError('LEDGER_INVALID', 'The audit log of this site was initialized with a different root key.');
 }
 
 /** Introduces an author, or gives one a new key. */
@@ -114,7 +114,7 @@ export async function revokeAuditAuthor(options: AuditLogOptions, author: string
   const publicKey = known.value;
   const first = entryIn(await options.group.get(entryKey(1)));
   if (first?.details['publicKey'] === publicKey) {
-    const reason = `${author} is the root of this ledger: without it nobody could be introduced any more.`;
+    const reason = `${author} is the audit log root, which is required to enroll authors.`;
     throw new LatticeError('COORDINATION_REJECTED', reason);
   }
   const guarded: Guarded = {
@@ -159,13 +159,13 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
       return { succeeded: true, entry, revision: standing!.modRevision, results: [] };
     }
     if (foundAt(results, 1)?.value !== author.key.publicKey || foundAt(results, 4) !== undefined) {
-      throw new LatticeError('COORDINATION_REJECTED', `${author.name} is no author of this ledger with that key.`);
+      throw new LatticeError('COORDINATION_REJECTED', `${author.name} is not an audit log author with that key.`);
     }
     const headNow = foundAt(results, 0);
     const isHeld = foundAt(results, 3) !== undefined;
     if (headNow?.modRevision === head?.modRevision && !isHeld) return { succeeded: false };
     if (clock.monotonicMs() >= deadlineMs) {
-      throw new LatticeError('COORDINATION_TIMEOUT', 'Others were first all the time; nothing was entered.');
+      throw new LatticeError('COORDINATION_TIMEOUT', 'Too many concurrent appends; no entry was written.');
     }
     if (isHeld) await delay(clock, HELD_RETRY_MS);
     head = headNow;
@@ -194,7 +194,7 @@ async function untilAnswered(
         continue;
       }
       if (!mayBeDone) throw cause;
-      throw new LatticeError('COORDINATION_TIMEOUT', 'The entry may have been made.', { cause });
+      throw new LatticeError('COORDINATION_TIMEOUT', 'The entry may have been written.', { cause });
     }
   }
 }
@@ -204,6 +204,6 @@ function authorDetails(author: string, publicKey: string): z.infer<typeof author
   if (parsed.success) return parsed.data;
   throw new LatticeError(
     'COORDINATION_REJECTED',
-    'An author has a name of up to 200 characters and a key of 64 digits.',
+    'An author requires a name of up to 200 characters and a key of 64 hex digits.',
   );
 }

@@ -34,14 +34,18 @@ const DETAILS_BYTES_MAX = 64 * 1024;
 /** The act as it is entered. Throws COORDINATION_REJECTED when it is malformed, too large, or about the ledger's authors. */
 export function checkedAct(act: Act): Act {
   const parsed = actSchema.safeParse(act);
-  if (!parsed.success) throw new LatticeError('COORDINATION_REJECTED', 'The act is no word with details in JSON.');
+  if (!parsed.success)
+    throw new LatticeError('COORDINATION_REJECTED', 'An audit event requires a one-word name and JSON details.');
   const { act: word, details } = parsed.data;
   const bytes = Buffer.byteLength(canonicalJson(details));
   if (bytes > DETAILS_BYTES_MAX) {
-    throw new LatticeError('COORDINATION_REJECTED', `The details take ${bytes} bytes, more than ${DETAILS_BYTES_MAX}.`);
+    throw new LatticeError(
+      'COORDINATION_REJECTED',
+      `The details are ${bytes} bytes long; the limit is ${DETAILS_BYTES_MAX}.`,
+    );
   }
   if (word === GENESIS || word === ADD_AUTHOR || word === REVOKE_AUTHOR) {
-    throw new LatticeError('COORDINATION_REJECTED', `The act ${word} is the ledger's own.`);
+    throw new LatticeError('COORDINATION_REJECTED', `The audit event ${word} is reserved.`);
   }
   return parsed.data;
 }
@@ -49,7 +53,7 @@ export function checkedAct(act: Act): Act {
 /** The entry that follows the head. Throws COORDINATION_REJECTED when there is no ledger, LEDGER_INVALID when the head is damaged. */
 export function nextEntry(head: KeyValue | undefined, act: Act, author: AuditAuthor, clock: Clock): AuditEntry {
   if (head === undefined) {
-    throw new LatticeError('COORDINATION_REJECTED', 'The ledger of this site has not been begun.');
+    throw new LatticeError('COORDINATION_REJECTED', 'The audit log of this site is not initialized.');
   }
   const { sequence, hash } = parsedAs(headSchema, head);
   return signEntry(
@@ -98,6 +102,6 @@ function parsedAs<T>(schema: z.ZodType<T>, { key, value }: KeyValue): T {
   try {
     return schema.parse(JSON.parse(value));
   } catch (cause) {
-    throw new LatticeError('LEDGER_INVALID', `${key} is not what the ledger writes.`, { cause });
+    throw new LatticeError('LEDGER_INVALID', `${key} does not contain a valid audit log record.`, { cause });
   }
 }

@@ -24,10 +24,10 @@ export function checkedAppend({ compare, success, failure }: Transaction): Trans
   const entry = entryOf(success[0]);
   const { sequence, hash, previousHash, author, act, details } = entry;
   const isFirst = sequence === 1;
-  check(isFirst === (act === GENESIS), `a ledger begins with ${GENESIS}, once`);
-  check(hashOf(entry) === hash, 'its hash is not that of its content');
+  check(isFirst === (act === GENESIS), `${GENESIS} must be the first entry and occur only once`);
+  check(hashOf(entry) === hash, 'the hash does not match the content');
   const publicKey = isFirst ? authorDetailsSchema.safeParse(details).data?.publicKey : keyIn(compare, author);
-  check(publicKey !== undefined && hasGoodSignature(entry, publicKey), `${author} has not signed it`);
+  check(publicKey !== undefined && hasGoodSignature(entry, publicKey), `invalid signature for ${author}`);
   const head = (of: { sequence: number; hash: string }) => JSON.stringify({ sequence: of.sequence, hash: of.hash });
   const expected: Operation[] = [
     // With no lease: the entry would go with that.
@@ -35,10 +35,10 @@ export function checkedAppend({ compare, success, failure }: Transaction): Trans
     { op: 'put', key: HEAD_KEY, value: head({ sequence, hash }) },
     ...authorChange(entry),
   ];
-  check(isSame(success, expected), 'it changes something beside');
+  check(isSame(success, expected), 'it has unexpected operations');
   check(
     failure.every(({ op }) => op === 'get'),
-    'it does something when it is not first',
+    'its failure branch is not read-only',
   );
   const follows: Compare = isFirst
     ? { key: HEAD_KEY, target: 'version', op: '=', value: 0 }
@@ -56,10 +56,10 @@ function entryOf(operation: Operation | undefined): AuditEntry {
       // What was parsed lacks members by the name of __proto__: its hash would not speak of them.
       if (operation.key === entryKey(entry.sequence) && canonicalJson(entry) === operation.value) return entry;
     } catch (cause) {
-      throw new LatticeError('COORDINATION_REJECTED', 'This is no entry of a ledger.', { cause });
+      throw new LatticeError('COORDINATION_REJECTED', 'Invalid audit log entry.', { cause });
     }
   }
-  throw new LatticeError('COORDINATION_REJECTED', 'This is no entry of a ledger.');
+  throw new LatticeError('COORDINATION_REJECTED', 'Invalid audit log entry.');
 }
 
 /** The key that the transaction makes sure the author has. */
@@ -71,7 +71,7 @@ function keyIn(compare: readonly Compare[], author: string): string | undefined 
 function authorChange({ act, details }: AuditEntry): Operation[] {
   if (act === GENESIS || act === ADD_AUTHOR) {
     const { data } = authorDetailsSchema.safeParse(details);
-    check(data !== undefined, 'it introduces an author without name or key');
+    check(data !== undefined, 'it enrolls an author without a name or key');
     return [{ op: 'put', key: authorKey(data.author), value: data.publicKey }];
   }
   if (act !== REVOKE_AUTHOR) return [];
@@ -85,5 +85,5 @@ function isSame(a: readonly Operation[], b: readonly Operation[]): boolean {
 }
 
 function check(holds: boolean, otherwise: string): asserts holds {
-  if (!holds) throw new LatticeError('COORDINATION_REJECTED', `This is no append to the ledger: ${otherwise}.`);
+  if (!holds) throw new LatticeError('COORDINATION_REJECTED', `Invalid audit log append: ${otherwise}.`);
 }

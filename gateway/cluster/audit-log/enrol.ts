@@ -28,17 +28,14 @@ export async function enrolAuthor(
 ): Promise<void> {
   // First: the key may have been revoked under another name.
   if ((await group.get(revokedKey(key.publicKey))) !== undefined) {
-    throw new LatticeError(
-      'AUTHOR_REVOKED',
-      `${name} may enter nothing in the ledger any more with the key that it has.`,
-    );
+    throw new LatticeError('AUTHOR_REVOKED', `The audit log key of ${name} is revoked.`);
   }
   const known = await group.get(authorKey(name));
   if (known?.value === key.publicKey) return;
   const options: AuditLogOptions = { group, clock, author: { name: ROOT_AUTHOR, key: siteRootKey(siteKey) } };
   if (name === options.author.name) {
     // Its key would take the place of the root's, and nobody could be introduced after that.
-    throw new LatticeError('COORDINATION_REJECTED', `${name} is the ledger's root: nobody else can have that name.`);
+    throw new LatticeError('COORDINATION_REJECTED', `The name ${name} is reserved for the audit log root.`);
   }
   await beginAuditLog(options);
   await addAuditAuthor(options, name, key.publicKey);

@@ -34,7 +34,7 @@ export async function verifyAuditLogBytes(chunks: AsyncIterable<Uint8Array>, tru
       return verifier.verdict();
     }
   }
-  if (rest.length > 0) verifier.fail('form', 'the last line has no end');
+  if (rest.length > 0) verifier.fail('form', 'the last line is unterminated');
   return verifier.verdict();
 }
 
@@ -42,6 +42,6 @@ function addLine(verifier: AuditVerifier, decoder: TextDecoder, line: Uint8Array
   try {
     return verifier.addLine(decoder.decode(line));
   } catch {
-    return verifier.fail('form', 'the line is no UTF-8');
+    return verifier.fail('form', 'the line is not valid UTF-8');
   }
 }

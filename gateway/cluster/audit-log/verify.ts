@@ -76,8 +76,7 @@ export class AuditVerifier {
     if (this.#bad !== undefined) return false;
     try {
       const candidate = JSON.parse(line) as Json;
-      if (canonicalJson(candidate) !== line)
-        return this.fail('form', 'the line is not written as the export writes it');
+      if (canonicalJson(candidate) !== line) return this.fail('form', 'the line is not in canonical export format');
       return this.add(candidate);
     } catch (error) {
       return this.fail('form', messageOf(error));
@@ -92,9 +91,9 @@ export class AuditVerifier {
 
   verdict(): Verdict {
     const { headHash } = this.#trust;
-    if (this.#bad === undefined && this.#count === 0) this.fail('genesis', 'the ledger is empty');
+    if (this.#bad === undefined && this.#count === 0) this.fail('genesis', 'the audit log is empty');
     if (this.#bad === undefined && headHash !== undefined && headHash !== this.#headHash) {
-      this.fail('head', `the last entry is ${this.#headHash}, and should be ${headHash}`);
+      this.fail('head', `the head is ${this.#headHash}, expected ${headHash}`);
     }
     if (this.#bad !== undefined) return { ok: false, count: this.#count, bad: this.#bad };
     return { ok: true, count: this.#count, headHash: this.#headHash };
@@ -103,27 +102,26 @@ export class AuditVerifier {
   #judge(entry: AuditEntry): { reason: BadReason; detail: string } | undefined {
     const { sequence, author, previousHash, hash } = entry;
     const expected = this.#count + 1;
-    if (sequence < expected) return { reason: 'order', detail: `sequence ${sequence} where ${expected} should be` };
-    if (sequence > expected) return { reason: 'gap', detail: `sequence ${sequence} where ${expected} should be` };
-    if (previousHash !== this.#headHash) return { reason: 'hash', detail: 'it does not follow from the entry before' };
-    if (hashOf(entry) !== hash) return { reason: 'hash', detail: 'its content is not what was hashed' };
+    if (sequence < expected) return { reason: 'order', detail: `sequence ${sequence}, expected ${expected}` };
+    if (sequence > expected) return { reason: 'gap', detail: `sequence ${sequence}, expected ${expected}` };
+    if (previousHash !== this.#headHash) return { reason: 'hash', detail: 'it does not chain to the previous entry' };
+    if (hashOf(entry) !== hash) return { reason: 'hash', detail: 'the hash does not match the content' };
     if (this.#revoked.has(author)) return { reason: 'revoked-author', detail: `${author} had been revoked` };
     if ((expected === 1) !== (entry.act === GENESIS)) {
-      return { reason: 'genesis', detail: `a ledger begins with ${GENESIS}, once` };
+      return { reason: 'genesis', detail: `${GENESIS} must be the first entry and occur only once` };
     }
     const key = expected === 1 ? this.#trust.rootKey : this.#keys.get(author);
-    if (key === undefined) return { reason: 'unknown-author', detail: `${author} was never introduced` };
-    if (!hasGoodSignature(entry, key)) return { reason: 'signature', detail: `${author} has not signed this` };
+    if (key === undefined) return { reason: 'unknown-author', detail: `${author} was never enrolled` };
+    if (!hasGoodSignature(entry, key)) return { reason: 'signature', detail: `invalid signature for ${author}` };
     return this.#judgeAuthors(entry);
   }
 
   #judgeAuthors({ act, author, details }: AuditEntry): { reason: BadReason; detail: string } | undefined {
     if (act === GENESIS || act === ADD_AUTHOR) {
       const introduced = authorDetailsSchema.safeParse(details);
-      if (!introduced.success) return { reason: 'form', detail: 'it introduces an author without name or key' };
+      if (!introduced.success) return { reason: 'form', detail: 'it enrolls an author without a name or key' };
       const isRoot = introduced.data.author === author && introduced.data.publicKey === this.#trust.rootKey;
-      if (act === GENESIS && !isRoot)
-        return { reason: 'genesis', detail: 'it introduces another key than the trusted' };
+      if (act === GENESIS && !isRoot) return { reason: 'genesis', detail: 'its root key is not the trusted key' };
     }
     if (act === REVOKE_AUTHOR && !revocationDetailsSchema.safeParse(details).success) {
       return { reason: 'form', detail: 'it revokes an author without a name' };
@@ -152,6 +150,6 @@ export function verifyAuditLog(entries: Iterable<unknown>, trust: Trust): Verdic
 export function auditLogError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
   return new LatticeError(
     'LEDGER_INVALID',
-    `Entry ${bad.place} is bad (${bad.reason}): ${bad.detail}; the ${count} before it hold together.`,
+    `Entry ${bad.place} is invalid (${bad.reason}): ${bad.detail}; the ${count} before it are valid.`,
   );
 }

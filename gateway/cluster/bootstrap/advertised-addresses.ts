@@ -56,10 +56,7 @@ export class AdvertisedAddresses {
       // One that was under way fails when all is closed.
       if (this.#isAway || this.#looking === undefined) return;
       this.#isAway = true;
-      log.warn(
-        { code: codeOf(error), reason: messageOf(error) },
-        'the addresses of the other gateways cannot be looked up',
-      );
+      log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to look up peer gateway addresses');
     }
   }
 

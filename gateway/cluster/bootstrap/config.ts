@@ -3,7 +3,7 @@ import { isMeshName } from '../../../core/protocol/index.ts';
 import { etcdDriverSchema } from '../coordination/index.ts';
 import { addressSchema } from '../transport/index.ts';
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 
 const memberSchema = z.strictObject({
   name: meshName.describe('Gateway id.'),
@@ -59,7 +59,7 @@ export const raftDriverSchema = z.strictObject({
   sites: z
     .array(otherSiteSchema)
     .max(16)
-    .refine((sites) => new Set(sites.map(({ site }) => site)).size === sites.length, 'a site is named twice')
+    .refine((sites) => new Set(sites.map(({ site }) => site)).size === sites.length, 'duplicate site')
     .default([])
     .describe('Remote sites allowed to connect; the same on all gateways.'),
   decision: z

@@ -8,7 +8,7 @@ export function connectionsOf(listen: { host: string; port: number }, options: A
   const { site, name, siteKey, clock, stamps, random, log } = options;
   const hlc = new HlcClock(stamps);
   hlc.onRefused = (refusal) =>
-    log.warn({ code: 'HLC_STAMP_FUTURE', ...refusal }, 'a stamp of a gateway lies too far ahead and is not believed');
+    log.warn({ code: 'HLC_STAMP_FUTURE', ...refusal }, 'rejected a peer timestamp too far in the future');
   return new TcpTransport({
     ...{ own: { site, name }, siteKey, listen, clock, hlc, log },
     random: random.fork('gateway transport'),

@@ -75,16 +75,13 @@ export class EtcdAgreement implements Agreement {
   }
 
   async changeMembers(): Promise<never> {
-    throw new LatticeError(
-      'MEMBER_CHANGE_REFUSED',
-      'The gateways agree through etcd: its members are changed with etcdctl.',
-    );
+    throw new LatticeError('MEMBER_CHANGE_REFUSED', 'This cluster uses etcd; change its members with etcdctl.');
   }
 
   async transferTo(): Promise<never> {
     throw new LatticeError(
       'MEMBER_CHANGE_REFUSED',
-      'The gateways agree through etcd: the next in line leads when the leader stops.',
+      'This cluster uses etcd; leadership passes to the next candidate when the leader stops.',
     );
   }
 
@@ -114,7 +111,7 @@ export class EtcdAgreement implements Agreement {
         }
       } catch (error) {
         if (signal.aborted) return;
-        log.warn({ err: error }, 'this gateway could not stand for the lead of its site');
+        log.warn({ err: error }, 'failed to campaign for site leadership');
         await delay(clock, RETRY_MS, signal);
       }
     }

@@ -135,7 +135,7 @@ export class RaftAgreement implements Agreement {
       this.#group.transferTo(name);
       if (this.#group.status !== undefined) look(this.#group.status);
       const late = delay(clock, timeoutMs, ended.signal).then(() => {
-        throw new LatticeError('COORDINATION_TIMEOUT', `${name} has not taken the lead within ${timeoutMs} ms.`);
+        throw new LatticeError('COORDINATION_TIMEOUT', `${name} did not become leader within ${timeoutMs} ms.`);
       });
       await Promise.race([led.promise, late]);
     } finally {
@@ -163,7 +163,7 @@ export class RaftAgreement implements Agreement {
     this.#leadership.set(undefined);
     this.#options.log.error(
       { code: codeOf(error), reason: messageOf(error) },
-      'this gateway takes no part in what the gateways agree on',
+      'consensus is not running on this gateway',
     );
   }
 

@@ -39,12 +39,12 @@ export class Checkpointer {
       if (!this.#isDiskFailing)
         log.error(
           { code: codeOf(error), reason: messageOf(error) },
-          'the state cannot be written; it is told to nobody until it is',
+          'failed to persist the CRDT state; replication is paused until a write succeeds',
         );
       this.#isDiskFailing = true;
       return false;
     }
-    if (this.#isDiskFailing) log.info('the state is written again');
+    if (this.#isDiskFailing) log.info('CRDT state is writable again');
     this.#isDiskFailing = false;
     return true;
   }
@@ -66,7 +66,7 @@ export class Checkpointer {
     } catch (error) {
       log.warn(
         { code: codeOf(error), reason: messageOf(error) },
-        'the state was not checkpointed; its log grows until it is',
+        'CRDT checkpoint failed; the log grows until one succeeds',
       );
     }
   }

@@ -139,16 +139,16 @@ export class SharedState {
   /** Throws STATE_VALUE_INVALID or STATE_FULL. */
   write(place: Place, value: StateValue | undefined): void {
     if (value !== undefined && !isStorable(value)) {
-      const why = typeof value === 'number' ? `is ${value}` : `takes more than ${VALUE_BYTES_MAX} bytes`;
+      const why = typeof value === 'number' ? `is ${value}` : `exceeds ${VALUE_BYTES_MAX} bytes`;
       throw new LatticeError('STATE_VALUE_INVALID', `${place.leaf.slice(1)} ${why}.`);
     }
     for (const name of [place.key, place.leaf]) {
       if (Buffer.byteLength(name) <= NAME_BYTES_MAX && name.isWellFormed()) continue;
-      throw new LatticeError('STATE_VALUE_INVALID', `${name.slice(0, 64)} is no name, or too long.`);
+      throw new LatticeError('STATE_VALUE_INVALID', `The name ${name.slice(0, 64)} is invalid or too long.`);
     }
     const { docsMax } = this.#options;
     if (this.state.sizes.docs >= docsMax && this.state.doc(place.collection, place.key) === undefined) {
-      throw new LatticeError('STATE_FULL', `It holds ${docsMax} documents.`);
+      throw new LatticeError('STATE_FULL', `The limit of ${docsMax} documents is reached.`);
     }
     this.state.write(place, value);
   }
@@ -195,8 +195,9 @@ export class SharedState {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + timeoutMs;
     while (!isReached()) {
-      if (this.#isStopped) throw new LatticeError('STATE_BEHIND', 'The gateway stops.');
-      if (clock.monotonicMs() >= endMs) throw new LatticeError('STATE_BEHIND', `Not within ${timeoutMs} ms.`);
+      if (this.#isStopped) throw new LatticeError('STATE_BEHIND', 'The gateway is stopping.');
+      if (clock.monotonicMs() >= endMs)
+        throw new LatticeError('STATE_BEHIND', `The replica did not catch up within ${timeoutMs} ms.`);
       await new Promise<void>((resolve) => clock.setTimer(DURABLE_POLL_MS, resolve));
     }
   }
@@ -214,7 +215,7 @@ export class SharedState {
   #tick(): void {
     const { hlc, log } = this.#options;
     const restamped = this.isWhole ? this.state.restampAbove(hlc.believedMsMax) : 0;
-    if (restamped > 0) log.warn({ restamped }, 'a clock was wrong; what was written by it has new stamps');
+    if (restamped > 0) log.warn({ restamped }, 'assigned new timestamps to writes made with a wrong clock');
     this.#step({ type: 'tick' });
   }
 
@@ -239,21 +240,18 @@ export class SharedState {
         this.counters.renamed++;
         log.error(
           { code: 'STATE_DAMAGED', from: effect.from, to: effect.to },
-          'others know writes of this gateway that it has forgotten; it goes on as a new replica',
+          'peers have writes that this gateway lost; continuing as a new replica',
         );
         this.#introduce();
         this.#checkpointer.renamed();
         break;
       case 'refused':
         this.noteRefused(effect.reason);
-        log.debug({ peer: effect.peer, reason: effect.reason }, 'state of another gateway was refused');
+        log.debug({ peer: effect.peer, reason: effect.reason }, 'rejected CRDT state from another gateway');
         break;
       case 'diverged':
         this.counters.diverged++;
-        log.error(
-          { peer: effect.peer },
-          'two gateways knew the same of the state and had not the same; it is being mended',
-        );
+        log.error({ peer: effect.peer }, 'CRDT replicas diverged at the same version; repairing');
         break;
     }
   }

@@ -23,5 +23,5 @@ export function decodeVersion(token: string): VersionVector {
 }
 
 function fault(detail: string): LatticeError {
-  return new LatticeError('STATE_VALUE_INVALID', `The version is none that a gateway gives out: ${detail}`);
+  return new LatticeError('STATE_VALUE_INVALID', `Invalid version token: ${detail}`);
 }

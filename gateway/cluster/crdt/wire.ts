@@ -30,7 +30,7 @@ export function unpackMessage(packed: Buffer): SyncMessage {
     case DEFLATED:
       return decodeMessage(inflate(body));
     default:
-      throw new LatticeError('STATE_DELTA_INVALID', 'A message of a kind that is not known here.');
+      throw new LatticeError('STATE_DELTA_INVALID', 'Unknown message type.');
   }
 }
 

@@ -145,12 +145,12 @@ export class Carrier {
       const { fault, from } = opened;
       if (bytes.length > PACKET_BYTES_MAX) refuse('oversized', from, `${bytes.length} bytes`);
       else if (fault === 'tag') refuse('forged', from);
-      else refuse('malformed', from, `${bytes.length} bytes do not fit: ${fault}`);
+      else refuse('malformed', from, `invalid packet of ${bytes.length} bytes: ${fault}`);
       return;
     }
     const { from, to, session, counter, body } = opened.packet;
     if (to !== this.#options.own && to !== ANYBODY) {
-      refuse('misdirected', from, `meant for ${to}`);
+      refuse('misdirected', from, `addressed to ${to}`);
       return;
     }
     if (!this.#replays.take(from, session, counter)) {
@@ -160,7 +160,7 @@ export class Carrier {
     const content = this.#decoded(body, (detail) => refuse('malformed', from, detail));
     switch (content?.kind) {
       case 'message':
-        if (to === ANYBODY) refuse('misdirected', from, 'meant for anybody');
+        if (to === ANYBODY) refuse('misdirected', from, 'no recipient');
         else if (!this.#names.has(from)) {
           if (this.#knowsMembers) refuse('nobody', from);
         } else {
@@ -172,7 +172,7 @@ export class Carrier {
         this.#options.onHere(from, content, source);
         break;
       case 'port':
-        refuse('malformed', from, 'a port in a datagram');
+        refuse('malformed', from, 'unexpected port message over UDP');
         break;
     }
   }
@@ -195,7 +195,7 @@ export class Carrier {
         if (content.isAsking) this.#tellPort(peer, false);
         break;
       case 'here':
-        refuse('malformed', 'an address over a connection');
+        refuse('malformed', 'unexpected address message over TCP');
         break;
     }
   }

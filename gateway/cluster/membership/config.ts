@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { SWIM_DEFAULTS } from './core/index.ts';
 
-const meshName = z.string().refine(isMeshName, '1 to 64 letters, digits, dots, dashes or underscores');
+const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 const place = { host: z.string().min(1).describe('Gateway host.'), port: port.min(1).describe('UDP port.') };
 
@@ -55,7 +55,7 @@ export const membershipConfigSchema = z
       .describe('Discovery of gateways outside the cluster; it adds no members.'),
   })
   .refine(({ probePeriodMs, pingTimeoutMs }) => pingTimeoutMs * 2 <= probePeriodMs, {
-    message: 'at most half of probePeriodMs, so that others have time to help',
+    message: 'must be at most half of probePeriodMs, to leave time for indirect probes',
     path: ['pingTimeoutMs'],
   });
 export type MembershipConfig = z.output<typeof membershipConfigSchema>;

@@ -57,23 +57,19 @@ export class Membership {
       onHere: (from, here, source) => this.#discovery.onHere(from, here, source),
       onRefused: (refusal) => this.#tellRefused(refusal),
       onUnresolved: (peer, unresolved, reason) =>
-        log.warn(
-          { peer, host: unresolved, reason },
-          'the address of a gateway cannot be resolved; it is probed over its connection',
-        ),
+        log.warn({ peer, host: unresolved, reason }, 'cannot resolve a gateway address; probing it over TCP'),
     });
     this.#socket = new UdpSocket({
       listen: { host: listen.host ?? host, port: listen.port },
       onPacket: (bytes, from) => this.#carrier.receive(bytes, from),
-      onBroken: (reason, delayMs) =>
-        log.warn({ reason, delayMs }, 'the socket of the membership broke and is opened again'),
+      onBroken: (reason, delayMs) => log.warn({ reason, delayMs }, 'membership socket failed; reopening'),
       ...{ clock, random: random.fork('socket') },
     });
     this.#discovery = new Discovery({
       ...{ config: config.discovery, own, address: options.address, clock },
       resolve: (name) => this.#socket.resolve(name),
       sendHere: (to, here) => this.#carrier.sendHere(to, here),
-      onError: (reason) => log.warn({ reason }, 'gateways in the network cannot be found by multicast'),
+      onError: (reason) => log.warn({ reason }, 'multicast discovery failed'),
     });
   }
 
@@ -209,20 +205,20 @@ export class Membership {
     const { log } = this.#options;
     const { name, from, to, by, incarnation } = change;
     const details = { member: name, from, to, by, incarnation };
-    if (to === 'dead') log.warn(details, 'a gateway does not answer any more and is held for dead');
-    else if (to === 'left') log.info(details, 'a gateway has stopped');
-    else if (to === 'alive' && from !== 'suspect') log.info(details, 'a gateway is there again');
-    else log.debug(details, to === 'suspect' ? 'a gateway does not answer' : 'a gateway answers again');
+    if (to === 'dead') log.warn(details, 'gateway unresponsive; declared dead');
+    else if (to === 'left') log.info(details, 'gateway left');
+    else if (to === 'alive' && from !== 'suspect') log.info(details, 'gateway rejoined');
+    else log.debug(details, to === 'suspect' ? 'gateway suspected' : 'gateway responding again');
   }
 
   #tellNote(note: SwimNote): void {
     const { log } = this.#options;
     switch (note.kind) {
       case 'refuted':
-        log.info(note, 'others held this gateway for gone; it has contradicted');
+        log.info(note, 'refuted a report that this gateway had failed');
         break;
       case 'stoodStill':
-        log.debug(note, 'this process stood still, so it concludes nothing from what it did not hear');
+        log.debug(note, 'process stalled; ignoring probe timeouts');
         break;
       case 'fromNobody':
         break;
@@ -232,7 +228,7 @@ export class Membership {
   #tellRefused(refusal: Refusal): void {
     this.#options.log.warn(
       { code: 'MEMBERSHIP_PACKET_REFUSED' satisfies ErrorCode, ...refusal },
-      'a packet about who is alive was refused',
+      'rejected a membership packet',
     );
   }
 }

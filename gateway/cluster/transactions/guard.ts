@@ -28,6 +28,6 @@ export async function readCommitted(
     { compare: unlocked(keys), success: keys.map((key) => ({ op: 'get', range: { key } })), failure: [] },
     options,
   );
-  if (!succeeded) throw new LatticeError('TRANSACTION_IN_DOUBT', `A change of ${keys.join(', ')} is being decided.`);
+  if (!succeeded) throw new LatticeError('TRANSACTION_IN_DOUBT', `A transaction on ${keys.join(', ')} is pending.`);
   return results.map((result) => (result.op === 'get' ? result.keyValues[0] : undefined));
 }

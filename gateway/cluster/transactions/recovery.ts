@@ -82,7 +82,7 @@ export class Recovery {
       const work = sweep(this.#seen, await this.#records(), clock.monotonicMs(), retainMs);
       this.#seen = work.seen;
       for (const key of work.damaged) {
-        onTrouble(new LatticeError('TRANSACTION_IN_DOUBT', `${key} holds what is no record of a transaction.`));
+        onTrouble(new LatticeError('TRANSACTION_IN_DOUBT', `${key} does not contain a valid transaction record.`));
       }
       await this.#eachOf(work.recover, (one) => this.#recover(one));
       const unreachable = new Set<string>();
@@ -141,7 +141,7 @@ export class Recovery {
 
   #group(site = this.#options.site): SiteGroup {
     const group = this.#options.sites.get(site);
-    if (group === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', `The site ${site} is not known here.`);
+    if (group === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', `Unknown site ${site}.`);
     return group;
   }
 

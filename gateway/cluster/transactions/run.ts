@@ -30,9 +30,9 @@ export function run(first: Step, options: RunOptions): Promise<Finished> {
 
   const transact = async (ask: Ask): Promise<Answer> => {
     if (ask.attempt > 0) await delay(clock, backoffMs(ask.attempt - 1, random), over.signal);
-    if (over.signal.aborted) return { kind: 'failed', reason: 'the run is over', refused: false };
+    if (over.signal.aborted) return { kind: 'failed', reason: 'the transaction attempt has ended', refused: false };
     const site = sites.get(ask.site);
-    if (site === undefined) return { kind: 'failed', reason: 'the site is not known here', refused: false };
+    if (site === undefined) return { kind: 'failed', reason: 'unknown site', refused: false };
     try {
       const asked = { timeoutMs: requestTimeoutMs, signal: over.signal };
       return { kind: 'reply', result: await site.transaction(ask.transaction, asked) };
@@ -52,7 +52,7 @@ export function run(first: Step, options: RunOptions): Promise<Finished> {
         perform(step.effects);
       } catch (cause) {
         end();
-        const detail = `Transaction ${state.plan.id}: a record of it cannot be read: ${messageOf(cause)}.`;
+        const detail = `Transaction ${state.plan.id} has an unreadable record: ${messageOf(cause)}.`;
         reject(new LatticeError('TRANSACTION_IN_DOUBT', detail, { cause }));
       }
     };
@@ -87,5 +87,8 @@ export function run(first: Step, options: RunOptions): Promise<Finished> {
 type Answer = Omit<Extract<Event, { kind: 'reply' }>, 'request'> | Omit<Extract<Event, { kind: 'failed' }>, 'request'>;
 
 function contradiction(id: string, outcome: string | undefined, site: string): LatticeError {
-  return new LatticeError('INTERNAL', `Transaction ${id} was to ${outcome}, and ${site} had ended it otherwise.`);
+  return new LatticeError(
+    'INTERNAL',
+    `The decision for transaction ${id} was ${outcome}, but ${site} resolved it differently.`,
+  );
 }

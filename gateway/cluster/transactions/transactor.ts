@@ -94,7 +94,7 @@ export class Transactor {
     const { valueBytesMax } = STATE_LIMITS;
     for (const [site, { prepared }] of parts) {
       if (Buffer.byteLength(JSON.stringify(prepared)) <= valueBytesMax) continue;
-      const reason = `The change at ${site} takes more than ${valueBytesMax} bytes: it has to be made in parts.`;
+      const reason = `The change at ${site} exceeds ${valueBytesMax} bytes; split it into smaller changes.`;
       throw new LatticeError('COORDINATION_REJECTED', reason);
     }
     const finished = await run(beginTransaction({ id, parts, decision, proposer: id }, this.#limits), {
@@ -109,7 +109,7 @@ export class Transactor {
     const reject = (why: string): never => {
       throw new LatticeError('COORDINATION_REJECTED', `The change at ${site} ${why}.`);
     };
-    if (!this.#options.sites.has(site)) reject('is for a site that is not known here');
+    if (!this.#options.sites.has(site)) reject('is for an unknown site');
     const keys = operations.map(({ key }) => key);
     if (new Set(keys).size !== keys.length) reject('names a key twice');
     if (keysOf({ operations, compare }).length > KEYS_PER_SITE_MAX) reject(`has more than ${KEYS_PER_SITE_MAX} keys`);

@@ -53,7 +53,7 @@ export class Listeners implements Pick<Transport, 'onFrame' | 'onStream' | 'onPe
 }
 
 function only<Listener>(listeners: Map<string, Listener>, channel: string, listener: Listener): Unsubscribe {
-  if (listeners.has(channel)) throw new LatticeError('INTERNAL', `Channel ${channel} has a listener already.`);
+  if (listeners.has(channel)) throw new LatticeError('INTERNAL', `Channel ${channel} already has a listener.`);
   listeners.set(channel, listener);
   return () => {
     if (listeners.get(channel) === listener) listeners.delete(channel);

@@ -97,9 +97,10 @@ export class Artifacts {
    */
   async put(chunk: string, bytes: Uint8Array): Promise<{ copies: number }> {
     const { own, gateways, config } = this.#options;
-    if (chunkHash(bytes) !== chunk) throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+    if (chunkHash(bytes) !== chunk)
+      throw new LatticeError('ARTIFACT_INVALID', `The data does not match the chunk hash ${chunk}.`);
     let copies = 0;
-    let fault: unknown = new LatticeError('ARTIFACT_STORE_FULL', 'No gateway took the chunk.');
+    let fault: unknown = new LatticeError('ARTIFACT_STORE_FULL', 'No gateway accepted the chunk.');
     for (const gateway of rendezvousOrder(chunk, gateways())) {
       if (copies === config.copies) break;
       try {

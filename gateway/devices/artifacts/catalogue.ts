@@ -120,15 +120,12 @@ export async function planPublish(
   }
   const newestVersion = newest === undefined ? 0 : artifactVersionSchema.parse(Number(newest.value));
   if (version <= newestVersion) {
-    const why = `${site} has had version ${newestVersion} of ${name}; a new one has to be above that.`;
+    const why = `${site} has had version ${newestVersion} of ${name}; a new version must be higher.`;
     throw new LatticeError('ARTIFACT_OUTDATED', why);
   }
   const { keyValues } = await group.range({ prefix: prefixOf(site) }, { limit: ARTIFACTS_MAX });
   if (keyValues.length >= ARTIFACTS_MAX) {
-    throw new LatticeError(
-      'ARTIFACT_STORE_FULL',
-      `${site} has ${ARTIFACTS_MAX} artifacts, which is all that it may have.`,
-    );
+    throw new LatticeError('ARTIFACT_STORE_FULL', `${site} has reached its limit of ${ARTIFACTS_MAX} artifacts.`);
   }
   return {
     compare: [unchanged(keys[0] as string, standing), unchanged(keys[1] as string, newest)],

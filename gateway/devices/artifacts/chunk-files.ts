@@ -72,7 +72,8 @@ export class ChunkFiles {
 
   /** Resolves once it would be found again after a power cut. Rejects with ARTIFACT_INVALID, ARTIFACT_STORE_FULL and as the disk does. */
   async write(chunk: string, bytes: Uint8Array): Promise<void> {
-    if (chunkHash(bytes) !== chunk) throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+    if (chunkHash(bytes) !== chunk)
+      throw new LatticeError('ARTIFACT_INVALID', `The data does not match the chunk hash ${chunk}.`);
     if (this.has(chunk)) return;
     const underWay = this.#writing.get(chunk) ?? this.#write(chunk, bytes).finally(() => this.#writing.delete(chunk));
     this.#writing.set(chunk, underWay);

@@ -67,7 +67,7 @@ export class ChunkReconciler {
       .catch((error: unknown) => {
         this.#options.log.warn(
           { code: codeOf(error), reason: messageOf(error) },
-          'chunks of artifacts wait for a look',
+          'artifact chunk reconciliation failed',
         );
       })
       .finally(() => {
@@ -107,12 +107,13 @@ export class ChunkReconciler {
         this.counters.repaired++;
       } catch (error) {
         failed++;
-        log.debug({ chunk, code: codeOf(error), reason: messageOf(error) }, 'a chunk could not be copied here');
+        log.debug({ chunk, code: codeOf(error), reason: messageOf(error) }, 'failed to replicate a chunk');
       }
     }
     this.missing = failed;
     this.counters.repairsFailed += failed;
-    if (missing.length > 0) log.info({ copied: missing.length - failed, missing: failed }, 'chunks were copied here');
+    if (missing.length > 0)
+      log.info({ copied: missing.length - failed, missing: failed }, 'replicated chunks to this gateway');
   }
 
   /** Only what all that are to hold it have. */

@@ -134,12 +134,12 @@ export class ChunkExchange {
     const bytes = await collected(chunks);
     if (purpose === 'answer') {
       if (chunkHash(bytes) !== chunk)
-        throw new LatticeError('ARTIFACT_INVALID', `The bytes are not those of ${chunk}.`);
+        throw new LatticeError('ARTIFACT_INVALID', `The data does not match the chunk hash ${chunk}.`);
       this.#awaited.get(`${peer} ${chunk}`)?.(bytes);
       return;
     }
     // Gateways of other sites have their names with a slash: they may ask, and leave nothing here.
-    if (peer.includes('/')) throw new LatticeError('ARTIFACT_INVALID', 'Chunks of other sites are fetched, not left.');
+    if (peer.includes('/')) throw new LatticeError('ARTIFACT_INVALID', 'Chunks cannot be pushed from another site.');
     await this.#options.files.write(chunk, bytes);
   }
 }
@@ -149,7 +149,7 @@ async function collected(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
   let bytes = 0;
   for await (const part of chunks) {
     bytes += part.length;
-    if (bytes > CHUNK_BYTES) throw new LatticeError('ARTIFACT_INVALID', `A chunk has ${CHUNK_BYTES} bytes at most.`);
+    if (bytes > CHUNK_BYTES) throw new LatticeError('ARTIFACT_INVALID', `The chunk exceeds ${CHUNK_BYTES} bytes.`);
     parts.push(part);
   }
   return Buffer.concat(parts);

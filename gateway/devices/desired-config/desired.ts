@@ -67,7 +67,7 @@ export function succession(
   if (Buffer.byteLength(JSON.stringify(next)) <= DESIRED_BYTES_MAX) return next;
   throw new LatticeError(
     'COORDINATION_REJECTED',
-    `More than ${DESIRED_BYTES_MAX} bytes would be desired of the device.`,
+    `The desired configuration of the device would exceed ${DESIRED_BYTES_MAX} bytes.`,
   );
 }
 
@@ -75,6 +75,6 @@ export function succession(
 export function checkDevices(devices: readonly string[]): void {
   const wrong = devices.find((device, at) => !isMeshName(device) || devices.indexOf(device) !== at);
   if (wrong === undefined) return;
-  const why = isMeshName(wrong) ? 'is named twice' : 'is no name of a device';
+  const why = isMeshName(wrong) ? 'is named twice' : 'is not a valid device name';
   throw new LatticeError('COORDINATION_REJECTED', `"${wrong}" ${why}.`);
 }

@@ -103,7 +103,7 @@ export class Fleet {
       if (guard.length > 0) await checkGuard(group, guard);
       if (clock.monotonicMs() >= deadlineMs) {
         const names = changes.map(({ device }) => device).join(', ');
-        throw new LatticeError('COORDINATION_TIMEOUT', `Others changed ${names} all the time; nothing was set.`);
+        throw new LatticeError('COORDINATION_TIMEOUT', `Too many concurrent changes to ${names}; nothing was set.`);
       }
     }
   }
@@ -161,7 +161,7 @@ export class Fleet {
 
 async function checkGuard(group: Pick<Coordinator, 'transaction'>, guard: readonly Compare[]): Promise<void> {
   const { succeeded } = await group.transaction({ compare: [...guard], success: [], failure: [] });
-  if (!succeeded) throw new LatticeError('FENCED', 'What the change was to be made for is not so any more.');
+  if (!succeeded) throw new LatticeError('FENCED', 'The precondition of the change failed.');
 }
 
 /** Holds while nobody has written there since it was read. */

@@ -22,7 +22,7 @@ export class Assembly {
   /** Returns how many parts of the message are there, and with the last one the message. */
   take(id: string, number: number, count: number, part: Buffer): { there: number; whole?: Buffer } {
     const message = this.#messages.get(id) ?? this.#begin(id, count);
-    if (message.count !== count) throw new RangeError('A part of no message.');
+    if (message.count !== count) throw new RangeError('Invalid message fragment.');
     if (message.there === count || message.parts[number] !== undefined) return { there: message.there };
     message.parts[number] = part;
     message.there++;

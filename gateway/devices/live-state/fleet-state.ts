@@ -204,9 +204,6 @@ export class FleetState {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#toldFullMs < TOLD_INTERVAL_MS) return;
     this.#toldFullMs = nowMs;
-    log.error(
-      { reason: messageOf(error) },
-      'the shared state does not take what devices say; readings are stored all the same',
-    );
+    log.error({ reason: messageOf(error) }, 'failed to write device data to the CRDT state; readings are still stored');
   }
 }

@@ -56,7 +56,7 @@ export class GatewayLink {
     } catch (error) {
       log.debug(
         { peer: to, reason: messageOf(error) },
-        'a large difference of the state was not taken; it is asked for again',
+        'failed to deliver a large CRDT delta; the peer will request it again',
       );
     } finally {
       this.#streaming.delete(to);
@@ -69,7 +69,7 @@ export class GatewayLink {
       message = unpackMessage(bytes);
     } catch (error) {
       this.#options.onRefused(peer, 'invalid');
-      this.#options.log.warn({ peer, reason: messageOf(error) }, 'what a gateway sent of the state was refused');
+      this.#options.log.warn({ peer, reason: messageOf(error) }, 'rejected CRDT state from another gateway');
       return;
     }
     this.#options.onMessage(peer, message);
@@ -82,7 +82,7 @@ export class GatewayLink {
       bytes += chunk.length;
       if (bytes > SYNC_BYTES_MAX) {
         this.#options.onRefused(peer, 'tooLarge');
-        throw new RangeError('More of the state at once than is taken.');
+        throw new RangeError('The incoming CRDT state exceeds the size limit.');
       }
       parts.push(chunk);
     }

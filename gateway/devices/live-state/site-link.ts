@@ -123,10 +123,7 @@ export class SiteLink {
       for (const listener of this.#listeners) listener(from, message);
     } catch (error) {
       this.counters.refused++;
-      this.#options.log.warn(
-        { site: fromSite, reason: messageOf(error) },
-        'what another site sent of the state was refused',
-      );
+      this.#options.log.warn({ site: fromSite, reason: messageOf(error) }, 'rejected CRDT state from another site');
     }
   }
 
@@ -134,7 +131,7 @@ export class SiteLink {
     this.counters.dropped++;
     if (other.isTooLargeTold) return;
     other.isTooLargeTold = true;
-    const message = 'another site lacks more of the state than goes over the link at once; it does not get it';
+    const message = 'CRDT delta for another site exceeds the link size limit; not sent';
     this.#options.log.error({ to, bytes, bytesMax: MESSAGE_BYTES_MAX }, message);
   }
 
@@ -183,7 +180,7 @@ export class SiteLink {
       return undefined;
     }
     if (number >= count || count * PART_BYTES > MESSAGE_BYTES_MAX + PART_BYTES) {
-      throw new RangeError('A part of no message.');
+      throw new RangeError('Invalid message fragment.');
     }
     if (this.#listeners.size === 0) return undefined;
     if (count === 1) return unpackMessage(bytes);
@@ -204,7 +201,7 @@ function seal(key: Buffer, direction: string, plain: Buffer): Buffer {
 
 /** Throws when it is not what the other site sealed for this one. */
 function unseal(key: Buffer, direction: string, sealed: Buffer): Buffer {
-  if (sealed.length < NONCE_BYTES + HEAD_BYTES + TAG_BYTES) throw new RangeError('Too short.');
+  if (sealed.length < NONCE_BYTES + HEAD_BYTES + TAG_BYTES) throw new RangeError('The message is too short.');
   const decipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(0, NONCE_BYTES));
   decipher.setAAD(Buffer.from(direction));
   decipher.setAuthTag(sealed.subarray(-TAG_BYTES));

@@ -81,7 +81,10 @@ export class AuditNotes {
         await this.#enter(found);
       }
     } catch (error) {
-      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'a change over several sites is not entered yet');
+      log.debug(
+        { code: codeOf(error), reason: messageOf(error) },
+        'cross-site change not yet recorded in the audit log',
+      );
     }
   }
 
@@ -90,7 +93,7 @@ export class AuditNotes {
     const { key } = found;
     const note = noteIn(found);
     if (note === undefined) {
-      log.error({ key }, 'another site has left what is no note for the ledger; it is taken away');
+      log.error({ key }, 'deleting an invalid audit note from another site');
       await group.transaction({ compare: [unchanged(key, found)], success: [removalOf(key)], failure: [] });
       return;
     }

@@ -48,7 +48,7 @@ export async function sitesStatus(
       try {
         const { keyValues } = await group.range({ prefix: preparedKey('') }, { ...options, limit: PENDING_MAX });
         const unread = keyValues.filter(({ value }) => recordIn(preparedSchema, value) === undefined).length;
-        const reason = unread === 0 ? {} : { reason: `${unread} of the changes that wait there cannot be read here` };
+        const reason = unread === 0 ? {} : { reason: `${unread} of its pending transactions cannot be decoded` };
         return { site, isReachable: true, ...reason, keyValues };
       } catch (error) {
         return { site, isReachable: false, reason: messageOf(error), keyValues: [] };

@@ -54,12 +54,12 @@ function prepared(key: string, value: string): Prepared {
   try {
     return preparedSchema.parse(JSON.parse(value));
   } catch (cause) {
-    throw new LatticeError('COORDINATION_REJECTED', `What is to be written at ${key} is no record of a transaction.`, {
+    throw new LatticeError('COORDINATION_REJECTED', `The value for ${key} is not a valid transaction record.`, {
       cause,
     });
   }
 }
 
 function refuse(key: string): never {
-  throw new LatticeError('COORDINATION_REJECTED', `${key} is not for other sites.`);
+  throw new LatticeError('COORDINATION_REJECTED', `${key} is not accessible to other sites.`);
 }

@@ -95,7 +95,7 @@ export class RemoteSite implements SiteGroup {
     const { site, clock, random, attemptMs } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     let mayBeDone = false;
-    let reason = 'it was given up before it was asked for';
+    let reason = 'the request was aborted before it was sent';
     for (let round = 0; ; round++) {
       for (const at of this.#order()) {
         const leftMs = deadlineMs - clock.monotonicMs();
@@ -128,7 +128,7 @@ export class RemoteSite implements SiteGroup {
     const gateway = gateways[at] as PeerId;
     const lost = new AbortController();
     const unsubscribe = transport.onPeerDown((peer) => {
-      if (peer === gateway) lost.abort(new LatticeError('RPC_TIMEOUT', `${gateway} went away while it was asked.`));
+      if (peer === gateway) lost.abort(new LatticeError('RPC_TIMEOUT', `${gateway} disconnected during the request.`));
     });
     try {
       const both = signal === undefined ? lost.signal : AbortSignal.any([lost.signal, signal]);
@@ -148,6 +148,6 @@ export class RemoteSite implements SiteGroup {
 }
 
 function unanswered(site: string, mayBeDone: boolean, reason: string): LatticeError {
-  const what = `No gateway of the site ${site} has answered in time: ${reason}`;
+  const what = `No gateway of site ${site} responded in time: ${reason}`;
   return new LatticeError(mayBeDone ? 'COORDINATION_TIMEOUT' : 'COORDINATION_UNAVAILABLE', what);
 }

@@ -173,6 +173,6 @@ function ownSiteFirst(changes: readonly DeviceChange[], ownSite: string): Device
 
 function groupOf(sites: ReadonlyMap<string, SiteGroup>, site: string): SiteGroup {
   const group = sites.get(site);
-  if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `The site ${site} is not known here.`);
+  if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
   return group;
 }

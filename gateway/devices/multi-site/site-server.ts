@@ -10,7 +10,7 @@ import { checkRange, checkTransaction } from './permitted.ts';
 export function serveSite(rpc: Rpc, group: SiteGroup, callers: ReadonlySet<PeerId>): () => void {
   const admit = (peer: PeerId): void => {
     if (!callers.has(peer))
-      throw new LatticeError('COORDINATION_REJECTED', `${peer} is of no site that takes part here.`);
+      throw new LatticeError('COORDINATION_REJECTED', `${peer} does not belong to a configured site.`);
   };
   const stops = [
     rpc.handle(siteTransaction, async ({ id, transaction }, { peer, remainingMs, signal }) => {

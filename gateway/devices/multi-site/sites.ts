@@ -122,7 +122,7 @@ export class Sites {
    */
   async desired(site: string, device: string): Promise<Desired | undefined> {
     const group = this.#groups.get(site);
-    if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `The site ${site} is not known here.`);
+    if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
     const [found] = await readCommitted(group, [desiredKey(site, device)], { signal: this.#stopped.signal });
     return desiredIn(found);
   }
@@ -161,7 +161,7 @@ export class Sites {
     this.#recovery = new Recovery({
       ...{ site, sites: this.#groups, clock, random: random.fork(`recovery ${token}`), ...limits },
       onTrouble: (trouble) =>
-        log.warn({ code: codeOf(trouble), reason: messageOf(trouble) }, 'a change over several sites waits'),
+        log.warn({ code: codeOf(trouble), reason: messageOf(trouble) }, 'cross-site transaction is blocked'),
     });
     this.#recovery.start();
     this.#notes = new AuditNotes({ group, author, clock, log });

@@ -68,7 +68,7 @@ export class DeviceRegistry {
     if (newNames > 0 && Object.keys(entry.metrics).length + newNames > METRICS_PER_DEVICE_MAX) {
       throw new LatticeError(
         'READING_SCHEMA',
-        `${entry.device} uses more than ${METRICS_PER_DEVICE_MAX} names of metrics.`,
+        `${entry.device} uses more than ${METRICS_PER_DEVICE_MAX} metric names.`,
       );
     }
     // What was kept by a stand-by comes in behind newer readings.

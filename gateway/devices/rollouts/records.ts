@@ -66,7 +66,10 @@ async function lastStart(group: Group): Promise<KeyValue | undefined> {
 function checkNotBusy(all: readonly Rollout[], name: string): void {
   const busy = all.find(({ plan, progress }) => plan.name === name && !isOver(progress));
   if (busy === undefined) return;
-  throw new LatticeError('ROLLOUT_BUSY', `${busy.plan.id} is under way; halt it before another one of ${name}.`);
+  throw new LatticeError(
+    'ROLLOUT_BUSY',
+    `${busy.plan.id} is in progress; halt it before starting another rollout of ${name}.`,
+  );
 }
 
 /** Rejects with ROLLOUT_BUSY while there is one of the same program. */

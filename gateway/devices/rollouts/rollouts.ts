@@ -104,7 +104,7 @@ export class Rollouts {
       ...{ first, isOffline: this.#options.isOffline, seed: `${name}@${version}` },
     });
     if (devices.length === 0 || devices.length > DEVICES_MAX) {
-      const why = `${devices.length} devices fit; a roll-out has 1 to ${DEVICES_MAX}.`;
+      const why = `${devices.length} devices match; a rollout requires 1 to ${DEVICES_MAX}.`;
       throw new LatticeError('COORDINATION_REJECTED', why);
     }
     await this.#publishElsewhere(artifact.release, devices);
@@ -155,7 +155,7 @@ export class Rollouts {
     const change = new Map<string, SiteChange>();
     for (const site of new Set(devices.map((device) => device.split('/')[0] as string))) {
       const group = sites.groups.get(site);
-      if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `The site ${site} is not known here.`);
+      if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
       const one = await planPublish(group, site, release, clock.wallMs());
       if (one.operations.length > 0) change.set(site, one);
     }
@@ -170,9 +170,12 @@ export class Rollouts {
   ): Promise<RolloutView> {
     for (;;) {
       const rollout = (await readRollouts(this.#options.group)).find(({ plan }) => plan.id === id);
-      if (rollout === undefined) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+      if (rollout === undefined) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
       if (!isPossible(rollout.progress)) {
-        throw new LatticeError('ROLLOUT_UNKNOWN', `${id} is ${rollout.progress.phase}, and cannot be changed so.`);
+        throw new LatticeError(
+          'ROLLOUT_UNKNOWN',
+          `${id} is ${rollout.progress.phase}; the operation is not allowed in that phase.`,
+        );
       }
       if (await save(this.#options.group, rollout, change(rollout.progress))) return this.#viewOf(id);
       await delay(this.#options.clock, HELD_RETRY_MS);
@@ -182,7 +185,7 @@ export class Rollouts {
   async #viewOf(id: string): Promise<RolloutView> {
     const rollout = (await readRollouts(this.#options.group)).find(({ plan }) => plan.id === id);
     if (rollout !== undefined) return this.#view(rollout);
-    throw new LatticeError('ROLLOUT_UNKNOWN', `There is no roll-out ${id}.`);
+    throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
   }
 
   #view({ plan, progress }: Rollout): RolloutView {

@@ -75,7 +75,7 @@ export class RolloutRunner {
         if (underWay.length > 0) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
       } catch (error) {
-        if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'a roll-out waits');
+        if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');
       }
       await delay(clock, lookMs, signal);
     }
@@ -87,7 +87,7 @@ export class RolloutRunner {
     if (next === rollout.progress) return;
     if (!(await saveProgress(group, rollout, next, { guard: [isHolder(fence)], signal }))) return;
     const { phase, wave, reason } = next;
-    log.info({ rollout: rollout.plan.id, phase, wave: wave + 1, reason }, 'a roll-out goes on');
+    log.info({ rollout: rollout.plan.id, phase, wave: wave + 1, reason }, 'rollout progressed');
   }
 
   async #next(rollout: Rollout, nowMs: number): Promise<Progress> {
@@ -127,7 +127,7 @@ export class RolloutRunner {
     for (const site of new Set(devices.map((device) => siteOf(device)))) {
       const from = await this.#options.addresses(site);
       if (from.length === 0)
-        throw new LatticeError('ROLLOUT_UNKNOWN', `No gateway of ${site} says where devices reach it.`);
+        throw new LatticeError('ROLLOUT_UNKNOWN', `No gateway of ${site} advertises a download URL.`);
       bySite.set(site, encodeWanted({ name, version, attempt: progress.attempt, from }));
     }
     return (site) => bySite.get(site) as Json;

@@ -90,7 +90,7 @@ export class ShadowRequests {
     const { site, shadows } = this.#options;
     if (kind === 'shadow/get') {
       const found = shadows.get(site, device);
-      if (found === undefined) throw new LatticeError('SHADOW_UNKNOWN', `Nothing is known of ${device}.`);
+      if (found === undefined) throw new LatticeError('SHADOW_UNKNOWN', `${device} has no shadow.`);
       return found;
     }
     const request = parseShadowRequest(json);
@@ -98,7 +98,8 @@ export class ShadowRequests {
       await shadows.report(site, device, request);
       return partOf(shadows.get(site, device), 'reported', request.state.reported);
     }
-    if (this.#underWay >= UNDER_WAY_MAX) throw new LatticeError('SHADOW_BUSY', `${UNDER_WAY_MAX} are under way.`);
+    if (this.#underWay >= UNDER_WAY_MAX)
+      throw new LatticeError('SHADOW_BUSY', `${UNDER_WAY_MAX} shadow requests are already in flight.`);
     this.#underWay++;
     try {
       // The broker has let it through, which knows who may; it does not tell us who it was.
@@ -113,7 +114,7 @@ export class ShadowRequests {
     const message = JSON.stringify({ ...answer, ...(clientToken === undefined ? {} : { clientToken }) });
     // Whoever gets no answer asks again.
     publish(meshTopic(site, device, kind), message).catch((error: unknown) =>
-      log.debug({ device, kind, reason: messageOf(error) }, 'an answer about a shadow was not published'),
+      log.debug({ device, kind, reason: messageOf(error) }, 'failed to publish a shadow response'),
     );
   }
 }

@@ -80,7 +80,7 @@ export class ShadowReconciler {
         }
       } catch (error) {
         if (signal.aborted) return;
-        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'what is desired of devices cannot be followed');
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to watch desired state');
         await delay(clock, RETRY_MS, signal);
       }
     }
@@ -102,7 +102,7 @@ export class ShadowReconciler {
         this.#waiting.set(key, this.#stateOf(key));
         log.warn(
           { key, code: codeOf(error), reason: messageOf(error) },
-          'what is desired of a device cannot be agreed on',
+          'failed to commit the desired state of a device',
         );
       }
     }
@@ -133,7 +133,7 @@ export class ShadowReconciler {
     if (isLeft.length === 0) return;
     this.#waiting.set(key, this.#stateOf(key));
     const settings = isLeft.map(([setting]) => setting);
-    log.warn({ device, settings }, 'gateways that were parted desire different things of a device; settle it');
+    log.warn({ device, settings }, 'conflicting desired state after a network partition; resolve it manually');
   }
 
   /** Where it is the same as before, there is nothing to be done. */

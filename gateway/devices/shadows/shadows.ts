@@ -69,7 +69,10 @@ export class Shadows {
   async desire(site: string, device: string, { state, version }: ShadowRequest, by: string): Promise<ShadowDocument> {
     const { desired } = state;
     if (desired === undefined || desired === null || state.reported !== undefined) {
-      throw new LatticeError('SHADOW_INVALID', 'It has to hold state.desired alone; what is reported the device says.');
+      throw new LatticeError(
+        'SHADOW_INVALID',
+        'The update must contain only state.desired; the device sets state.reported.',
+      );
     }
     return this.#change({ site, device, settings: desired, version, by });
   }
@@ -78,7 +81,7 @@ export class Shadows {
   async settle(site: string, device: string, setting: string, value: Json, by: string): Promise<ShadowDocument> {
     const { waiting, agreed } = this.#parts(`${site}/${device}`);
     if (fateOf(setting, waiting.get(setting) ?? [], agreed) !== 'conflict') {
-      throw new LatticeError('SHADOW_INVALID', `There is no conflict about ${setting} of ${device}.`);
+      throw new LatticeError('SHADOW_INVALID', `There is no conflict on ${setting} of ${device}.`);
     }
     return this.#change({ site, device, settings: { [setting]: value }, isWhole: true, by });
   }
@@ -87,7 +90,10 @@ export class Shadows {
   async report(site: string, device: string, { state, version }: ShadowRequest): Promise<void> {
     const { reported } = state;
     if (reported === undefined || state.desired !== undefined) {
-      throw new LatticeError('SHADOW_INVALID', 'It has to hold state.reported alone; what is desired operators say.');
+      throw new LatticeError(
+        'SHADOW_INVALID',
+        'The update must contain only state.reported; operators set state.desired.',
+      );
     }
     const key = `${site}/${device}`;
     checkVersion(this.records.agreed(key), version);
@@ -95,7 +101,7 @@ export class Shadows {
     const after = reported === null ? {} : mergePatch(before, reported);
     if (Object.keys(after).length > REPORTED_MAX || Buffer.byteLength(JSON.stringify(after)) > REPORTED_BYTES_MAX) {
       const most = `${REPORTED_MAX} settings and ${REPORTED_BYTES_MAX} bytes`;
-      throw new LatticeError('SHADOW_INVALID', `A device reports ${most} at most.`);
+      throw new LatticeError('SHADOW_INVALID', `Reported state is limited to ${most}.`);
     }
     this.records.report(key, before, after);
     await this.#durable();
@@ -118,7 +124,7 @@ export class Shadows {
     const { fleet, author, otherSites } = this.#options;
     // The gateways of another site agree on it as soon as they hear of it.
     if (otherSites.includes(site)) return 'apart';
-    if (site !== this.#options.site) throw new LatticeError('SHADOW_INVALID', `The site ${site} is not known here.`);
+    if (site !== this.#options.site) throw new LatticeError('SHADOW_INVALID', `Unknown site ${site}.`);
     const checked = (desired: Desired | undefined): ShadowState => {
       checkVersion(desired, version);
       return settings;
@@ -163,5 +169,5 @@ export class Shadows {
 function checkVersion(desired: Desired | undefined, version: number | undefined): void {
   const found = desired?.version ?? 0;
   if (version === undefined || version === found) return;
-  throw new LatticeError('SHADOW_VERSION', `It has version ${found}, not ${version}.`);
+  throw new LatticeError('SHADOW_VERSION', `The shadow has version ${found}, not ${version}.`);
 }

@@ -53,7 +53,7 @@ export class TouchReporter {
       touched.settle(true);
     } catch (error) {
       touched.settle(false);
-      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'rollups wait until the gateways agree again');
+      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'rollups are delayed until consensus is available');
     }
   }
 }

@@ -29,11 +29,11 @@ export function retentionJob(options: RetentionJobOptions): Job {
       const keepMs = readingsDays * DAY_MS;
       const policies = await readPolicies(store, database, signal);
       const readings = policies.find(({ isDefault }) => isDefault);
-      if (readings === undefined) return 'the database has no default policy';
+      if (readings === undefined) return 'the database has no default retention policy';
       if (isRolledUp && keepMs < readings.keepMs) {
         const pending = await readPending(coordinator, { signal });
         const oldestMs = pending === undefined ? 0 : (pending['1m'][0]?.[0] ?? Number.POSITIVE_INFINITY);
-        if (oldestMs < clock.wallMs() - keepMs + DAY_MS / 2) return 'older readings wait to be rolled up';
+        if (oldestMs < clock.wallMs() - keepMs + DAY_MS / 2) return 'older readings are not rolled up yet';
       }
       const isChanged = await settlePolicy(store, { database, name: readings.name, keepMs }, policies, signal);
       return `readings are kept for ${readingsDays} days${isChanged ? ' from now on' : ''}`;

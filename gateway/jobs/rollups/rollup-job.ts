@@ -70,7 +70,7 @@ class RollupRun {
     while (LEVELS.some((level) => this.#nextPiece(level, 1) !== undefined));
     // Said at the end: one point that cannot be written must not keep the others out.
     if (this.#refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${this.#refusal}.`);
-    return `${this.#written['1m']} points of a minute, ${this.#written['1h']} of an hour`;
+    return `${this.#written['1m']} minute rollups, ${this.#written['1h']} hour rollups`;
   }
 
   async #settlePolicies(): Promise<void> {

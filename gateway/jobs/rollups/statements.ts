@@ -79,5 +79,5 @@ export const newestStatement = `${EDGE} DESC LIMIT 1`;
 export function timeIn(answer: readonly QuerySeries[]): number | undefined {
   const timeMs = answer[0]?.values[0]?.[0];
   if (timeMs === undefined || typeof timeMs === 'number') return timeMs;
-  throw new LatticeError('STORE_UNREACHABLE', 'The store did not answer with a time.');
+  throw new LatticeError('STORE_UNREACHABLE', 'The store did not return a timestamp.');
 }

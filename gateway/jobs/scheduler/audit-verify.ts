@@ -24,7 +24,7 @@ export function auditVerifyJob({ schedule, group, trust, publish }: AuditVerifyO
     schedule,
     async run({ signal }) {
       const trusted = trust();
-      if (trusted === undefined) return 'no ledger';
+      if (trusted === undefined) return 'no audit log';
       const verifier = new AuditVerifier(trusted);
       for await (const line of auditLogLines(group)) {
         signal.throwIfAborted();

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { isCronExpression } from './schedule.ts';
 
-const schedule = z.string().refine((text) => text === 'off' || isCronExpression(text), 'a cron expression, or off');
+const schedule = z
+  .string()
+  .refine((text) => text === 'off' || isCronExpression(text), 'must be a cron expression or off');
 
 /** When the leader of the site does what, as cron expressions in UTC; `off` for never. */
 export const jobsConfigSchema = z.strictObject({

@@ -59,11 +59,11 @@ export class JobRunner {
   runNow(name: string): { startedAtMs: number } {
     if (!this.#options.jobs.some((job) => job.name === name)) {
       const names = this.#options.jobs.map((job) => job.name).join(', ');
-      throw new LatticeError('JOB_UNKNOWN', `There is no job ${name}; there are ${names}.`);
+      throw new LatticeError('JOB_UNKNOWN', `Unknown job ${name}; available jobs: ${names}.`);
     }
     const job = this.#running.find((one) => one.name === name);
     if (job === undefined || this.#tenure?.ended.signal.aborted !== false || !job.isReady) {
-      throw new LatticeError('JOBS_ELSEWHERE', `${this.#options.gateway} does not lead its site.`);
+      throw new LatticeError('JOBS_ELSEWHERE', `${this.#options.gateway} is not the site leader.`);
     }
     return job.runNow();
   }
@@ -102,7 +102,7 @@ export class JobRunner {
       } catch (error) {
         // Nobody else runs them while this gateway leads.
         const reason = { code: codeOf(error), reason: messageOf(error), fencingToken: token };
-        log.error(reason, 'the jobs of this site could not be taken over; trying again');
+        log.error(reason, "failed to take over the site's jobs; retrying");
         await delay(clock, TAKE_OVER_AGAIN_MS, ended.signal);
       }
     }
@@ -114,10 +114,7 @@ export class JobRunner {
     const { signal } = ended;
     const onFenced = (error: unknown): void => {
       const { token: fencingToken } = fence;
-      log.warn(
-        { code: codeOf(error), reason: messageOf(error), fencingToken },
-        'a later leader runs the jobs of this site',
-      );
+      log.warn({ code: codeOf(error), reason: messageOf(error), fencingToken }, "a newer leader runs the site's jobs");
       ended.abort();
     };
     const jobs = this.#options.jobs.map((job) => {

@@ -126,7 +126,7 @@ export class ScheduledJob {
         return;
       }
       counters[end.outcome]++;
-      if (end.outcome === 'failed') log.error({ code: end.code, reason: end.detail }, 'a job failed');
+      if (end.outcome === 'failed') log.error({ code: end.code, reason: end.detail }, 'job failed');
       const detail = end.detail?.slice(0, DETAIL_LENGTH_MAX);
       const durationMs = Math.round(clock.monotonicMs() - began);
       const last = { ...start, durationMs, outcome: end.outcome, ...(detail === undefined ? {} : { detail }) };
@@ -136,7 +136,7 @@ export class ScheduledJob {
         counters.fenced++;
         onFenced(error);
       } else if (!signal.aborted) {
-        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'what became of a job could not be kept');
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to save a job result');
       }
     }
   }

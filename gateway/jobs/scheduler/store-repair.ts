@@ -79,7 +79,7 @@ export class StoreRepairs {
         `${failures.length} of ${pairs.length} comparisons failed: ${messageOf(failures[0])}`,
       );
     }
-    return copied === 0 ? 'no store lacks what another has' : `${copied} points copied`;
+    return copied === 0 ? 'all stores are in sync' : `${copied} points copied`;
   }
 
   #noteMissed(): void {

@@ -69,7 +69,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   async ping(signal?: AbortSignal): Promise<void> {
     const { status } = await this.#http.send({ method: 'GET', path: '/ping' }, signal);
-    if (status !== 204) throw new LatticeError('STORE_UNREACHABLE', `The store answered ${status} to a ping.`);
+    if (status !== 204) throw new LatticeError('STORE_UNREACHABLE', `The store returned HTTP ${status} to a ping.`);
   }
 
   probe(signal?: AbortSignal): Promise<Rewrites> {
@@ -109,7 +109,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   async #tell(what: string, body: object, signal?: AbortSignal): Promise<void> {
     const request = { method: 'POST', path: `/store/group/${what}`, body: JSON.stringify(body) } as const;
     const { status } = await this.#http.send(request, signal);
-    if (status !== 200) throw new LatticeError('STORE_UNREACHABLE', `${this.name} answered ${status}.`);
+    if (status !== 200) throw new LatticeError('STORE_UNREACHABLE', `${this.name} returned HTTP ${status}.`);
   }
 
   #post(form: Record<string, string>, signal?: AbortSignal): ReturnType<HttpClient['send']> {

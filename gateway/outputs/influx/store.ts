@@ -36,7 +36,7 @@ export class InfluxStore implements TimeSeriesStore {
   async ping(signal?: AbortSignal): Promise<void> {
     const hosts = await this.#run((connection) => connection.client.ping(this.#config.timeoutMs), signal);
     if (Array.isArray(hosts) && hosts.every((host) => host.online)) return;
-    throw new LatticeError('STORE_UNREACHABLE', 'The store did not answer a ping.');
+    throw new LatticeError('STORE_UNREACHABLE', 'The store did not respond to a ping.');
   }
 
   probe(signal?: AbortSignal): Promise<Rewrites> {

@@ -39,7 +39,7 @@ export class LineProtocolStore implements TimeSeriesStore {
 
   /** Rejects with QUERY_UNSUPPORTED. */
   query(): Promise<QuerySeries[]> {
-    return Promise.reject(new LatticeError('QUERY_UNSUPPORTED', `${this.name} is written to and not asked.`));
+    return Promise.reject(new LatticeError('QUERY_UNSUPPORTED', `${this.name} is a write-only output.`));
   }
 
   /** By writing nothing, since not each of these engines has /ping. */

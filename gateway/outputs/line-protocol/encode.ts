@@ -41,7 +41,7 @@ export function encodePoint(point: Point): string | PointFault {
   }
   if (separator === ' ') return { fault: 'no field has a value' };
   if (point.timeNs < STAMP_MIN || point.timeNs > STAMP_MAX)
-    return { fault: `the stamp ${point.timeNs} is out of range` };
+    return { fault: `the timestamp ${point.timeNs} is out of range` };
   return `${line} ${point.timeNs}`;
 }
 

@@ -48,7 +48,7 @@ export function renewCopy(path: string, version: number): void {
 
 function writeCopy(path: string, version: number): void {
   // Somebody else has the file open, or the disk is full: then SQLite's log alone has the last changes, and a copy would undo them.
-  if (existsSync(`${path}-wal`)) throw new Error(`${path} is not all of the catalogue`);
+  if (existsSync(`${path}-wal`)) throw new Error(`${path} is incomplete without its write-ahead log`);
   const bytes = readFileSync(path);
   const trailer = Buffer.alloc(TRAILER_BYTES);
   trailer.writeUInt32LE(MAGIC, 0);

@@ -26,7 +26,7 @@ export function backup({ places, directory }: BackupJob): JobResult {
   try {
     mkdirSync(target.chunks, { recursive: true, mode: 0o700 });
     const copy = readCopy(places.catalogue);
-    if (copy === undefined) throw new Error(`${places.catalogue} has no copy that is whole`);
+    if (copy === undefined) throw new Error(`${places.catalogue} has no intact copy`);
     restoreCopy(target.catalogue, copy);
     for (const { id } of readCatalogue(target.catalogue).files) {
       const path = chunkPath(target, id);

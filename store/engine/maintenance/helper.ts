@@ -66,7 +66,7 @@ export class HelperThread implements Helper {
         this.#worker = undefined;
         reject(error);
       };
-      const ended = (code: number): void => failed(new Error(`the thread ended with code ${code}`));
+      const ended = (code: number): void => failed(new Error(`the worker thread exited with code ${code}`));
       worker.once('message', answered).once('error', failed).once('exit', ended);
       worker.postMessage(job);
     });

@@ -77,7 +77,7 @@ export class WriteFastPath {
       return refusalOf(engine, target) ?? answerTo(await store.write({ ...target, body }));
     } catch (error) {
       const status = statusOf(error);
-      if (status >= 500) log.error({ err: error }, 'a write failed');
+      if (status >= 500) log.error({ err: error }, 'write failed');
       return { status, message: messageFor(error) };
     }
   }

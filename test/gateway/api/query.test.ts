@@ -31,7 +31,7 @@ it('answers questions of readers, with the version of the state that it knows', 
   const wrong = await get('/query?q=mean(');
   expect([wrong.statusCode, wrong.json()]).toMatchObject([
     400,
-    { code: 'QUERY_INVALID', detail: expect.stringContaining('At character 6 the question ends') },
+    { code: 'QUERY_INVALID', detail: expect.stringContaining('At character 6 the query ends') },
   ]);
   expect((await get('/query')).statusCode).toBe(400);
   expect((await api.inject({ url: '/query?q=x' })).statusCode).toBe(401);

@@ -46,7 +46,7 @@ describe('stores of a group that are away', () => {
   it('what is deleted must be deleted everywhere, so it waits until all are there', async () => {
     await group.servers[2]?.stop();
     const { error } = await resultOf(0, 'DROP MEASUREMENT reading');
-    expect(error).toContain('s3 did not answer; nothing was deleted');
+    expect(error).toContain('s3 did not respond; nothing was deleted');
     expect((await resultOf(0, 'SELECT count(v) FROM reading')).series[0].values[0][1]).toBe(DEVICES);
   });
 
@@ -55,10 +55,12 @@ describe('stores of a group that are away', () => {
     await group.servers[2]?.stop();
     const q = 'SELECT count(v) FROM reading';
     await eventually(async () =>
-      expect((await resultOf(0, q)).error).toMatch(/s2, s3 did not answer, and nobody else has \d+ of the 64 parts/),
+      expect((await resultOf(0, q)).error).toMatch(
+        /s2, s3 did not respond; \d+ of the 64 shards have no available replica/,
+      ),
     );
     const { series, messages } = await resultOf(0, q, { partial: 'true' });
-    expect(messages[0]).toMatchObject({ level: 'warning', text: expect.stringContaining('partial answer') });
+    expect(messages[0]).toMatchObject({ level: 'warning', text: expect.stringContaining('partial result') });
     expect(series[0].values[0][1]).toBeGreaterThan(0);
     expect(series[0].values[0][1]).toBeLessThan(DEVICES);
   });

@@ -87,7 +87,7 @@ describe('the HTTP API of the embedded store', () => {
       for (const refused of [await query(PASSWORD), await writeAs(PASSWORD)]) {
         expect([refused.status, await refused.json()]).toEqual([
           429,
-          { error: 'authorization failed: too many tries' },
+          { error: 'authorization failed: too many attempts' },
         ]);
         expect(Number(refused.headers.get('retry-after'))).toBeGreaterThan(20);
       }

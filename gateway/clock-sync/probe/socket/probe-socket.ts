@@ -51,7 +51,7 @@ export class ProbeSocket implements ProbeSource {
 
   /** Resolves when it listens. Once. Rejects with PORT_TAKEN or PORT_UNUSABLE. */
   async start(): Promise<{ port: number }> {
-    if (this.#state !== 'new') throw new LatticeError('INTERNAL', 'A socket for probes is started once.');
+    if (this.#state !== 'new') throw new LatticeError('INTERNAL', 'The probe socket is already started.');
     this.#state = 'started';
     this.#port = await this.#launch();
     return { port: this.#port };
@@ -124,7 +124,7 @@ export class ProbeSocket implements ProbeSource {
       fault = error;
     });
     worker.on('exit', (code) => {
-      fault ??= new LatticeError('INTERNAL', `The thread of the clock's probes ended with code ${code}.`);
+      fault ??= new LatticeError('INTERNAL', `The clock probe thread exited with code ${code}.`);
       reject(fault);
       this.#ended(fault, listensSinceMs);
     });
@@ -142,10 +142,7 @@ export class ProbeSocket implements ProbeSource {
         this.#listeners.tellUnanswered(message.unanswered);
         break;
       case 'unresolved':
-        this.#options.log.warn(
-          message,
-          'the address of a gateway cannot be resolved, its clock cannot be measured over UDP',
-        );
+        this.#options.log.warn(message, 'cannot resolve a gateway address; its clock cannot be probed over UDP');
         break;
       case 'report':
         this.#reported = message;
@@ -163,7 +160,7 @@ export class ProbeSocket implements ProbeSource {
     if (listenedSinceMs !== undefined && clock.monotonicMs() - listenedSinceMs > STABLE_MS) this.#failures = 0;
     const delayMs = backoffMs(this.#failures, random, RESTART_BACKOFF);
     this.#failures += 1;
-    log.warn({ err, delayMs }, "the thread of the clock's probes ended and is started again");
+    log.warn({ err, delayMs }, 'clock probe thread exited; restarting');
     this.#restartTimer = clock.setTimer(delayMs, () => {
       this.#restarts += 1;
       // When it fails, its end is told there.

@@ -55,14 +55,14 @@ function writeMessage(writer: ByteWriter, message: Message, mayHaveResponses: bo
   }
   if (context !== undefined) writer.sized(context);
   if (responses === undefined) return;
-  if (!mayHaveResponses) throw new LatticeError('INTERNAL', `A response ${message.type} with responses of its own.`);
+  if (!mayHaveResponses) throw new LatticeError('INTERNAL', `A ${message.type} response has nested responses.`);
   writer.list(responses, (_, response) => writeMessage(writer, response, false));
 }
 
 function readMessage(reader: ByteReader, mayHaveResponses: boolean): Message {
   const type = reader.oneOf(MESSAGE_TYPES);
   const flags = reader.byte();
-  if ((flags & ~FLAGS_KNOWN) !== 0) throw codecFault(`Unknown flags of a message, ${flags}.`);
+  if ((flags & ~FLAGS_KNOWN) !== 0) throw codecFault(`Unknown message flags ${flags}.`);
   const message: Message = {
     type,
     reject: (flags & FLAG_REJECT) !== 0,
@@ -81,7 +81,7 @@ function readMessage(reader: ByteReader, mayHaveResponses: boolean): Message {
   }
   if ((flags & FLAG_CONTEXT) !== 0) message.context = reader.sized();
   if ((flags & FLAG_RESPONSES) === 0) return message;
-  if (!mayHaveResponses) throw codecFault(`A response ${type} with responses of its own.`);
+  if (!mayHaveResponses) throw codecFault(`A ${type} response has nested responses.`);
   message.responses = reader.list(() => readMessage(reader, false));
   return message;
 }

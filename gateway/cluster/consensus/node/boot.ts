@@ -200,7 +200,7 @@ export class Boot {
     const verdict = bootVerdict(answers, { disk: this.disk, id, voters: voters.length });
     if (typeof verdict === 'object' && !this.#hasToldOfLoss) {
       this.#hasToldOfLoss = true;
-      const detail = `The others know ${name} by another disk (${verdict.lostDisk}), and the folder of this one is empty.`;
+      const detail = `The cluster knows ${name} by a different disk (${verdict.lostDisk}), and its data directory is empty.`;
       onLostDisk(new LatticeError('RAFT_STORAGE_DAMAGED', detail));
     }
     if (verdict !== 'begin' || id === undefined || this.#isReady || hasTakenPart) return;

@@ -78,7 +78,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     if (this.#isStopped) return;
     this.#stopping.abort();
     this.#raftTransport.stop();
-    this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping, and will not know whether it was done.');
+    this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping; the outcome is unknown.');
     await this.#changing;
     await this.#life?.end();
   }
@@ -87,7 +87,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown> {
     if (this.#isAway) return this.#refuse();
     if (command.length > COMMAND_BYTES_MAX) {
-      const reason = `A change of ${command.length} bytes is too large: ${COMMAND_BYTES_MAX} are the most.`;
+      const reason = `A change of ${command.length} bytes is too large; the limit is ${COMMAND_BYTES_MAX}.`;
       return Promise.reject(new LatticeError('COORDINATION_REJECTED', reason));
     }
     if (this.#proposed.length === 0) setImmediate(() => this.#proposeAll());
@@ -118,19 +118,23 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     const { name: ownName } = this.#options;
     const members = this.status?.members ?? [];
     if (members.length > 1 && removed.includes(ownName)) {
-      throw new LatticeError('COORDINATION_UNAVAILABLE', `${ownName} cannot take itself out: ask another gateway.`);
+      throw new LatticeError(
+        'COORDINATION_UNAVAILABLE',
+        `${ownName} cannot remove itself; send the request to another gateway.`,
+      );
     }
     const voters = members.filter(({ role, name }) => role === 'voter' && !removed.includes(name));
     const reached = voters.filter(({ name }) => name === ownName || this.#deps.transport.isUp(name));
     if (removed.length === 0 || voters.length === 0 || reached.length > voters.length / 2) return;
     const away = voters.flatMap((member) => (reached.includes(member) ? [] : [member.name]));
-    const reason = `Without ${removed.join(' and ')} nothing could be agreed on, since ${away.join(' and ')} cannot be reached. Remove that first.`;
+    const reason = `Removing ${removed.join(' and ')} would lose the quorum because ${away.join(' and ')} cannot be reached. Remove unreachable members first.`;
     throw new LatticeError('MEMBER_CHANGE_REFUSED', reason);
   }
 
   transferTo(name: string): void {
     const to = this.status?.members.find((member) => member.name === name);
-    if (to?.role !== 'voter') throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} is no voter of this group.`);
+    if (to?.role !== 'voter')
+      throw new LatticeError('MEMBER_CHANGE_REFUSED', `${name} is not a voter in this cluster.`);
     this.#step({ type: 'transfer', to: to.id });
   }
 
@@ -158,7 +162,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   #refuse(): Promise<never> {
-    const reason = this.#isStopped ? 'This gateway is stopping.' : 'This gateway does not take part in its group now.';
+    const reason = this.#isStopped ? 'This gateway is stopping.' : 'This gateway is not an active cluster member.';
     return Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));
   }
 
@@ -223,9 +227,9 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     const { status } = this;
     if (status === undefined) return;
     const others = status.members.filter(({ id }) => id !== status.id);
-    this.#deps.log.warn('the other gateways have taken this one out of their group');
+    this.#deps.log.warn('this gateway was removed from the cluster');
     let hasForgotten = false;
-    this.#changeLife('This gateway was taken out of its group.', async () => {
+    this.#changeLife('This gateway was removed from the cluster.', async () => {
       if (!hasForgotten) await forgetRaftStorage(this.#options.directory, status.id, this.#deps.fs ?? nodeLogFs);
       hasForgotten = true;
       await this.#begin(others);
@@ -238,7 +242,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     const reason = messageOf(error);
     this.#deps.log.error(
       { code: codeOf(error), reason },
-      'this gateway takes no part in what is agreed on until its disk works again',
+      'consensus is suspended on this gateway until its disk recovers',
     );
     this.emit('outside', error instanceof LatticeError ? error : new LatticeError('DISK_FAILED', reason));
     this.#changeLife('The disk of this gateway has failed.', async () => {
@@ -253,14 +257,14 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     if (this.#isStopped || life === undefined) return;
     this.#life = undefined;
     this.#hasTakenPart ||= status !== undefined;
-    this.#calls.refuseAll('COORDINATION_TIMEOUT', `${why} It will not know whether it was done.`);
+    this.#calls.refuseAll('COORDINATION_TIMEOUT', `${why} The outcome is unknown.`);
     this.#deps.duties.end();
     if (status !== undefined) this.emit('role', { ...status, role: 'StateFollower', lead: NONE, leader: undefined });
     this.#changing = life
       .end()
       // A disk that does not let itself be closed in good order is opened again all the same.
       .catch((error: unknown) =>
-        this.#deps.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'its log could not be closed'),
+        this.#deps.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to close the Raft log'),
       )
       .then(() => this.#untilDone(next))
       .catch((error: unknown) => this.#fail(error));
@@ -280,10 +284,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
 
   #fail(error: unknown): void {
     if (this.#isStopped) return;
-    this.#deps.log.error(
-      { code: codeOf(error), reason: messageOf(error) },
-      'this gateway takes no part in what is agreed on any more',
-    );
+    this.#deps.log.error({ code: codeOf(error), reason: messageOf(error) }, 'consensus stopped on this gateway');
     this.emit('failed', error);
     void this.stop();
   }

@@ -242,7 +242,7 @@ export class MemberIncarnation {
         return;
       } catch (error) {
         // The log goes on, and grows meanwhile.
-        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the agreed state could not be written out');
+        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to write a Raft snapshot');
         await delay(clock, CHECKPOINT_AGAIN_MS, this.#ending.signal);
       }
     }
@@ -251,12 +251,12 @@ export class MemberIncarnation {
   #onFull(isFull: boolean, error: unknown): void {
     const { log } = this.#options.deps;
     if (!isFull) {
-      log.info('the disk takes what is agreed on again');
+      log.info('Raft log is writable again');
       return;
     }
     log.error(
       { code: codeOf(error), reason: messageOf(error) },
-      'nothing can be confirmed by this gateway until there is room on its disk',
+      'disk full; this gateway cannot acknowledge Raft entries',
     );
     this.#handOver();
   }

@@ -115,7 +115,7 @@ export class RaftTransport {
     let bytes = 0;
     for await (const chunk of chunks) {
       bytes += chunk.length;
-      if (bytes > SNAPSHOT_BYTES_MAX) throw new RangeError(`A snapshot of more than ${SNAPSHOT_BYTES_MAX} bytes.`);
+      if (bytes > SNAPSHOT_BYTES_MAX) throw new RangeError(`The snapshot exceeds ${SNAPSHOT_BYTES_MAX} bytes.`);
       parts.push(Buffer.from(chunk));
     }
     if (message.snapshot === undefined) return;

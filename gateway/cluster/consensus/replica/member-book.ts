@@ -44,12 +44,12 @@ export class MemberBook {
     for (const change of changes) {
       const known = this.#members.find(({ name }) => name === change.name);
       if (change.change === 'remove') {
-        if (known === undefined) return `${change.name} is no member.`;
+        if (known === undefined) return `${change.name} is not a member.`;
         planned.push({ type: 'ConfChangeRemoveNode', nodeId: known.id });
         continue;
       }
       if (known !== undefined && known.role === change.role && known.address === change.address) {
-        return `${change.name} is a ${change.role} already.`;
+        return `${change.name} is already a ${change.role}.`;
       }
       const id = known?.id ?? nextId++;
       const type = change.role === 'voter' ? 'ConfChangeAddNode' : 'ConfChangeAddLearnerNode';
@@ -65,10 +65,10 @@ export class MemberBook {
    */
   conflict(context: MemberContext | undefined): string | undefined {
     for (const { id, name } of context?.added ?? []) {
-      if (id === NONE) return 'Another change of the members was under way.';
+      if (id === NONE) return 'Another membership change is in progress.';
       const isKnown = this.#members.some((member) => member.id === id && member.name === name);
       const isNew = id >= this.#nextId && !this.#members.some((member) => member.name === name);
-      if (!isKnown && !isNew) return `Another change of the members came before that of ${name}.`;
+      if (!isKnown && !isNew) return `Another membership change preceded the one for ${name}.`;
     }
     return undefined;
   }

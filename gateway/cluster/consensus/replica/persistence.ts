@@ -49,7 +49,7 @@ export class Persistence {
 
   /** The oldest batch is on disk. */
   persisted(): void {
-    if (this.#outstanding[0]?.batch === undefined) throw new Error('Nothing was being written.');
+    if (this.#outstanding[0]?.batch === undefined) throw new Error('No write is in progress.');
     this.#outstanding[0].batch = undefined;
   }
 

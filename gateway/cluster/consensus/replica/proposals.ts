@@ -67,8 +67,8 @@ export class Proposals {
     for (const [id, { deadlineMs, isProposed }] of this.#pending) {
       if (nowMs < deadlineMs) continue;
       this.#pending.delete(id);
-      if (isProposed) refuse(id, 'COORDINATION_TIMEOUT', 'It was proposed, and no majority has confirmed it in time.');
-      else refuse(id, 'COORDINATION_UNAVAILABLE', 'There was no leader that could be reached in time.');
+      if (isProposed) refuse(id, 'COORDINATION_TIMEOUT', 'The proposal was not confirmed by a quorum in time.');
+      else refuse(id, 'COORDINATION_UNAVAILABLE', 'No leader was reachable before the timeout.');
     }
   }
 }

@@ -121,7 +121,7 @@ export class Reads {
     if (this.size === 0) return;
     const inTime = ({ id, deadlineMs }: Read): boolean => {
       if (nowMs < deadlineMs) return true;
-      refuse(id, 'COORDINATION_TIMEOUT', 'No leader has confirmed in time that it is followed by a majority.');
+      refuse(id, 'COORDINATION_TIMEOUT', 'No leader confirmed its quorum before the timeout.');
       return false;
     };
     this.#waiting = this.#waiting.filter(inTime);

@@ -301,7 +301,7 @@ export class Replica {
     const planned = this.#group.book.plan(changes);
     const isJoint = this.#group.confState.votersOutgoing.length > 0;
     if (typeof planned === 'string' || isJoint || (this.#isOnDuty && this.#raft.isChangingMembers)) {
-      const reason = typeof planned === 'string' ? planned : 'Another change is under way.';
+      const reason = typeof planned === 'string' ? planned : 'Another membership change is in progress.';
       this.#requests.refuse(id, 'MEMBER_CHANGE_REFUSED', reason);
       return;
     }

@@ -141,7 +141,11 @@ export class Requests {
   #hasNoRoom(id: string, more = 0): boolean {
     const { requestsMax } = this.#options;
     if (this.#proposals.size + this.#reads.size + more < requestsMax) return false;
-    this.refuse(id, 'COORDINATION_REJECTED', `${requestsMax} requests are under way at this gateway.`);
+    this.refuse(
+      id,
+      'COORDINATION_REJECTED',
+      `This gateway has reached its limit of ${requestsMax} requests in flight.`,
+    );
     return true;
   }
 }

@@ -51,7 +51,7 @@ export async function openRaftStorage(directory: string, deps: { clock: Clock; f
   try {
     if (fs.failure !== undefined) throw fs.failure;
     // Others would be told that it is there, and a power cut could take it away.
-    if (!log.isDurable) throw new LatticeError('DISK_FAILED', 'The disk takes nothing of what the gateways agree on.');
+    if (!log.isDurable) throw new LatticeError('DISK_FAILED', 'The Raft log cannot be written to disk.');
     const [gap] = log.gaps;
     if (gap !== undefined) throw damaged(`records ${gap.fromPosition} to ${gap.toPosition} are lost`);
     // A process that was killed may have put it in its place in memory alone, and the log is about to go on behind it.
@@ -69,7 +69,7 @@ export async function openRaftStorage(directory: string, deps: { clock: Clock; f
       if (log.gaps.length > 0) throw damaged('a record cannot be read');
     }
     const recovered = replay.result();
-    if (snapshot !== undefined && ends.length === 0) throw damaged('there is a snapshot, and no record beside it');
+    if (snapshot !== undefined && ends.length === 0) throw damaged('a snapshot exists without log records');
     const isNew = snapshot === undefined && recovered.hardState.term === 0 && recovered.entries.length === 0;
     const found = { recovered, isNew, formerId: await readFormerId(directory, fs) };
     return new DiskStorage({ fs, directory, log, ends, owedReset: replay.owedReset }, found);
@@ -81,7 +81,7 @@ export async function openRaftStorage(directory: string, deps: { clock: Clock; f
 
 /** For now: unlike damage it may pass. */
 function unreadable(cause: unknown): LatticeError {
-  const detail = `What the gateways have agreed on cannot be read: ${messageOf(cause)}.`;
+  const detail = `The Raft state cannot be read: ${messageOf(cause)}.`;
   return new LatticeError('DISK_FAILED', detail, { cause });
 }
 

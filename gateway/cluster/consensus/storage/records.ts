@@ -59,5 +59,5 @@ export function unknownRecordFormat(record: Buffer, checkCommand: FormatCheck): 
 }
 
 export function damaged(detail: string): LatticeError {
-  return new LatticeError('RAFT_STORAGE_DAMAGED', `The log of what the gateways have agreed on: ${detail}.`);
+  return new LatticeError('RAFT_STORAGE_DAMAGED', `The Raft log is corrupt: ${detail}.`);
 }

@@ -75,7 +75,7 @@ export class Replay {
       throw damaged(`the entries before ${first.index} are missing`);
     const last = this.#entries.at(-1)?.index ?? firstIndex - 1;
     if (this.#hardState.commit > last)
-      throw damaged(`entries up to ${this.#hardState.commit} were agreed on, and it ends at ${last}`);
+      throw damaged(`entries up to ${this.#hardState.commit} were committed, but the log ends at ${last}`);
     return this.#entries;
   }
 }

@@ -50,8 +50,8 @@ export function unknownSnapshotVersion(file: Buffer): string | undefined {
 
 /** Throws RAFT_STORAGE_DAMAGED. */
 export function decodeSnapshotFile(bytes: Buffer): Snapshot {
-  if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC) throw damaged('its snapshot is no snapshot');
-  if (crc32(bytes.subarray(8)) !== bytes.readUInt32BE(4)) throw damaged('its snapshot has wrong bytes');
+  if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC) throw damaged('invalid snapshot header');
+  if (crc32(bytes.subarray(8)) !== bytes.readUInt32BE(4)) throw damaged('snapshot checksum mismatch');
   const dataAt = HEADER_BYTES + bytes.readUInt32BE(8);
   return { metadata: decodeSnapshotMetadata(bytes.subarray(HEADER_BYTES, dataAt)), data: bytes.subarray(dataAt) };
 }

@@ -57,7 +57,7 @@ export class RequestWindow {
     const giveUp = (): void => {
       // Lest it gets a number that nobody gives back.
       this.#waiting.delete(resolve);
-      const reason = `It waited for ${this.#underWay.size} others of the same client, and was given up before it was asked for.`;
+      const reason = `The request was aborted before it was sent, while queued behind ${this.#underWay.size} others from the same client.`;
       reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));
     };
     const timer = this.#clock.setTimer(timeoutMs, giveUp);

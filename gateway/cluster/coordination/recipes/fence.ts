@@ -53,7 +53,7 @@ export class Fence {
   async run<T>(token: number, deed: () => Promise<T>): Promise<T> {
     if (this.#waiting >= this.#waitingMax) {
       this.#refused++;
-      throw new LatticeError('COORDINATION_REJECTED', `${this.#waiting} deeds wait before the fence already.`);
+      throw new LatticeError('COORDINATION_REJECTED', `${this.#waiting} operations are already queued at the fence.`);
     }
     this.#waiting++;
     const done = this.#last.then(async () => {

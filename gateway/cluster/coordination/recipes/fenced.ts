@@ -54,5 +54,5 @@ export async function fencedTransaction(
 }
 
 function fenced({ scope, token }: FencingToken): LatticeError {
-  return new LatticeError('FENCED', `Token ${token} of ${scope} is not the one that counts.`);
+  return new LatticeError('FENCED', `Fencing token ${token} of ${scope} is not current.`);
 }

@@ -56,7 +56,7 @@ export class Session {
 
   /** Looks at the clock, and so is right when the process was stopped and no timer has fired yet. */
   get isLost(): boolean {
-    if (this.deps.clock.monotonicMs() >= this.#validUntilMs) this.#end('was not renewed within its time to live');
+    if (this.deps.clock.monotonicMs() >= this.#validUntilMs) this.#end('was not renewed within its TTL');
     return this.#lost.signal.aborted;
   }
 
@@ -108,7 +108,7 @@ export class Session {
         if (!this.isLost) this.#renewed(sentMs, lease.ttlMs);
       } catch (error) {
         failures++;
-        if (codeOf(error) === 'LEASE_NOT_FOUND') this.#end('has ended in the store', error);
+        if (codeOf(error) === 'LEASE_NOT_FOUND') this.#end('expired or was revoked', error);
       }
     }
   }

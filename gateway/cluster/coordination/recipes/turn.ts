@@ -55,8 +55,8 @@ export async function takeTurn(
     void (isInDoubt ? withdraw(session, key) : session.discard(key)).catch(() => {});
     if (session.isLost) throw session.lost.reason;
     if (!ended.aborted) throw error;
-    const detail = signal?.aborted ? 'was cancelled' : `did not come within ${timeoutMs} ms`;
-    throw new LatticeError('LOCK_TIMEOUT', `The turn under ${prefix} ${detail}.`, { cause: error });
+    const detail = signal?.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`;
+    throw new LatticeError('LOCK_TIMEOUT', `Waiting for the lock ${prefix} ${detail}.`, { cause: error });
   } finally {
     timer?.cancel();
   }
@@ -130,12 +130,12 @@ function predecessorOf(place: Place, keyValues: readonly KeyValue[]): KeyValue |
 function holdTurn(session: Session, place: Place): Turn {
   const ended = new AbortController();
   const lose = (why: string, cause?: unknown): void =>
-    ended.abort(new LatticeError('LOCK_LOST', `The turn of ${place.key} ${why}.`, { cause }));
-  const loseSession = (): void => lose('has ended with its session', session.lost.reason);
+    ended.abort(new LatticeError('LOCK_LOST', `The lock ${place.key} ${why}.`, { cause }));
+  const loseSession = (): void => lose('was lost when its session ended', session.lost.reason);
   session.lost.addEventListener('abort', loseSession, { once: true, signal: ended.signal });
   // Somebody may delete the key, to end the turn of a holder that hangs.
   whenGone(session, place, ended.signal).then(
-    () => lose('was ended: its key is gone'),
+    () => lose('was lost: its key was deleted'),
     (error) => lose('cannot be watched', error),
   );
   return {
@@ -144,7 +144,7 @@ function holdTurn(session: Session, place: Place): Turn {
     lost: ended.signal,
     isHeld: () => !ended.signal.aborted && !session.isLost,
     async leave() {
-      lose('was left');
+      lose('was released');
       await session.discard(place.key);
     },
   };
@@ -185,5 +185,5 @@ function isSameLife(one: Place, other: Place): boolean {
 }
 
 function placeGone(key: string): LatticeError {
-  return new LatticeError('LEASE_NOT_FOUND', `The place ${key} in the queue is gone.`);
+  return new LatticeError('LEASE_NOT_FOUND', `The lock queue entry ${key} was deleted.`);
 }

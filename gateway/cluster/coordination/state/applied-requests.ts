@@ -51,7 +51,7 @@ export class AppliedRequests {
       return {
         type: 'error',
         code: 'COORDINATION_REJECTED',
-        message: `Request ${sequence} of ${client} is too old, it has sent ${known.highest} since.`,
+        message: `Request ${sequence} of ${client} is too old; its latest is ${known.highest}.`,
       };
     }
     const answer = known.answers.get(sequence);
@@ -61,7 +61,7 @@ export class AppliedRequests {
     return {
       type: 'error',
       code: 'COORDINATION_TIMEOUT',
-      message: `Request ${sequence} of ${client} was answered before, the answer is not kept any more.`,
+      message: `Request ${sequence} of ${client} was already processed, and its response was evicted from the cache.`,
     };
   }
 

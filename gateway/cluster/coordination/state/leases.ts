@@ -33,9 +33,9 @@ export class LeaseTable {
 
   /** Throws COORDINATION_REJECTED when the id is taken, or there are too many. */
   grant(id: string, ttlMs: number): Lease {
-    if (this.#leases.has(id)) throw new LatticeError('COORDINATION_REJECTED', `The lease ${id} exists.`);
+    if (this.#leases.has(id)) throw new LatticeError('COORDINATION_REJECTED', `Lease ${id} already exists.`);
     if (this.#leases.size >= this.#leasesMax) {
-      throw new LatticeError('COORDINATION_REJECTED', `There are ${this.#leasesMax} leases, which is the most.`);
+      throw new LatticeError('COORDINATION_REJECTED', `The limit of ${this.#leasesMax} leases is reached.`);
     }
     this.#leases.set(id, { ttlMs, renewals: 0, keys: new Set() });
     return { id, ttlMs };

@@ -93,7 +93,7 @@ export class CoordinationMachine {
    */
   apply(entry: Uint8Array, index: number): ApplyResult {
     if (index <= this.#index) {
-      throw new LatticeError('INTERNAL', `Entry ${index} was to be applied behind entry ${this.#index}.`);
+      throw new LatticeError('INTERNAL', `Entry ${index} cannot be applied after entry ${this.#index}.`);
     }
     this.#index = index;
     const applied = this.#apply(entry, index);

@@ -233,7 +233,7 @@ export class MvccStore {
     if (revision > this.#revision) {
       throw new LatticeError(
         'REVISION_IN_FUTURE',
-        `Revision ${revision} was asked for, the store is at ${this.#revision}.`,
+        `Revision ${revision} was requested; the current revision is ${this.#revision}.`,
       );
     }
   }
@@ -252,6 +252,6 @@ export class MvccStore {
 }
 
 function compacted(revision: number, compactedRevision: number): LatticeError {
-  const detail = `Revision ${revision} was asked for, history begins at ${compactedRevision}.`;
+  const detail = `Revision ${revision} was requested; history begins at ${compactedRevision}.`;
   return new LatticeError('REVISION_COMPACTED', detail);
 }

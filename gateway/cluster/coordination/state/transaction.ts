@@ -115,9 +115,9 @@ function checkRoom(operations: readonly Operation[], store: MvccStore, limits: S
     if (operation.op !== 'put') continue;
     bytes += changeBytes(operation.key, operation.value);
     if (mayBeFull && store.get(operation.key) === undefined) keys++;
-    if (keys > limits.keysMax) throw rejected(`The store is full: it has ${limits.keysMax} keys.`);
+    if (keys > limits.keysMax) throw rejected(`The KV store is full: it has ${limits.keysMax} keys.`);
     if (bytes > limits.storeBytesMax) {
-      throw rejected(`The store is full: ${limits.storeBytesMax} bytes. Delete keys and compact the history.`);
+      throw rejected(`The KV store is full: ${limits.storeBytesMax} bytes. Delete keys and compact the history.`);
     }
   }
 }
@@ -135,12 +135,12 @@ export function checkRange(range: KeyRange, limits: StateLimits): void {
 }
 
 function checkKey(key: string, limits: StateLimits): void {
-  if (key === '') throw rejected('A key is empty.');
+  if (key === '') throw rejected('A key must not be empty.');
   checkText(key, limits.keyBytesMax, 'key');
 }
 
 function checkText(text: string, bytesMax: number, what: string): void {
-  if (!text.isWellFormed()) throw rejected(`A ${what} is no Unicode text: it has half of a surrogate pair.`);
+  if (!text.isWellFormed()) throw rejected(`A ${what} contains an unpaired surrogate.`);
   if (Buffer.byteLength(text) > bytesMax) throw rejected(`A ${what} is longer than ${bytesMax} bytes.`);
 }
 

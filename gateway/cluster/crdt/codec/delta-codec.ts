@@ -49,7 +49,7 @@ export function unknownDeltaFormat(bytes: Buffer): string | undefined {
 /** Rejects what is malformed, or says what a replica could not say, with STATE_DELTA_INVALID. */
 export function decodeDelta(bytes: Buffer): Delta {
   const reader = new ByteReader(bytes, fault);
-  if (reader.byte() !== VERSION) throw fault('A version that is not known here.');
+  if (reader.byte() !== VERSION) throw fault('Unsupported format version.');
   const delta = readDelta(reader);
   reader.expectEnd();
   return delta;
@@ -66,10 +66,10 @@ export function readDelta(reader: ByteReader): Delta {
   const from = readVector(reader, fault);
   const to = readVector(reader, fault);
   for (const [replica, counter] of from) {
-    if (counter > (to.get(replica) ?? 0)) throw fault('It ends before it begins.');
+    if (counter > (to.get(replica) ?? 0)) throw fault('The end version precedes the start version.');
   }
   const floor = readFloor(reader, fault);
-  if (!dominates(to, floor.vector)) throw fault('Removals are missing that its sender cannot know.');
+  if (!dominates(to, floor.vector)) throw fault("The tombstone floor is beyond the sender's version vector.");
   return { from, to, floor, entries: readEntries(reader, from, to) };
 }
 
@@ -141,7 +141,7 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
   const replicas = reader.list(() => readReplica(reader, fault));
   const collections = reader.list(() => reader.text(NAME_BYTES_MAX));
   const leaves = reader.list(() => reader.text(NAME_BYTES_MAX));
-  if (!leaves.every(isLeafName)) throw fault('A leaf of no kind.');
+  if (!leaves.every(isLeafName)) throw fault('Unknown leaf type.');
   const docs = reader.list(() => ({ collection: at(collections, reader.varint()), key: reader.text(NAME_BYTES_MAX) }));
   const count = reader.varint(ENTRIES_MAX);
   const column = <T>(read: () => T): T[] => {
@@ -161,7 +161,7 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
     const step = reader.varint();
     const counter = (lastCounters.get(replica) ?? 0) + step;
     if (step === 0 || counter <= (from.get(replica) ?? 0) || counter > (to.get(replica) ?? 0)) {
-      throw fault('A write that does not lie between its vectors.');
+      throw fault("A write is outside the delta's version range.");
     }
     lastCounters.set(replica, counter);
     return counter;
@@ -169,14 +169,14 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
   let lastTicks = 0;
   const stamps = column(() => {
     lastTicks += unzigzag(reader.varint());
-    if (lastTicks < 0) throw fault('A stamp below 0.');
+    if (lastTicks < 0) throw fault('Negative timestamp.');
     return lastTicks / HLC_COUNTS;
   });
   const epochs = readSparse(reader, count, () => reader.varint());
   const besides = readSparse(reader, count, () =>
     reader.list((): Dot => {
       const dot = { replica: at(replicas, reader.varint()), counter: reader.varint() };
-      if (dot.counter === 0 || !covers(to, dot)) throw fault('A dot that its sender cannot know.');
+      if (dot.counter === 0 || !covers(to, dot)) throw fault("A dot is outside the sender's version vector.");
       return dot;
     }),
   );
@@ -223,7 +223,7 @@ function readSparse<T>(reader: ByteReader, count: number, read: () => T): Map<nu
   let next = 0;
   reader.list(() => {
     const place = next + reader.varint();
-    if (place >= count) throw fault('A field of an entry that is not there.');
+    if (place >= count) throw fault('A field refers to a missing entry.');
     fields.set(place, read());
     next = place + 1;
   });
@@ -232,7 +232,7 @@ function readSparse<T>(reader: ByteReader, count: number, read: () => T): Map<nu
 
 function at<T>(items: readonly T[], place: number): T {
   const item = items[place];
-  if (item === undefined) throw fault('A number that stands for nothing.');
+  if (item === undefined) throw fault('Table index out of range.');
   return item;
 }
 

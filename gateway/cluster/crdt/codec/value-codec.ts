@@ -72,7 +72,7 @@ export function readValue(reader: ByteReader, tag: number, fault: (detail: strin
       if (tag >= TAGS.decimal && tag < TAGS.decimal + DECIMALS_MAX) {
         return unzigzag(reader.varint()) / 10 ** (tag - TAGS.decimal + 1);
       }
-      throw fault(`${UNKNOWN_VALUE_KIND} ${tag}, which is none.`);
+      throw fault(`${UNKNOWN_VALUE_KIND} ${tag} is not supported.`);
   }
 }
 
@@ -116,6 +116,6 @@ function readJson(reader: ByteReader, fault: (detail: string) => Error): StateVa
   try {
     return JSON.parse(text);
   } catch {
-    throw fault('A value that is no JSON.');
+    throw fault('A value is not valid JSON.');
   }
 }

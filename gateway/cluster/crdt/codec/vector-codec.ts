@@ -24,7 +24,7 @@ export function readVector(reader: ByteReader, fault: (detail: string) => Error)
   let last = '';
   for (let i = 0; i < count; i++) {
     const replica = readReplica(reader, fault);
-    if (replica <= last) throw fault('Replicas that are not in order.');
+    if (replica <= last) throw fault('Replica ids are not sorted.');
     last = replica;
     vector.set(replica, reader.varint());
   }
@@ -33,6 +33,6 @@ export function readVector(reader: ByteReader, fault: (detail: string) => Error)
 
 export function readReplica(reader: ByteReader, fault: (detail: string) => Error): ReplicaId {
   const replica = reader.text(REPLICA_BYTES_MAX);
-  if (!isReplicaId(replica)) throw fault('A name of a replica that is none.');
+  if (!isReplicaId(replica)) throw fault('Invalid replica id.');
   return replica;
 }

@@ -34,7 +34,8 @@ export function isLeafName(name: string): boolean {
 }
 
 export function leafName(kind: LeafKind, path: readonly string[]): string {
-  for (const segment of path) if (segment.includes(SEPARATOR)) throw new RangeError('A segment holds the separator.');
+  for (const segment of path)
+    if (segment.includes(SEPARATOR)) throw new RangeError('A path segment contains the separator.');
   return kind + path.join(SEPARATOR);
 }
 

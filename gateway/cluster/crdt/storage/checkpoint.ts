@@ -89,9 +89,9 @@ export async function readCheckpoint(path: string): Promise<Checkpoint | undefin
     for (const body of bodies.slice(1, -1)) {
       for (const entry of readEntries(new ByteReader(body, damaged), NOTHING, header.vector)) entries.push(entry);
     }
-    if (bodies.length < 2) throw damaged('It has no end.');
+    if (bodies.length < 2) throw damaged('The trailer is missing.');
     const end = new ByteReader(bodies.at(-1) as Buffer, damaged);
-    if (end.varint() !== bodies.length - 2) throw damaged('Some of it is missing.');
+    if (end.varint() !== bodies.length - 2) throw damaged('Frames are missing.');
     const floor = readFloor(end, damaged);
     end.expectEnd();
     return { ...header, floor, entries, bytes: contents.length };
@@ -160,12 +160,12 @@ function frame(body: Buffer): Buffer {
 function* cut(contents: Buffer): Generator<Buffer> {
   let at = 0;
   while (at < contents.length) {
-    if (at + FRAME_HEADER_BYTES > contents.length) throw damaged('It ends within a frame.');
+    if (at + FRAME_HEADER_BYTES > contents.length) throw damaged('A frame is truncated.');
     const length = contents.readUInt32BE(at);
     const start = at + FRAME_HEADER_BYTES;
-    if (length > FRAME_BYTES_MAX || start + length > contents.length) throw damaged('It ends within a frame.');
+    if (length > FRAME_BYTES_MAX || start + length > contents.length) throw damaged('A frame is truncated.');
     const body = contents.subarray(start, start + length);
-    if (crc32(body) !== contents.readUInt32BE(at + 4)) throw damaged(`The frame at byte ${at} has changed.`);
+    if (crc32(body) !== contents.readUInt32BE(at + 4)) throw damaged(`Checksum mismatch in the frame at byte ${at}.`);
     yield body;
     at = start + length;
   }
@@ -173,7 +173,7 @@ function* cut(contents: Buffer): Generator<Buffer> {
 
 function readHeader(body: Buffer | undefined): CheckpointHeader {
   const reader = new ByteReader(body ?? Buffer.alloc(0), damaged);
-  if (reader.varint() !== MAGIC) throw damaged('It is none of this version.');
+  if (reader.varint() !== MAGIC) throw damaged('Unknown format or version.');
   const header = {
     replica: readReplica(reader, damaged),
     vector: readVector(reader, damaged),

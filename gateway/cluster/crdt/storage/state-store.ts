@@ -134,7 +134,7 @@ export class StateStore {
 
   async close(): Promise<void> {
     await this.#checkpointing?.catch((error: unknown) => {
-      this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'the state was not checkpointed');
+      this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'CRDT checkpoint failed');
     });
     await this.#log.close();
   }
@@ -150,7 +150,7 @@ export async function checkStateFormat(directory: string): Promise<void> {
 
 async function replay(state: State, log: SegmentedLog, fromPosition: number): Promise<void> {
   if (log.durablePosition < fromPosition) {
-    const where = `at ${log.durablePosition}, before record ${fromPosition} that the checkpoint hangs on`;
+    const where = `at ${log.durablePosition}, before record ${fromPosition} that the checkpoint requires`;
     throw new LatticeError('STATE_DAMAGED', `The log ends ${where}.`);
   }
   const lost = log.gaps.find(({ toPosition }) => toPosition >= fromPosition);

@@ -45,7 +45,7 @@ export function encodeMessage(message: SyncMessage): Buffer {
 /** Rejects with STATE_DELTA_INVALID. */
 export function decodeMessage(bytes: Buffer): SyncMessage {
   const reader = new ByteReader(bytes, fault);
-  if (reader.byte() !== VERSION) throw fault('A version that is not known here.');
+  if (reader.byte() !== VERSION) throw fault('Unsupported format version.');
   const type = reader.oneOf(TYPES);
   const message = readMessage(reader, type);
   reader.expectEnd();
@@ -61,7 +61,7 @@ function readMessage(reader: ByteReader, type: SyncMessage['type']): SyncMessage
       const vector = readVector(reader, fault);
       const wantsReply = reader.flag();
       const groups = reader.sized(GROUP_BYTES);
-      if (groups.length !== 0 && groups.length !== GROUP_BYTES) throw fault('Sums of another number of groups.');
+      if (groups.length !== 0 && groups.length !== GROUP_BYTES) throw fault('Wrong number of digest groups.');
       const reports = reader.list(readReport);
       return {
         ...{ type, replica, vector, wantsReply, reports },
@@ -131,7 +131,8 @@ function readRepair(reader: ByteReader, type: RepairMessage['type']): RepairMess
           entries: readEntries(reader, NOTHING, at),
         }),
       );
-      if (!dominates(at, vector) || !dominates(at, floor.vector)) throw fault('It ends before it begins.');
+      if (!dominates(at, vector) || !dominates(at, floor.vector))
+        throw fault('The end version precedes the start version.');
       return { type, cause, vector, at, floor, buckets, news: readEntries(reader, vector, at) };
     }
   }

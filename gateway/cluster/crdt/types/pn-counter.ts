@@ -27,7 +27,7 @@ export class PnCounter {
 
   /** By a whole number, of either sign. */
   add(amount: number): void {
-    if (!Number.isSafeInteger(amount)) throw new RangeError(`${amount} is no whole number.`);
+    if (!Number.isSafeInteger(amount)) throw new RangeError(`${amount} is not an integer.`);
     const { replica } = this.#at.state;
     const [up, down] = cellOf(this.#at.first('#', replica));
     this.#at.write('#', [replica], amount >= 0 ? [up + amount, down] : [up, down - amount]);

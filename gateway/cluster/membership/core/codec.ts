@@ -104,7 +104,7 @@ function readUpdate(reader: ByteReader): Update {
 
 function readName(reader: ByteReader): string {
   const name = reader.text(NAME_BYTES_MAX);
-  if (!isMeshName(name)) throw messageFault('A name that is none of a gateway.');
+  if (!isMeshName(name)) throw messageFault('Invalid gateway name.');
   return name;
 }
 

@@ -43,7 +43,7 @@ export function decodeContent(bytes: Buffer): Content {
       const isAsking = reader.flag();
       const address = reader.text(ADDRESS_BYTES_MAX);
       reader.expectEnd();
-      if (!ADDRESS.test(address)) throw messageFault('An address that is none.');
+      if (!ADDRESS.test(address)) throw messageFault('Invalid address.');
       return { kind, isAsking, address };
     }
   }

@@ -56,10 +56,10 @@ export function prepareAsk(id: string, site: string, prepared: Prepared, compare
 /** Undefined is a yes; else why the site votes no. */
 export function refusalOf(prepared: Prepared, result: TransactionResult): string | undefined {
   if (result.succeeded || foundAt(result, 0) !== undefined) return undefined;
-  if (foundAt(result, 1) !== undefined) return 'the transaction has been settled there already';
+  if (foundAt(result, 1) !== undefined) return 'the transaction is already resolved at that site';
   const locked = prepared.lockedKeys.findIndex((_, index) => foundAt(result, index + 2) !== undefined);
-  if (locked === -1) return 'a comparison does not hold';
-  return `${prepared.lockedKeys[locked]} is held by transaction ${foundAt(result, locked + 2)?.value}`;
+  if (locked === -1) return 'a comparison failed';
+  return `${prepared.lockedKeys[locked]} is locked by transaction ${foundAt(result, locked + 2)?.value}`;
 }
 
 /**

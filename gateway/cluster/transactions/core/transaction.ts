@@ -170,7 +170,7 @@ function follow(state: TransactionState, step: DecisionStep<TwoPhaseState | Paxo
 
 /** The decision stands: nothing that is still under way matters any more. */
 function settle(state: TransactionState, outcome: Outcome, reason: string | undefined): Step {
-  const why = outcome === 'abort' ? (reason ?? 'the coordinator was not heard from in time') : undefined;
+  const why = outcome === 'abort' ? (reason ?? 'the coordinator timed out') : undefined;
   const next: TransactionState = {
     ...state,
     phase: 'settling',

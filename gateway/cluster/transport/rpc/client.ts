@@ -78,9 +78,10 @@ export class RpcClient {
     try {
       const checked = method.request.safeParse(request);
       if (!checked.success) throw misfit(`The request to ${method.name}`, checked.error);
-      if (callee.calls.has(id)) throw new LatticeError('RPC_FAILED', `A request with the id ${id} is under way.`);
+      if (callee.calls.has(id))
+        throw new LatticeError('RPC_FAILED', `A request with the id ${id} is already in flight.`);
       if (callee.calls.size >= limits.callsPerPeerMax) {
-        throw new LatticeError('RPC_FAILED', `${limits.callsPerPeerMax} calls to ${peer} wait for their answers.`);
+        throw new LatticeError('RPC_FAILED', `${limits.callsPerPeerMax} calls to ${peer} are already in flight.`);
       }
       const { promise, resolve, reject } = Promise.withResolvers<unknown>();
       const boundedMs = Math.min(deadlineMs, limits.answerAgeMsMax);
@@ -150,7 +151,7 @@ export class RpcClient {
 
   stop(): void {
     for (const { calls } of this.#callees.values()) {
-      for (const call of calls.values()) call.reject(new LatticeError('RPC_UNREACHABLE', 'The RPC has been stopped.'));
+      for (const call of calls.values()) call.reject(new LatticeError('RPC_UNREACHABLE', 'The RPC client is stopped.'));
     }
   }
 
@@ -182,10 +183,10 @@ export class RpcClient {
 }
 
 function overdue(peer: PeerId, { method, wasSent, busy }: Call, deadlineMs: number): LatticeError {
-  const what = `${method.name} of ${peer} within ${deadlineMs} ms`;
+  const what = `${method.name} on ${peer} within ${deadlineMs} ms`;
   if (!wasSent) return new LatticeError('RPC_UNREACHABLE', `No connection for ${what}.`);
-  if (busy !== undefined) return new LatticeError('RPC_FAILED', `No room for ${what}: ${busy}`);
-  return new LatticeError('RPC_TIMEOUT', `No answer to ${what}.`);
+  if (busy !== undefined) return new LatticeError('RPC_FAILED', `No capacity for ${what}: ${busy}`);
+  return new LatticeError('RPC_TIMEOUT', `No response to ${what}.`);
 }
 
 function errorOf(code: string, message: string): LatticeError {

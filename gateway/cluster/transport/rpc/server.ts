@@ -58,7 +58,7 @@ export class RpcServer {
 
   handle(method: Method, handler: Handler<z.ZodType, z.ZodType>): () => void {
     if (this.#methods.has(method.name)) {
-      throw new LatticeError('INTERNAL', `The method ${method.name} has a handler already.`);
+      throw new LatticeError('INTERNAL', `The method ${method.name} already has a handler.`);
     }
     this.#methods.set(method.name, { method, handler });
     return () => this.#methods.delete(method.name);
@@ -82,10 +82,10 @@ export class RpcServer {
       this.#options.send(peer, kept.answer);
     } else if (caller.running.size >= limits.runningPerPeerMax) {
       counters.busyRunning += 1;
-      this.#send(peer, { type: 'busy', id, message: `${limits.runningPerPeerMax} requests are under way.` });
+      this.#send(peer, { type: 'busy', id, message: `${limits.runningPerPeerMax} requests are already in flight.` });
     } else if (!caller.answers.hasRoom(caller.running.size)) {
       counters.busyAnswers += 1;
-      this.#send(peer, { type: 'busy', id, message: 'Too many answers wait to be confirmed.' });
+      this.#send(peer, { type: 'busy', id, message: 'Too many unacknowledged responses.' });
     } else {
       void this.#run(peer, caller, frame);
     }
@@ -106,7 +106,7 @@ export class RpcServer {
     const abort = new AbortController();
     const cancel = (): void => {
       if (!abort.signal.aborted) counters.handlersCancelled += 1;
-      abort.abort(new LatticeError('RPC_TIMEOUT', 'The caller does not wait any more.'));
+      abort.abort(new LatticeError('RPC_TIMEOUT', 'The caller stopped waiting.'));
     };
     const deadline = clock.setTimer(remainingMs, cancel);
     caller.running.set(id, { method, cancel });
@@ -125,7 +125,7 @@ export class RpcServer {
     const { id } = frame;
     try {
       const known = this.#methods.get(frame.method);
-      if (known === undefined) throw new LatticeError('RPC_FAILED', `There is no method ${frame.method} here.`);
+      if (known === undefined) throw new LatticeError('RPC_FAILED', `Unknown method ${frame.method}.`);
       const request = known.method.request.safeParse(frame.body);
       if (!request.success) throw misfit(`The request to ${frame.method}`, request.error);
       const reply = await known.handler(request.data, context);
@@ -134,7 +134,7 @@ export class RpcServer {
       return { type: 'reply', id, body: reply };
     } catch (error) {
       if (!(error instanceof LatticeError)) {
-        this.#options.log.error({ peer: context.peer, method: frame.method, err: error }, 'a handler failed');
+        this.#options.log.error({ peer: context.peer, method: frame.method, err: error }, 'RPC handler failed');
       }
       return errorFrame(id, error);
     }
@@ -162,5 +162,5 @@ function encoded(answer: AnswerFrame): Buffer {
 }
 
 export function misfit(what: string, error: z.ZodError): LatticeError {
-  return new LatticeError('RPC_FAILED', `${what} does not fit: ${z.prettifyError(error).slice(0, 500)}.`);
+  return new LatticeError('RPC_FAILED', `${what} is invalid: ${z.prettifyError(error).slice(0, 500)}.`);
 }

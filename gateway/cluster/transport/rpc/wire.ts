@@ -45,11 +45,11 @@ export function decodeRpc(bytes: Buffer): RpcFrame {
   try {
     json = JSON.parse(bytes.toString('utf8'));
   } catch (cause) {
-    throw new LatticeError('PEER_FRAME_INVALID', 'A frame of the RPC is not JSON.', { cause });
+    throw new LatticeError('PEER_FRAME_INVALID', 'An RPC frame is not JSON.', { cause });
   }
   const parsed = rpcFrameSchema.safeParse(json);
   if (!parsed.success) {
-    throw new LatticeError('PEER_FRAME_INVALID', 'A frame of the RPC does not fit.', { cause: parsed.error });
+    throw new LatticeError('PEER_FRAME_INVALID', 'Invalid RPC frame.', { cause: parsed.error });
   }
   return parsed.data;
 }
@@ -59,6 +59,6 @@ export function errorFrame(id: string, error: unknown): AnswerFrame {
   const { code, message } =
     error instanceof LatticeError
       ? error
-      : { code: 'RPC_FAILED', message: 'A fault of the gateway that was asked; its log says more.' };
+      : { code: 'RPC_FAILED', message: 'Internal error on the remote gateway; see its log.' };
   return { type: 'error', id, code, message: message.slice(0, MESSAGE_CHARS_MAX) };
 }

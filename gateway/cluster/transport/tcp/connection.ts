@@ -67,7 +67,7 @@ export class Connection {
     });
     socket.on('end', () => socket.destroy());
     socket.on('close', () =>
-      this.#over({ error: unreachable('The other gateway closed the connection.'), byRemote: true }),
+      this.#over({ error: unreachable('The remote gateway closed the connection.'), byRemote: true }),
     );
   }
 

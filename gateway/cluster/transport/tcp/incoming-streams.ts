@@ -26,15 +26,15 @@ export class IncomingStreams {
     stampMs: number | undefined,
   ): void {
     const { peer, counters, listenerOf, streamsMax } = this.#options;
-    if (this.#streams.has(id)) throw frameFault(`Stream ${id} began twice.`);
+    if (this.#streams.has(id)) throw frameFault(`Duplicate stream id ${id}.`);
     const listener = listenerOf(channel);
     if (listener === undefined) {
       counters.droppedNoListener += 1;
-      this.#refuse(id, `nobody listens to ${channel}.`);
+      this.#refuse(id, `no listener on channel ${channel}.`);
       return;
     }
     if (this.#streams.size >= streamsMax) {
-      this.#refuse(id, `${streamsMax} streams are under way.`);
+      this.#refuse(id, `${streamsMax} streams are already open.`);
       return;
     }
     const stream = new IncomingStream((bytes) => this.#send({ kind: 'streamTaken', stream: id, bytes }));
@@ -44,7 +44,8 @@ export class IncomingStreams {
 
   /** A stream that was refused or has failed is unknown here; its sender learns that in a moment. */
   chunk({ stream: id, body }: Extract<Frame, { kind: 'streamChunk' }>): void {
-    if (body.length === 0 || body.length > CHUNK_BYTES_MAX) throw frameFault(`A chunk of ${body.length} bytes.`);
+    if (body.length === 0 || body.length > CHUNK_BYTES_MAX)
+      throw frameFault(`Invalid chunk length: ${body.length} bytes.`);
     this.#streams.get(id)?.push(body);
   }
 
@@ -53,7 +54,7 @@ export class IncomingStreams {
   }
 
   abort(id: number): void {
-    this.#streams.get(id)?.breakOff('Its sender gave it up.');
+    this.#streams.get(id)?.breakOff('The sender aborted it.');
   }
 
   /** The connection has ended. */
@@ -65,20 +66,20 @@ export class IncomingStreams {
     const { counters } = this.#options;
     try {
       await listen();
-      if (!stream.isRead) throw new LatticeError('RPC_FAILED', 'It was not read to its end.');
+      if (!stream.isRead) throw new LatticeError('RPC_FAILED', 'The stream was not fully read.');
       counters.streamsReceived += 1;
       this.#streams.delete(id);
       this.#send({ kind: 'streamDone', stream: id });
     } catch (error) {
       this.#streams.delete(id);
-      this.#refuse(id, error instanceof LatticeError ? error.message : 'a fault of the receiver.');
+      this.#refuse(id, error instanceof LatticeError ? error.message : 'internal error in the receiver.');
     }
   }
 
   #refuse(stream: number, reason: string): void {
     this.#options.counters.streamsFailed += 1;
     const bytes = Buffer.from(reason);
-    const fits = bytes.length <= REASON_BYTES_MAX ? reason : 'its receiver says so at length.';
+    const fits = bytes.length <= REASON_BYTES_MAX ? reason : "the receiver's reason is too long to send.";
     this.#send({ kind: 'streamFailed', stream, reason: fits });
   }
 
@@ -103,7 +104,7 @@ class IncomingStream {
 
   push(chunk: Buffer): void {
     if (this.#isEnded || this.#heldBytes + chunk.length > STREAM_WINDOW_BYTES) {
-      throw frameFault('A stream goes on behind its end, or past its window.');
+      throw frameFault('Stream data after its end or beyond its flow-control window.');
     }
     this.#held.push(chunk);
     this.#heldBytes += chunk.length;
@@ -116,7 +117,7 @@ class IncomingStream {
   }
 
   breakOff(detail: string): void {
-    this.#broken = new LatticeError('RPC_UNREACHABLE', `A stream broke off. ${detail}`);
+    this.#broken = new LatticeError('RPC_UNREACHABLE', `A stream was interrupted. ${detail}`);
     this.#wake();
   }
 

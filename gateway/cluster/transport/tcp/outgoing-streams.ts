@@ -38,7 +38,7 @@ export class OutgoingStreams {
   }
 
   onFailed(id: number, reason: string): void {
-    this.#streams.get(id)?.fail(new LatticeError('RPC_FAILED', `The stream was not taken: ${reason}`));
+    this.#streams.get(id)?.fail(new LatticeError('RPC_FAILED', `The stream was rejected: ${reason}`));
   }
 
   onDrain(): void {
@@ -48,7 +48,7 @@ export class OutgoingStreams {
   /** The connection has ended. */
   failAll(error: LatticeError): void {
     for (const stream of this.#streams.values()) {
-      stream.fail(new LatticeError('RPC_UNREACHABLE', 'The connection ended within a stream.', { cause: error }));
+      stream.fail(new LatticeError('RPC_UNREACHABLE', 'The connection closed during a stream.', { cause: error }));
     }
   }
 }

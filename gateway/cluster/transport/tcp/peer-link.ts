@@ -77,7 +77,7 @@ export class PeerLink {
     this.#retry?.cancel();
     this.#verdict?.timer.cancel();
     this.#verdict = undefined;
-    const letGo = new LatticeError('RPC_UNREACHABLE', 'The transport has let go of the peer.');
+    const letGo = new LatticeError('RPC_UNREACHABLE', 'The peer was removed from the transport.');
     this.#dialling?.abandon(letGo);
     const session = this.#session;
     this.#session = undefined;
@@ -166,7 +166,7 @@ export class PeerLink {
     const streams = new OutgoingStreams(connection, hlc);
     const ping = (): void => connection.send({ kind: 'ping', id: roundTrip.ping(clock.monotonicMs()) });
     const onSilence = (): void =>
-      connection.abandon(new LatticeError('RPC_UNREACHABLE', `${peer.id} was not heard of for too long.`));
+      connection.abandon(new LatticeError('RPC_UNREACHABLE', `Heartbeat from ${peer.id} timed out.`));
     const watch = new SilenceWatch(clock, limits, { onTick: ping, onSilence });
     const session = { connection, streams, roundTrip, watch };
     connection.onFrame = (frame) => this.#onFrame(session, frame);
@@ -185,7 +185,7 @@ export class PeerLink {
     watch.heard();
     switch (frame.kind) {
       case 'pong':
-        if (!roundTrip.pong(frame.id, this.#options.clock.monotonicMs())) throw frameFault('A PONG to no PING.');
+        if (!roundTrip.pong(frame.id, this.#options.clock.monotonicMs())) throw frameFault('Unsolicited PONG.');
         return;
       case 'streamTaken':
         streams.onTaken(frame.stream, frame.bytes);
@@ -197,7 +197,7 @@ export class PeerLink {
         streams.onFailed(frame.stream, frame.reason);
         return;
       default:
-        throw frameFault(`A frame "${frame.kind}" from a listener.`);
+        throw frameFault(`Unexpected "${frame.kind}" frame from a listener.`);
     }
   }
 
@@ -208,7 +208,7 @@ export class PeerLink {
     this.#lastError = error;
     counters.connectionsLost += 1;
     if (error.code !== 'RPC_UNREACHABLE') counters.framesInvalid += 1;
-    log.warn({ peer: peer.id, code: error.code }, `lost the gateway: ${error.message}`);
+    log.warn({ peer: peer.id, code: error.code }, `gateway connection lost: ${error.message}`);
     this.#verdict = { byRemote, timer: clock.setTimer(limits.verdictTimeoutMs, () => this.#tellDown(false)) };
     streams.failAll(error);
     if (!this.#isStopped) this.#dial();

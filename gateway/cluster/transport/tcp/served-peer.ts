@@ -45,8 +45,7 @@ export class ServedPeer {
         if (this.#owesSign) connection.send({ kind: 'streamTaken', stream: 0, bytes: 0 });
         this.#owesSign = false;
       },
-      onSilence: () =>
-        connection.abandon(new LatticeError('RPC_UNREACHABLE', `${peer} was not heard of for too long.`)),
+      onSilence: () => connection.abandon(new LatticeError('RPC_UNREACHABLE', `Heartbeat from ${peer} timed out.`)),
     });
     connection.onBytes = () => {
       this.#watch.heard();
@@ -96,7 +95,7 @@ export class ServedPeer {
         this.#streams.abort(frame.stream);
         return;
       default:
-        throw frameFault(`A frame "${frame.kind}" from a dialer.`);
+        throw frameFault(`Unexpected "${frame.kind}" frame from a dialer.`);
     }
   }
 

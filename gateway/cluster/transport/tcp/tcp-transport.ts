@@ -88,7 +88,7 @@ export class TcpTransport implements Transport {
     } catch (error) {
       throw listenError(error, listen.host, listen.port);
     }
-    server.on('error', (err) => log.warn({ err }, 'a gateway could not be accepted'));
+    server.on('error', (err) => log.warn({ err }, 'failed to accept a gateway connection'));
     const bound = server.address() as AddressInfo;
     this.#address = { host: bound.address, port: bound.port };
     for (const peer of this.#peers.values()) this.#connect(peer);
@@ -149,7 +149,7 @@ export class TcpTransport implements Transport {
     const link = this.#links.get(id);
     if (link === undefined) throw new LatticeError('RPC_UNREACHABLE', `${id} is not a peer.`);
     if (meta.length > MESSAGE_BYTES_MAX)
-      throw new LatticeError('RPC_FAILED', `A stream with ${meta.length} bytes of meta.`);
+      throw new LatticeError('RPC_FAILED', `Stream metadata too large: ${meta.length} bytes.`);
     await link.sendStream(channel, meta, source);
   }
 
@@ -207,9 +207,7 @@ export class TcpTransport implements Transport {
     const leaving = this.#preAuth.add(connection, connection, connection.remoteAddress);
     if (leaving !== undefined) {
       this.#counters.strangersTurnedAway += 1;
-      leaving.abandon(
-        new LatticeError('RPC_UNREACHABLE', 'It gave way to another: too many have not said who they are.'),
-      );
+      leaving.abandon(new LatticeError('RPC_UNREACHABLE', 'Evicted: too many unauthenticated connections.'));
     }
     shakeHands({
       connection,
@@ -227,7 +225,7 @@ export class TcpTransport implements Transport {
       onFailed: (error) => {
         this.#preAuth.delete(connection);
         this.#counters.handshakesFailed += 1;
-        log.debug({ from: connection.remoteAddress, code: error.code }, `turned away: ${error.message}`);
+        log.debug({ from: connection.remoteAddress, code: error.code }, `connection rejected: ${error.message}`);
       },
     });
   }
@@ -267,7 +265,7 @@ function ownHlc({ clock, log }: TcpTransportOptions): HlcClock {
   hlc.onRefused = ({ peer, aheadMs }) =>
     log.warn(
       { code: 'HLC_STAMP_FUTURE', peer, aheadMs },
-      'the clock of the gateway is ahead of the one here, or the one here is behind; its stamps are refused',
+      'peer clock is ahead of the local clock (either may be wrong); rejecting its timestamps',
     );
   return hlc;
 }

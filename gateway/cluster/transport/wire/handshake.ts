@@ -68,10 +68,10 @@ export function decodeHandshake(content: Buffer): HandshakeFrame {
   try {
     json = JSON.parse(content.toString('utf8'));
   } catch (cause) {
-    throw frameFault('A frame of the handshake is not JSON.', cause);
+    throw frameFault('A handshake frame is not JSON.', cause);
   }
   const parsed = handshakeSchema.safeParse(json);
-  if (!parsed.success) throw frameFault('A frame of the handshake does not fit.', parsed.error);
+  if (!parsed.success) throw frameFault('Invalid handshake frame.', parsed.error);
   return parsed.data;
 }
 
@@ -133,15 +133,13 @@ export class ListenerHandshake {
   #onHello(frame: z.infer<typeof helloSchema>): HandshakeStep {
     const { own, nonce, keyOf } = this.#options;
     if (frame.version !== TRANSPORT_PROTOCOL_VERSION) {
-      return refusal(
-        `This gateway speaks version ${TRANSPORT_PROTOCOL_VERSION} of the protocol, not ${frame.version}.`,
-      );
+      return refusal(`This gateway supports protocol version ${TRANSPORT_PROTOCOL_VERSION}, not ${frame.version}.`);
     }
     const details = helloDetailsSchema.safeParse(frame);
-    if (!details.success) return refusal('HELLO does not say who is there, or who is wanted.');
+    if (!details.success) return refusal('HELLO lacks a valid sender or recipient.');
     const { to, site, name } = details.data;
     if (to.site !== own.site || to.name !== own.name) {
-      return refusal(`Here is ${own.name} of site ${own.site}, not ${to.name} of site ${to.site}.`);
+      return refusal(`This is ${own.name} of site ${own.site}, not ${to.name} of site ${to.site}.`);
     }
     const peer = { site, name };
     const key = keyOf(peer);
@@ -180,7 +178,7 @@ class Session {
 }
 
 function outOfPlace(frame: HandshakeFrame): HandshakeStep {
-  return refusal(`A frame "${frame.type}" out of place in the handshake.`);
+  return refusal(`Unexpected "${frame.type}" frame in the handshake.`);
 }
 
 function refusal(reason: string): HandshakeStep {

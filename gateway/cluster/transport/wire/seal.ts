@@ -49,7 +49,7 @@ export class Opener {
 
   /** The content of what stands behind the length, in memory of its own. */
   open(sealed: Buffer): Buffer {
-    if (sealed.length < TAG_BYTES) throw frameFault(`A sealed frame of ${sealed.length} bytes.`);
+    if (sealed.length < TAG_BYTES) throw frameFault(`Encrypted frame too short: ${sealed.length} bytes.`);
     const end = sealed.length - TAG_BYTES;
     const decipher = createDecipheriv(CIPHER, this.#key, this.#nonces.next(), { authTagLength: TAG_BYTES });
     decipher.setAuthTag(sealed.subarray(end));
@@ -57,7 +57,7 @@ export class Opener {
     try {
       decipher.final();
     } catch (cause) {
-      throw frameFault('A frame was changed on its way, left out, or sent twice.', cause);
+      throw frameFault('Frame authentication failed: a frame was modified, dropped or replayed.', cause);
     }
     return content;
   }

@@ -39,7 +39,7 @@ export function standings(
     // A device that went silent may well be offline when it is told again, and is failing all the same.
     if (away.has(place) && !silent.has(place)) return { is: 'away' };
     if (!isLate && !silent.has(place)) return { is: 'waiting' };
-    const reason = `It was not heard of within ${Math.round(plan.patienceMs / 1_000)} s.`;
+    const reason = `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.`;
     return { is: 'failed', reason, isSilent: true };
   });
 }
@@ -63,7 +63,7 @@ export function watched(
   if (!all.some(({ is }) => is === 'updated')) {
     // Nobody has tried it yet, so nothing speaks for telling more.
     if (nowMs - progress.toldAtMs < plan.patienceMs) return progress;
-    return { ...progress, phase: 'halting', reason: 'None of the devices that were told was there.' };
+    return { ...progress, phase: 'halting', reason: 'All targeted devices were offline.' };
   }
   if (progress.wave === plan.waves.length - 1) return { ...progress, phase: 'done' };
   const silent = failures.flatMap(({ isSilent, place }) => (isSilent ? [place] : []));

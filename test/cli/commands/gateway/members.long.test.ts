@@ -88,7 +88,7 @@ describe('lattice gateway and lattice audit', () => {
     const changed = (await readFile(file, 'utf8')).replace('gateway-4', 'gateway-5');
     await writeFile(file, changed);
     const { code, stderr } = await site.run('audit verify', '--file', file);
-    expect(stderr).toMatch(/^LEDGER_INVALID: Entry 3 is bad \(hash\)/);
+    expect(stderr).toMatch(/^LEDGER_INVALID: Entry 3 is invalid \(hash\)/);
     expect(code).toBe(1);
   });
 });

@@ -68,22 +68,22 @@ describe('parseQuery', () => {
   });
 
   it.each([
-    ['', 'At character 1 the question ends; expected: a function'],
+    ['', 'At character 1 the query ends; expected: a function'],
     ['mean temperature', 'At character 6 there is "temperature"; expected: "(".'],
-    ['mean(temperature', 'At character 17 the question ends; expected: ")".'],
+    ['mean(temperature', 'At character 17 the query ends; expected: ")".'],
     ['mode(temperature)', 'At character 1 there is "mode"; expected: a function'],
     ['mean(temperature) by room', 'At character 22 there is "room"; expected: "site" or "gateway" or "metric".'],
-    ['mean(temperature) by device', 'of single devices there are last() and changes()'],
-    ['mean(x) last 3x', 'At character 14 there is "3x"; expected: a time of at most a day'],
-    ['mean(x) last 2d', 'At character 14 there is "2d"; expected: a time of at most a day'],
+    ['mean(temperature) by device', 'for single devices use last() or changes()'],
+    ['mean(x) last 3x', 'At character 14 there is "3x"; expected: a duration of at most a day'],
+    ['mean(x) last 2d', 'At character 14 there is "2d"; expected: a duration of at most a day'],
     ['mean(x) by site by site', 'At character 17 there is "by"; expected: "where" or "last" or the end.'],
-    ['mean(x) where site', 'At character 19 the question ends; expected: "=" or "!=".'],
-    ['mean(x) where site =', 'At character 21 the question ends; expected: the name of a site.'],
-    ['mean(x) & 3', 'At character 9: "&" means nothing here.'],
-    ['quantile(x, 95)', 'At character 13 there is "95"; expected: a part from 0 to 1'],
+    ['mean(x) where site', 'At character 19 the query ends; expected: "=" or "!=".'],
+    ['mean(x) where site =', 'At character 21 the query ends; expected: the name of a site.'],
+    ['mean(x) & 3', 'At character 9: unexpected "&".'],
+    ['quantile(x, 95)', 'At character 13 there is "95"; expected: a quantile from 0 to 1'],
     ['changes(x) last 7m', 'At character 17 there is "7m"; expected: one of 1m, 5m, 10m, 30m, 60m.'],
-    ['top 50 changes(x)', 'Changes are known of the 20 greatest alone.'],
-    ['last(x) last 5m', 'last() has no time'],
+    ['top 50 changes(x)', 'changes() tracks only the 20 largest changes.'],
+    ['last(x) last 5m', 'last() takes no time range'],
     ['x'.repeat(2_000), 'longer than 1000 characters'],
   ])('says what is wrong with "%s"', (text, message) => {
     expect(() => parseQuery(text)).toThrow(

@@ -145,11 +145,11 @@ describe('an end of clock probes', () => {
       refused: { replayed: 1, forged: 1, malformed: 1, unknownPeer: 2, misdirected: 1, wrongPeer: 1 },
     });
     expect(b.refusals().map(({ reason, address, claims, detail }) => [reason, address, claims, detail])).toEqual([
-      ['wrongPeer', 'c', 'home/a', 'brought by c'],
-      ['misdirected', 'lost:1', 'home/a', 'meant for home/c'],
+      ['wrongPeer', 'c', 'home/a', 'received from c'],
+      ['misdirected', 'lost:1', 'home/a', 'addressed to home/c'],
       ['unknownPeer', 'away:1', 'away/a', ''],
       ['unknownPeer', 'x:1', 'home/x', ''],
-      ['malformed', 'browser:1', undefined, '14 bytes do not fit: length'],
+      ['malformed', 'browser:1', undefined, 'invalid packet of 14 bytes: length'],
       ['forged', 'forger:1', 'home/a', ''],
       ['replayed', 'thief:1', 'home/a', ''],
     ]);

@@ -54,7 +54,7 @@ describe('the choice of a path', () => {
     for (let round = 0; round < 5; round++) paths.probe('b', 8, 1);
     expect([udp.asked.length, tcp.asked.length]).toEqual([5, 0]);
     expect(exchanges.map(({ path }) => path)).toEqual(Array(5).fill('udp'));
-    expect(paths.states()[0]).toMatchObject({ peer: 'b', path: 'udp', why: 'the best path, and it answers' });
+    expect(paths.states()[0]).toMatchObject({ peer: 'b', path: 'udp', why: 'preferred path, responding' });
   });
 
   it('goes on to the next after so many probes in a row without an answer, for that peer alone', () => {
@@ -63,7 +63,7 @@ describe('the choice of a path', () => {
     paths.probe('b', 8, 1);
     expect(pathOf('b')).toBe('udp');
     paths.probe('b', 2, 1);
-    expect(paths.states()[0]).toMatchObject({ path: 'tcp', why: '10 probes by udp were not answered', unanswered: 0 });
+    expect(paths.states()[0]).toMatchObject({ path: 'tcp', why: '10 probes over udp timed out', unanswered: 0 });
     expect(pathOf('c')).toBe('udp');
     tcp.answers = false;
     paths.probe('b', 10, 1);
@@ -105,7 +105,7 @@ describe('the choice of a path', () => {
     tcp.answers = true;
     clock.advance(1_000);
     paths.probe('b', 8, 1);
-    expect(paths.states()[0]).toMatchObject({ path: 'tcp', why: 'tcp answers again' });
+    expect(paths.states()[0]).toMatchObject({ path: 'tcp', why: 'tcp recovered' });
     udp.answers = true;
     clock.advance(1_000);
     paths.probe('b', 8, 1);

@@ -26,9 +26,9 @@ describe('chronyc tracking', () => {
     ['its leap status says so', tracking({ 13: 'Not synchronised' }), /not synchronised/],
     ['it follows its own clock', tracking({ 0: '7F7F0101', 1: '' }), /local/],
     ['a field is missing', SYNCHRONISED.replace(',Normal', ''), /13 fields/],
-    ['a field is empty', tracking({ 11: '' }), /no number/],
-    ['a field is no number', tracking({ 10: 'nan' }), /no number/],
-    ['the stratum is no number', tracking({ 2: 'x' }), /no number/],
+    ['a field is empty', tracking({ 11: '' }), /non-numeric/],
+    ['a field is no number', tracking({ 10: 'nan' }), /non-numeric/],
+    ['the stratum is no number', tracking({ 2: 'x' }), /non-numeric/],
     ['there is nothing', '', /1 fields/],
   ])('is no reference when %s', (_, csv, reason) => {
     expect(parseTracking(csv)).toHaveProperty('refused', expect.stringMatching(reason));

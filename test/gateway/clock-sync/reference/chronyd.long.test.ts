@@ -103,7 +103,7 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
 
   it.each<[string, ChronydOptions, RegExp]>([
     ['has no server that answers', { server: { port: 9 } }, /chronyd is not synchronised/],
-    ['follows its own clock', { localStratum: 5 }, /its own clock/],
+    ['follows its own clock', { localStratum: 5 }, /its local clock/],
   ])('is none while chronyd %s', async (_, options, reason) => {
     const reference = systemReference(await chronyd(options));
     const samples = await begin(reference);
@@ -117,6 +117,6 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
     await gone.stop();
     const reference = systemReference(gone);
     await begin(reference);
-    await eventually(() => expect(reference.state().fault?.detail).toMatch(/^chronyc says: 506/));
+    await eventually(() => expect(reference.state().fault?.detail).toMatch(/^chronyc failed: 506/));
   });
 });

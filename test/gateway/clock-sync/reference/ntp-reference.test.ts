@@ -216,7 +216,9 @@ describe("a kiss-o'-death", () => {
     await sampled(8);
     expect(fake.requests).toHaveLength(1);
     expect(server(fake.port)).toMatchObject({ status: 'kiss', kissCode: 'DENY', rejected: { kissDeny: 1 } });
-    expect(warnings).toMatchObject([{ code: 'TIME_SERVER_REFUSES', reason: `127.0.0.1:${fake.port} says DENY.` }]);
+    expect(warnings).toMatchObject([
+      { code: 'TIME_SERVER_REFUSES', reason: `127.0.0.1:${fake.port} sent kiss-o'-death DENY.` },
+    ]);
     expect(samples.at(-1)?.source).toBe(`ntp 127.0.0.1:${other.port}`);
   });
 
@@ -252,7 +254,7 @@ describe('several NTP servers', () => {
     for (const { port } of honest) expect(server(port)).toMatchObject({ status: 'selected' });
     expect(samples.at(-1)?.source).not.toContain(String(liar.port));
     expect(warnings).toMatchObject([
-      { code: 'TIME_SERVER_WRONG', reason: `127.0.0.1:${liar.port} contradicts the others.` },
+      { code: 'TIME_SERVER_WRONG', reason: `127.0.0.1:${liar.port} disagrees with the other time servers.` },
     ]);
   });
 
@@ -294,7 +296,7 @@ describe('several NTP servers', () => {
     const ports = servers.map(({ port }) => port);
     const { reference, samples, sampled } = await follow(ports, { serversMin: 2 });
     await eventually(() =>
-      expect(reference.state().fault?.detail).toMatch(/^1 of 2 time servers can be used, at least 2/),
+      expect(reference.state().fault?.detail).toMatch(/^1 of 2 time servers are usable, 2 required/),
     );
     expect(samples).toEqual([]);
     servers[1]!.answer = () => [{}];
@@ -308,7 +310,7 @@ describe('several NTP servers', () => {
     for (const server of silent) server.answer = () => [];
     const { reference, samples } = await follow([liar.port, ...silent.map(({ port }) => port)]);
     await eventually(() =>
-      expect(reference.state().fault?.detail).toMatch(/^1 of 3 time servers can be used, at least 2/),
+      expect(reference.state().fault?.detail).toMatch(/^1 of 3 time servers are usable, 2 required/),
     );
     expect(samples).toEqual([]);
   });

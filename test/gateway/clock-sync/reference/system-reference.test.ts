@@ -119,9 +119,9 @@ describe('a program of the system', () => {
 
   it.each([
     ['exit 3', /Command failed/],
-    ['echo "506 Cannot talk to daemon"; exit 1', /says: 506 Cannot talk to daemon$/],
-    ['echo first >&2; echo last >&2; exit 1', /says: last$/],
-    ['kill -KILL $$', /says: Command failed/],
+    ['echo "506 Cannot talk to daemon"; exit 1', /failed: 506 Cannot talk to daemon$/],
+    ['echo first >&2; echo last >&2; exit 1', /failed: last$/],
+    ['kill -KILL $$', /failed: Command failed/],
     ['yes | head -c 100000', /maxBuffer/],
   ])('that does `%s` has failed', async (script, reason) => {
     expect(await runCommand(await program(script), [])).toHaveProperty('failed', expect.stringMatching(reason));
@@ -135,6 +135,6 @@ describe('a program of the system', () => {
 
   it('that hangs is killed', async () => {
     const outcome = await runCommand(await program('exec sleep 60'), []);
-    expect(outcome).toHaveProperty('failed', expect.stringMatching(/did not end within 5 s$/));
+    expect(outcome).toHaveProperty('failed', expect.stringMatching(/timed out after 5 s$/));
   });
 });

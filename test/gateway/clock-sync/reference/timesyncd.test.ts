@@ -50,7 +50,7 @@ describe('timesyncd', () => {
   });
 
   it.each([
-    ['there was no answer', 'Server: (null) (a.b)\nPacket count: 0\n', /no answer/],
+    ['there was no answer', 'Server: (null) (a.b)\nPacket count: 0\n', /no response/],
     ['the server is not synchronised', STATUS.replace('normal', 'not synchronized'), /server is not synchronised/],
     ['the offset is missing', STATUS.replace('Offset', 'Other'), /lacks/],
     ['the delay is of no known unit', STATUS.replace('24.042ms', '24 parsecs'), /lacks/],

@@ -140,14 +140,14 @@ describe('a ledger', () => {
     const [entry, ...others] = append.success;
     const value = (entry as { value: string }).value.replace('"details":{', '"details":{"__proto__":"eve",');
     const changed = { ...append, success: [{ ...entry, value } as typeof entry & object, ...others] };
-    expect(() => checkedAppend(changed)).toThrow('no entry of a ledger');
+    expect(() => checkedAppend(changed)).toThrow('Invalid audit log entry');
   });
 
   it('does not take an entry from somebody else that would go with a lease', async () => {
     const append = await appended();
     const [entry, ...others] = append.success;
     const leased = { ...entry, leaseId: '1' } as typeof entry & object;
-    expect(() => checkedAppend({ ...append, success: [leased, ...others] })).toThrow('something beside');
+    expect(() => checkedAppend({ ...append, success: [leased, ...others] })).toThrow('unexpected operations');
   });
 
   it('shows that its end is missing when the newest hash is known', async () => {

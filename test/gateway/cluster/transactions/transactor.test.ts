@@ -71,7 +71,7 @@ describe.each(['two-phase', 'paxos'] as const)('a transactor, deciding by %s', (
     const wish = change().set('c', { operations: [{ op: 'put', key: 'config', value: 'new' }], compare } as never);
     await expect(settle(transactor.commit(wish))).rejects.toMatchObject({
       code: 'TRANSACTION_ABORTED',
-      message: expect.stringContaining('c: a comparison does not hold'),
+      message: expect.stringContaining('c: a comparison failed'),
     });
     for (const store of stores.values()) expect(store.keys.has('config')).toBe(false);
   });

@@ -21,7 +21,7 @@ test('records that cannot be read hide neither the sites nor the other changes',
   expect(await sitesStatus(sites, { timeoutMs: 1_000, signal: new AbortController().signal })).toEqual({
     sites: [
       { site: 'home', isReachable: true },
-      { site: 'plant', isReachable: true, reason: '1 of the changes that wait there cannot be read here' },
+      { site: 'plant', isReachable: true, reason: '1 of its pending transactions cannot be decoded' },
     ],
     pending: [{ id: 'x', participants: ['home'], heldAt: ['home'], state: 'inDoubt' }],
   });

@@ -98,7 +98,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     ]);
     await expect(at.sitesOf('a').transactor.commit(wish)).rejects.toMatchObject({
       code: 'TRANSACTION_ABORTED',
-      message: expect.stringContaining('b: a comparison does not hold'),
+      message: expect.stringContaining('b: a comparison failed'),
     });
     expect(await settled(at)).toEqual([undefined, undefined]);
   });

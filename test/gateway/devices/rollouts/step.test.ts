@@ -57,7 +57,7 @@ it('halts at the canary, and beyond the share that may fail', () => {
 });
 
 it('counts as failing who was there and is not heard of, and waits for nobody who was away', () => {
-  expect(told(wave(0), [], { atMs: 60_000 }).reason).toContain('It was not heard of within 60 s.');
+  expect(told(wave(0), [], { atMs: 60_000 }).reason).toContain('The device did not report within 60 s.');
   expect(told(wave(1), Array(3).fill(UPDATED), { away: [3] })).toMatchObject({ phase: 'telling', wave: 2, away: [3] });
   const next = told(wave(1), [UPDATED, UPDATED, UPDATED], { atMs: 60_000 });
   expect(next).toMatchObject({ phase: 'telling', wave: 2, silent: [3] });

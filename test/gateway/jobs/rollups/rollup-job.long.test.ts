@@ -39,9 +39,9 @@ describe('rollups', () => {
     await expectWhole();
     await bench.measure(course(now + 4.5 * MINUTE, now + 6 * MINUTE));
     bench.clock.advance(1.5 * MINUTE);
-    expect(await bench.run(1)).toBe('4 points of a minute, 0 of an hour');
+    expect(await bench.run(1)).toBe('4 minute rollups, 0 hour rollups');
     await expectWhole();
-    expect(await bench.run(1)).toBe('0 points of a minute, 0 of an hour');
+    expect(await bench.run(1)).toBe('0 minute rollups, 0 hour rollups');
   });
 
   it('leave nothing out when they begin with a clock that is behind', async () => {
@@ -58,7 +58,7 @@ describe('rollups', () => {
     bench.clock.advance(3 * MINUTE);
     await bench.run(1);
     await bench.measure([['pump', now - 2.5 * HOUR + 1, { temperature: 1_000 }]]);
-    expect(await bench.run(1)).toBe('2 points of a minute, 2 of an hour');
+    expect(await bench.run(1)).toBe('2 minute rollups, 2 hour rollups');
     await expectWhole();
     const hour = (await bench.stored('1h')).get(`pump/${now - 3 * HOUR}`);
     expect(hour).toMatchObject({ temperature_max: 1_000, temperature_count: 361, power_max_count: 360 });
@@ -151,7 +151,7 @@ describe('rollups', () => {
     await bench.measure([['pump', lateMs + 1, { temperature: 1_000 }]], { isTold: false });
     await bench.store.query('ALTER RETENTION POLICY "autogen" ON "lattice" DURATION 2h');
     await addTouched(bench.coordinator, 'gateway-1', [[lateMs, lateMs + MINUTE]], {});
-    expect(await bench.run(2)).toBe('0 points of a minute, 0 of an hour');
+    expect(await bench.run(2)).toBe('0 minute rollups, 0 hour rollups');
     expect(await bench.stored('1m')).toEqual(before);
   });
 });
@@ -168,7 +168,7 @@ describe('retention', () => {
       return Object.fromEntries(policies!.values.map(([name, duration]) => [name, duration]));
     };
     await bench.measure(course(now - 40 * 24 * HOUR, now - 40 * 24 * HOUR + MINUTE), { isTold: false });
-    expect(await bench.run(1, job)).toBe('older readings wait to be rolled up');
+    expect(await bench.run(1, job)).toBe('older readings are not rolled up yet');
     expect(await shown()).toEqual({ autogen: '0s' });
     await bench.run(1);
     expect(await bench.run(1, job)).toBe('readings are kept for 30 days from now on');

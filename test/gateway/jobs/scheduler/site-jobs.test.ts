@@ -52,7 +52,7 @@ describe('ledger-verify', () => {
     const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     await expect(runOf(job, 1)).rejects.toMatchObject({
       code: 'LEDGER_INVALID',
-      message: expect.stringContaining('Entry 3 is bad (hash)'),
+      message: expect.stringContaining('Entry 3 is invalid (hash)'),
     });
     expect(verdicts).toMatchObject([{ ok: false, bad: { place: 3 } }]);
   });
@@ -62,7 +62,7 @@ describe('ledger-verify', () => {
     const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     await expect(runOf(job, 1, AbortSignal.abort())).rejects.toThrow();
     expect(await runOf(auditVerifyJob({ schedule: SCHEDULE, group, trust: () => undefined, publish }), 1)).toBe(
-      'no ledger',
+      'no audit log',
     );
     expect(verdicts).toEqual([]);
   });

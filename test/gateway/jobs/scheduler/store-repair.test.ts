@@ -47,7 +47,7 @@ function setUp() {
 describe('the job that compares stores', () => {
   it('calls a store complete once all from before its start was compared', async () => {
     const { clock, a, b, run } = setUp();
-    expect(await run()).toBe('no store lacks what another has');
+    expect(await run()).toBe('all stores are in sync');
     // What came just before its start may still be on its way to the other.
     expect(a.noteComplete).not.toHaveBeenCalled();
     clock.advance(5 * MINUTE_MS);

@@ -74,7 +74,7 @@ export class Caller {
       );
     const onAbort = (): void => giveUp('the call was cancelled.');
     const onClosed = (): void => giveUp('the client was closed.');
-    const timer = clock.setTimer(timeoutMs, () => giveUp(`no answer within ${timeoutMs} ms.`));
+    const timer = clock.setTimer(timeoutMs, () => giveUp(`no response within ${timeoutMs} ms.`));
     signal?.addEventListener('abort', onAbort, { once: true });
     this.closed.addEventListener('abort', onClosed, { once: true });
     if (signal?.aborted) onAbort();

@@ -16,11 +16,11 @@ export const etcdDriverSchema = z
     prefix: z.string().min(1).default('lattice/').describe('Prefix of every key, for sharing a cluster.'),
   })
   .refine(({ username, password }) => (username === undefined) === (password === undefined), {
-    message: 'username and password belong together',
+    message: 'username and password must be set together',
     path: ['password'],
   })
   .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
-    message: 'certFile and keyFile belong together',
+    message: 'certFile and keyFile must be set together',
     path: ['keyFile'],
   })
   .refine(({ certFile, caFile }) => certFile === undefined || caFile !== undefined, {
@@ -28,7 +28,7 @@ export const etcdDriverSchema = z
     path: ['caFile'],
   })
   .refine(({ endpoints }) => new Set(endpoints.map((endpoint) => endpoint.split(':')[0])).size < 2, {
-    message: 'endpoints are all http or all https',
+    message: 'endpoints must be all http or all https',
     path: ['endpoints'],
   });
 

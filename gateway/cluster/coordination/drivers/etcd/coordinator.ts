@@ -96,7 +96,7 @@ export class EtcdCoordinator implements Coordinator {
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
     if (!(ttlMs >= MS_PER_S)) {
-      throw new LatticeError('COORDINATION_REJECTED', `A lease lasts at least ${MS_PER_S} ms, not ${ttlMs}.`);
+      throw new LatticeError('COORDINATION_REJECTED', `The lease TTL must be at least ${MS_PER_S} ms, not ${ttlMs}.`);
     }
     // Never shorter than asked: etcd counts in whole seconds.
     const request = { TTL: Math.ceil(ttlMs / MS_PER_S) };
@@ -111,7 +111,7 @@ export class EtcdCoordinator implements Coordinator {
     const ID = toEtcdLease(leaseId);
     const answer = await this.#caller.read('keepAlive', options, (deadline) => this.#keepAliveOnce(ID, deadline));
     // What has ended is answered with a time to live of 0.
-    if (Number(answer.TTL) <= 0) throw new LatticeError('LEASE_NOT_FOUND', `Lease ${leaseId} has ended.`);
+    if (Number(answer.TTL) <= 0) throw new LatticeError('LEASE_NOT_FOUND', `Lease ${leaseId} expired or was revoked.`);
     return { id: leaseId, ttlMs: Number(answer.TTL) * MS_PER_S };
   }
 
@@ -162,7 +162,7 @@ export class EtcdCoordinator implements Coordinator {
     try {
       stream.write({ ID });
       for await (const answer of stream) return answer;
-      throw new Error('etcd ended the stream without an answer');
+      throw new Error('etcd ended the stream without a response');
     } finally {
       stream.cancel();
     }

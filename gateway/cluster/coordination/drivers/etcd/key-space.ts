@@ -18,7 +18,7 @@ export class KeySpace {
 
   /** Throws COORDINATION_REJECTED for the empty key, as etcd does for its own. */
   key(key: string): Buffer {
-    if (key === '') throw new LatticeError('COORDINATION_REJECTED', 'A key has at least one character.');
+    if (key === '') throw new LatticeError('COORDINATION_REJECTED', 'A key must not be empty.');
     return this.#bytes(key);
   }
 
@@ -61,7 +61,7 @@ export class KeySpace {
 /** In UTF-8. Throws COORDINATION_REJECTED for half of a surrogate pair, which would come back as another character. */
 export function encodeText(text: string): Buffer {
   if (!text.isWellFormed()) {
-    throw new LatticeError('COORDINATION_REJECTED', 'The text has half of a surrogate pair.');
+    throw new LatticeError('COORDINATION_REJECTED', 'The text contains an unpaired surrogate.');
   }
   return Buffer.from(text);
 }

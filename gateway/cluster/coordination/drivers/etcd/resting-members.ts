@@ -30,7 +30,7 @@ export class RestingMembers {
 
   async #execute(host: string, call: () => unknown): Promise<unknown> {
     if (this.#isResting(host) && ![...this.#members.keys()].every((one) => this.#isResting(one))) {
-      throw new Error(`${host} has failed, and another member is asked.`);
+      throw new Error(`${host} has failed; trying another member.`);
     }
     try {
       const answer = await call();

@@ -77,7 +77,7 @@ export class GatewaysCaller {
     const what = `${request.method} ${request.path}`;
     if (this.closed.aborted) throw closedError(what);
     if (signal?.aborted) {
-      throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was given up before it was asked for.`);
+      throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was aborted before it was sent.`);
     }
     if (request.kind !== 'change') return this.#attempts(request, schema, { timeoutMs, signal }, {});
     return this.#window.run({ timeoutMs, signal }, (sequence, leftMs) => {
@@ -128,7 +128,7 @@ export class GatewaysCaller {
       // Nobody else is asked for what must not be done twice.
       const waitedMs = request.kind === 'once' ? leftMs : Math.min(leftMs, ATTEMPT_MS);
       const timer = clock.setTimer(waitedMs, () =>
-        late.abort(new Error(`no answer within ${Math.round(waitedMs)} ms`)),
+        late.abort(new Error(`no response within ${Math.round(waitedMs)} ms`)),
       );
       let fault: Fault;
       try {
@@ -153,8 +153,7 @@ export class GatewaysCaller {
         timer.cancel();
       }
       mayBeDone ||= fault.outcome === 'unknown' && request.kind !== 'read';
-      if (givenUp.aborted)
-        throw new LatticeError('COORDINATION_TIMEOUT', `${what} was given up while it was under way.`);
+      if (givenUp.aborted) throw new LatticeError('COORDINATION_TIMEOUT', `${what} was aborted in flight.`);
       if (fault.outcome === 'refused') throw fault.error;
       if (fault.outcome === 'unknown' && request.kind === 'once') throw unknownError(what, fault);
       this.#leave(base);

@@ -100,5 +100,5 @@ export class HttpCoordinator extends TransactionWrites implements Coordinator {
 /** What an address cannot carry: half of a surrogate pair would arrive as another character. */
 function checkText(...texts: string[]): void {
   if (texts.every((text) => text.isWellFormed())) return;
-  throw new LatticeError('COORDINATION_REJECTED', 'A key holds half of a surrogate pair.');
+  throw new LatticeError('COORDINATION_REJECTED', 'A key contains an unpaired surrogate.');
 }

@@ -26,7 +26,7 @@ export function transportFault(thrown: unknown, base: string): Fault {
   const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
   // Several addresses of a host were tried: all of them failed, so one of the reasons will do.
   const first = cause instanceof AggregateError ? cause.errors[0] : cause;
-  const detail = `${base}: ${messageOf(first) || (errnoOf(first) ?? 'no answer')}.`;
+  const detail = `${base}: ${messageOf(first) || (errnoOf(first) ?? 'no response')}.`;
   if (NEVER_SENT.has(errnoOf(first))) {
     return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause: thrown }) };
   }
@@ -41,7 +41,7 @@ export function answerFault(status: number, text: string, base: string): Fault {
   }
   const error = errorOf(text);
   if (error === undefined) {
-    const detail = `${base} answered ${status} in a form that is not known here.`;
+    const detail = `${base} returned HTTP ${status} in an unknown format.`;
     // A server that is closing, or a proxy, has not handed the request over.
     if (status === 503) return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail) };
     if (status > 500) return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail) };

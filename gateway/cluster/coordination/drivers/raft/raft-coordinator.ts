@@ -148,7 +148,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     command: Extract<Command, { type: T }>,
     { timeoutMs = TIMEOUT_MS_DEFAULT, signal, requestId }: CallOptions = {},
   ): Promise<ResultOf<T>> {
-    if (!isCommand(command)) throw new LatticeError('COORDINATION_REJECTED', 'The command is out of its bounds.');
+    if (!isCommand(command)) throw new LatticeError('COORDINATION_REJECTED', 'The command exceeds a limit.');
     const answer =
       requestId === undefined
         ? await this.#proposeOwn(command, timeoutMs, signal)
@@ -184,11 +184,11 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
   async #unlessAborted<T>(what: string, signal: AbortSignal | undefined, call: () => Promise<T>): Promise<T> {
     const ended = signal === undefined ? this.#closed.signal : AbortSignal.any([signal, this.#closed.signal]);
     if (ended.aborted) {
-      throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was given up before it was asked for.`);
+      throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was aborted before it was sent.`);
     }
     const aborted = Promise.withResolvers<never>();
     const onAbort = (): void => {
-      aborted.reject(new LatticeError('COORDINATION_TIMEOUT', `${what} was given up while it was under way.`));
+      aborted.reject(new LatticeError('COORDINATION_TIMEOUT', `${what} was aborted in flight.`));
     };
     ended.addEventListener('abort', onAbort, { once: true });
     try {

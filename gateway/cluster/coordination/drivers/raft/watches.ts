@@ -36,11 +36,11 @@ export class Watches {
     try {
       while (!signal.aborted) {
         if (this.#closed.signal.aborted) {
-          throw new LatticeError('COORDINATION_UNAVAILABLE', 'A watch ended: this gateway has left the group.');
+          throw new LatticeError('COORDINATION_UNAVAILABLE', 'The watch ended: this gateway left the cluster.');
         }
         const taken = this.#hub.take(id);
         if (taken.type === 'compacted') {
-          const detail = `What the watch is to go on with is gone: revisions below ${taken.compactedRevision} are compacted.`;
+          const detail = `The watch cannot resume: revisions below ${taken.compactedRevision} are compacted.`;
           throw new LatticeError('REVISION_COMPACTED', detail);
         }
         for (const batch of taken.batches) {

@@ -112,7 +112,7 @@ describe('the codec of messages', () => {
 
   it('refuses responses within responses', () => {
     const nested = { ...HEARTBEAT, responses: [{ ...HEARTBEAT, responses: [HEARTBEAT] }] };
-    expect(() => encodeMessage(nested)).toThrow('responses of its own');
+    expect(() => encodeMessage(nested)).toThrow('nested responses');
     const once = encodeMessage({ ...HEARTBEAT, responses: [{ ...HEARTBEAT, context: Buffer.of(0) }] });
     // The response's flags stand 13 bytes in: a list of responses instead of a context.
     const twice = Buffer.from(once);

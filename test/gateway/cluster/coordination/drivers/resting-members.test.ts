@@ -12,13 +12,13 @@ test('a member of etcd that has failed is left alone while there are others, and
       .catch((error: Error) => error.message);
   const away = '14 UNAVAILABLE: No connection established';
   expect(await ask(a, away)).toBe(away);
-  expect(await ask(a)).toContain('another member is asked');
+  expect(await ask(a)).toContain('trying another member');
   expect(await ask(b, 'a fault of the request')).toBe('a fault of the request');
   expect(await ask(b)).toBe('answer');
   expect(await ask(b, away)).toBe(away);
   // Both have failed: neither is passed over.
   expect(await ask(a)).toBe('answer');
-  expect(await ask(b)).toContain('another member is asked');
+  expect(await ask(b)).toContain('trying another member');
   clock.advance(1_000);
   expect(await ask(b)).toBe('answer');
 });

@@ -105,7 +105,10 @@ describe('the RPC', () => {
     expect(call.error).toMatchObject({ code: 'RPC_FAILED', message: expect.stringMatching(/reply of add.*int/s) });
     const unknown = outcomeOf(client.call('b', { ...add, name: 'subtract' }, { to: 1 }, { deadlineMs: 10 }));
     await pass(2);
-    expect(unknown.error).toMatchObject({ code: 'RPC_FAILED', message: expect.stringMatching(/no method subtract/) });
+    expect(unknown.error).toMatchObject({
+      code: 'RPC_FAILED',
+      message: expect.stringMatching(/Unknown method subtract/),
+    });
   });
 
   it("carries a coded error whole, and nothing of another's inside", async () => {
@@ -259,7 +262,10 @@ describe('the RPC', () => {
     await pass(2);
     const full = outcomeOf(callAdd(4, { deadlineMs: 40 }));
     await pass(50);
-    expect(full.error).toMatchObject({ code: 'RPC_FAILED', message: expect.stringMatching(/wait to be confirmed/) });
+    expect(full.error).toMatchObject({
+      code: 'RPC_FAILED',
+      message: expect.stringMatching(/unacknowledged responses/),
+    });
     await pass(1_000);
     const later = outcomeOf(callAdd(5));
     await pass(2);
@@ -297,7 +303,7 @@ describe('the RPC', () => {
   it('refuses one id for two things', async () => {
     server.handle(add, () => new Promise(() => {}));
     void callAdd(1, { requestId: 'r' }).catch(() => {});
-    await expect(callAdd(1, { requestId: 'r' })).rejects.toThrow('is under way');
+    await expect(callAdd(1, { requestId: 'r' })).rejects.toThrow('is already in flight');
     await pass(2);
     const other = rpcOnlyClient();
     const call = outcomeOf(other.call('b', { ...add, name: 'other' }, { to: 1 }, { deadlineMs: 50, requestId: 'r' }));

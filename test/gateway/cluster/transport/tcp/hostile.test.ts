@@ -63,7 +63,7 @@ describe('a transport among strangers', () => {
     const b = await gateways.open(B);
     const socket = await dial(b);
     socket.write(framed({ type: 'hello', version: TRANSPORT_PROTOCOL_VERSION + 1 }));
-    expect(await textUntilClosed(socket)).toContain('speaks version');
+    expect(await textUntilClosed(socket)).toContain('supports protocol version');
   });
 
   it('keeps a bounded number of them waiting', async () => {
@@ -75,7 +75,7 @@ describe('a transport among strangers', () => {
     expect(others.some(({ closed }) => closed)).toBe(false);
     const next = await dial(b);
     next.write(framed({ type: 'hello', version: 99 }));
-    expect(await textUntilClosed(next)).toContain('speaks version');
+    expect(await textUntilClosed(next)).toContain('supports protocol version');
   });
 
   it('lets a gateway in though others hold all places for strangers', async () => {
@@ -118,6 +118,6 @@ describe('a transport among strangers', () => {
     const a = await gateways.open(A);
     b.setPeer({ ...A, ...a.address });
     a.setPeer({ site: 'home', name: 'c', ...b.address });
-    await eventually(() => expect(a.peers()[0]?.lastError).toContain('Here is b of site home, not c'));
+    await eventually(() => expect(a.peers()[0]?.lastError).toContain('This is b of site home, not c'));
   });
 });

@@ -67,14 +67,14 @@ describe('the handshake', () => {
   });
 
   it.each<[string, string, Partial<Record<string, unknown>>, string]>([
-    ['another version', 'hello', { version: 9 }, 'speaks version 2'],
+    ['another version', 'hello', { version: 9 }, 'supports protocol version 2'],
     ['a stranger', 'hello', { name: 'eve' }, 'not a peer here'],
-    ['another site', 'hello', { to: { site: 'other', name: 'b' } }, 'Here is b of site home'],
+    ['another site', 'hello', { to: { site: 'other', name: 'b' } }, 'This is b of site home'],
     ['a changed nonce of the dialer', 'hello', { nonce: 'x'.repeat(24) }, 'key of another site'],
     ['a changed nonce of the listener', 'challenge', { nonce: 'x'.repeat(24) }, 'key of another site'],
     ['a forged proof of the listener', 'challenge', { proof: 'forged' }, 'key of another site'],
     ['a forged proof of the dialer', 'auth', { proof: 'forged' }, 'key of another site'],
-    ['a frame out of place', 'auth', { type: 'welcome' }, 'out of place'],
+    ['a frame out of place', 'auth', { type: 'welcome' }, 'Unexpected "welcome" frame'],
   ])('refuses %s', (_, type, change, reason) => {
     const tamper = (frame: HandshakeFrame) =>
       frame.type === type ? ({ ...frame, ...change } as HandshakeFrame) : frame;
