@@ -58,7 +58,7 @@ it('remembers both options until the next --listen', async () => {
 
 it('refuses a remembered address that is gone', async () => {
   await start({ listen: '10.0.0.1' });
-  await expect(start({}, { ...fakeMachine, interfaces: () => [] })).rejects.toThrow('remembered --listen 10.0.0.1');
+  await expect(start({}, { ...fakeMachine, interfaces: () => [] })).rejects.toThrow('saved --listen 10.0.0.1');
 });
 
 it('gives the advertised host to devices, and keeps internal traffic on loopback', async () => {
