@@ -272,7 +272,7 @@ exec sleep 60
 
   it.each([
     ['the root disk', { name: 'sda', mountpoint: '/' }, /system/],
-    ['a RAM disk', { name: 'zram0' }, /memory/],
+    ['a RAM disk', { name: 'zram0' }, /RAM disk/],
   ])('is never %s, even with every confirmation', async (_what, device, reason) => {
     // The target is a plain file that stat and lsblk report as a removable disk.
     const bin = realpathSync(mkdtempSync(at('lsblk-')));
