@@ -126,7 +126,7 @@ export function assertName(name: string): void {
   if (isMeshName(name) && !/^\.+$/.test(name)) return;
   throw new LatticeError(
     'USAGE',
-    `${JSON.stringify(name)} is not a valid name: use 1 to 64 ASCII letters, digits, dots, dashes and underscores.`,
+    `${JSON.stringify(name)} is not a valid name: use 1 to 64 ASCII letters, digits, dots, dashes and underscores (not only dots).`,
   );
 }
 

@@ -40,7 +40,7 @@ Examples:
         (await load()).putArtifact({ ...options, artifact: artifactName, file }),
       ),
     );
-  meshOptions(artifact.command('ls'))
+  meshOptions(artifact.command('ls').alias('list'))
     .description('list artifacts')
     .argument('[name]', 'list only this artifact')
     .addHelpText('after', '\nExamples:\n  $ lattice artifact ls\n  $ lattice artifact ls shim --json')

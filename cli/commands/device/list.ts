@@ -11,7 +11,7 @@ interface Device extends LiveDevice {
   topic: string;
 }
 
-const HEADINGS = ['device', 'account', 'availability', 'last reading'];
+const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 
 export function deviceList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
@@ -26,10 +26,10 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
   return AccountAdmin.run(options, async (admin) => {
     const device = (await devicesOf(admin)).find((each) => each.device === name);
     if (device === undefined) throw notFound(name);
-    const sections = [table([...HEADINGS, 'topic'], [[...rowOf(device), device.topic]])];
+    const sections = [table([...HEADINGS, 'TOPIC'], [[...rowOf(device), device.topic]])];
     for (const [heading, values] of Object.entries({ metric: device.metrics, property: device.meta ?? {} })) {
       const rows = Object.entries(values).map(([key, value]) => [key, JSON.stringify(value)].map(printable));
-      if (rows.length > 0) sections.push(table([heading, 'value'], rows));
+      if (rows.length > 0) sections.push(table([heading.toUpperCase(), 'VALUE'], rows));
     }
     return { json: device, text: sections.join('\n\n') };
   });

@@ -16,7 +16,7 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
   Username     ${username}
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
-  Data         ${dataDir}
+  Data         ${dataDir}   (logs are in logs/)
   Network      ${networkLines(endpoints, command).join('\n               ')}
 
   Add device:  ${command('device add NAME')}

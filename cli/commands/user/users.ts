@@ -39,7 +39,7 @@ export function userList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async ({ directory }) => {
     const users = [...directory.users.values()].map(({ username, role }) => ({ username, role }));
     users.sort((a, b) => a.username.localeCompare(b.username));
-    return { json: users, text: table(['user', 'role'], users.map(Object.values)) };
+    return { json: users, text: table(['USER', 'ROLE'], users.map(Object.values)) };
   });
 }
 
