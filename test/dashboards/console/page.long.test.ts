@@ -38,7 +38,9 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
 
   beforeAll(async () => {
     influxd = await startInfluxd();
-    brokers = [await startBroker('broker-1'), await startBroker('broker-2')];
+    // These brokers are not linked, and the console subscribes at the first that accepts it.
+    const first = await startBroker('broker-1');
+    brokers = [first, await startBroker('broker-2', 0, first.subscribed)];
     gateways = await Promise.all(
       ['gateway-1', 'gateway-2', 'gateway-3'].map((id, index) =>
         startGateway(id, { sent: 42_800 + index, stored: 42_790 + index, buffered: 10 }),

@@ -13,16 +13,18 @@ export interface TestBroker {
   host: string;
   port: number;
   publish(topic: string, payload: unknown, retain?: boolean): Promise<void>;
+  /** Resolves at the first subscription. */
+  subscribed: Promise<void>;
   /** Ends the broker as a crash would: every connection is cut. */
   kill(): Promise<void>;
 }
 
-/** A real broker that lets only the console in. */
-export async function startBroker(id: string, port = 0): Promise<TestBroker> {
+/** A real broker that lets only the console in, once `opened` has resolved. */
+export async function startBroker(id: string, port = 0, opened = Promise.resolve()): Promise<TestBroker> {
   const aedes = await Aedes.createBroker({
     authenticate: (_client, username, password, done) => {
       const expected = derivedPassword(SITE_KEY, 'console', 'console');
-      done(null, username === 'console' && password?.toString() === expected);
+      void opened.then(() => done(null, username === 'console' && password?.toString() === expected));
     },
   });
   const sockets = new Set<Socket>();
@@ -37,6 +39,7 @@ export async function startBroker(id: string, port = 0): Promise<TestBroker> {
     id,
     host: '127.0.0.1',
     port: (server.address() as AddressInfo).port,
+    subscribed: new Promise((resolve) => aedes.once('subscribe', () => resolve())),
     publish: (topic, payload, retain = false) =>
       new Promise((resolve, reject) => {
         const text = typeof payload === 'string' ? payload : JSON.stringify(payload);
