@@ -105,7 +105,10 @@ export async function startInfluxd(): Promise<TestServer> {
       if (status !== 204) throw new Error(`influxd answered ${status}`);
     });
     const q = `CREATE USER ${USERNAME} WITH PASSWORD '${PASSWORD}' WITH ALL PRIVILEGES`;
-    await fetch(`${url}/query`, { method: 'POST', body: new URLSearchParams({ q }) });
+    const response = await fetch(`${url}/query`, { method: 'POST', body: new URLSearchParams({ q }) });
+    // The headers can arrive before the statement has run.
+    const result = await response.text();
+    if (result.includes('"error"')) throw new Error(`influxd did not create the user: ${result}`);
   } catch (error) {
     await endProcess(child);
     throw error;
