@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { agreementStatusSchema } from './agreement-status.ts';
 import { clockStatusSchema } from './clock-status.ts';
+import { deliveryStatusSchema } from './delivery.ts';
 import { membershipStatusSchema } from './membership-status.ts';
 import { SHARD_COUNT } from './shards.ts';
 import { stateStatusSchema } from './state-status.ts';
@@ -82,6 +83,10 @@ export const gatewayStatusSchema = z.object({
   devices: count,
   /** Of the devices that it owns. */
   account: accountSchema,
+  /** Accounting from the brokers on; see `meshDelivery`. */
+  delivery: deliveryStatusSchema.optional(),
+  /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`. */
+  problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
   /** What this gateway itself has written to the store, and the store has refused, whoever owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
   /** Absent where shards never move, as without an agreement. */

@@ -27,6 +27,17 @@ export {
   type NamedClock,
 } from './clock-table.ts';
 export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './dead-letter.ts';
+export {
+  type DeliveryCounts,
+  type DeliveryGap,
+  type DeliveryStatus,
+  type DeviceOutcome,
+  deliveryGapSchema,
+  deviceOutcomeSchema,
+  type MeshDelivery,
+  meshDelivery,
+  type OriginDelivery,
+} from './delivery.ts';
 export { type DeviceAccess, deviceAccessSchema } from './device-access.ts';
 export {
   type DeviceCommand,

@@ -1,0 +1,124 @@
+import { z } from 'zod';
+
+const count = z.number();
+
+/** Readings, counted from the broker on: received = stored + queued + duplicates + rejected + dropped. */
+export const deliveryCountsSchema = z.object({
+  /** A backfill message counts as one reading until a gateway has unpacked it. */
+  received: count,
+  stored: count,
+  /** In a broker's journal or a gateway's buffer, and not yet confirmed as stored. */
+  queued: count,
+  /** A device's own retries. */
+  duplicates: count,
+  /** Invalid, or rejected by the store; kept as dead letters. */
+  rejected: count,
+  /** Lost at a limit or with a disk. */
+  dropped: count,
+  /** The part of `stored` that has the timestamp of an earlier point of its device. */
+  overwritten: count,
+});
+export type DeliveryCounts = z.infer<typeof deliveryCountsSchema>;
+
+/** One journal of one broker. The counts of an `unreachable` or `lost` journal are the last known. */
+const originSchema = z.object({
+  broker: z.string(),
+  incarnation: z.string(),
+  state: z.enum(['up', 'unreachable', 'lost']),
+  counts: deliveryCountsSchema,
+});
+export type OriginDelivery = z.infer<typeof originSchema>;
+
+export const deviceOutcomeSchema = z.object({
+  site: z.string(),
+  device: z.string(),
+  outcome: z.enum(['duplicates', 'rejected', 'dropped', 'overwritten']),
+  /** An error code, or `RETRY` or `SAME_TIMESTAMP`. */
+  code: z.string(),
+  /** The latest message. */
+  reason: z.string(),
+  count,
+  lastMs: count,
+});
+export type DeviceOutcome = z.infer<typeof deviceOutcomeSchema>;
+
+/** A loss. It needs a new acknowledgement whenever it grows. */
+export const deliveryGapSchema = z.object({
+  /** The same on every gateway that knows of this loss. */
+  id: z.string(),
+  /** The broker or gateway that lost the readings. */
+  node: z.string(),
+  /** An error code. */
+  cause: z.string(),
+  /** Null if unknown, as after the loss of a disk. */
+  count: count.nullable(),
+  fromMs: count,
+  toMs: count,
+  /** Some of the affected devices, as site/device. */
+  devices: z.array(z.string()),
+  acknowledged: z.boolean(),
+});
+export type DeliveryGap = z.infer<typeof deliveryGapSchema>;
+
+/** A gateway's view. `origins` covers all shards; `devices` and `replayed` cover this gateway's own work. */
+export const deliveryStatusSchema = z.object({
+  origins: z.array(originSchema),
+  devices: z.array(deviceOutcomeSchema),
+  gaps: z.array(deliveryGapSchema),
+  /** Rejected readings that a dead-letter replay stored. */
+  replayed: count,
+});
+export type DeliveryStatus = z.infer<typeof deliveryStatusSchema>;
+
+export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed'> {
+  counts: DeliveryCounts;
+  /** Whether a journal is lost or unreachable, so that more may have been received than `counts` says. */
+  unknown: boolean;
+}
+
+/** Combines the views of a site's gateways; undefined if none reports one. */
+export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | undefined }[]): MeshDelivery | undefined {
+  const views = statuses.flatMap(({ delivery }) => delivery ?? []);
+  if (views.length === 0) return undefined;
+  const origins = merged(
+    views.flatMap((view) => view.origins),
+    ({ broker, incarnation }) => `${broker}/${incarnation}`,
+    mergeOrigins,
+  );
+  const devices = merged(
+    views.flatMap((view) => view.devices),
+    ({ site, device, outcome, code }) => `${site}/${device}/${outcome}/${code}`,
+    (one, other) => ({ ...(one.lastMs > other.lastMs ? one : other), count: one.count + other.count }),
+  ).sort((one, other) => other.count - one.count);
+  const gaps = merged(
+    views.flatMap((view) => view.gaps),
+    ({ id }) => id,
+    mergeGaps,
+  );
+  const counts = { received: 0, stored: 0, queued: 0, duplicates: 0, rejected: 0, dropped: 0, overwritten: 0 };
+  for (const origin of origins) {
+    for (const key of Object.keys(counts) as (keyof DeliveryCounts)[]) counts[key] += origin.counts[key];
+  }
+  for (const view of views) {
+    const replayed = Math.min(view.replayed, counts.rejected);
+    counts.rejected -= replayed;
+    counts.stored += replayed;
+  }
+  return { counts, unknown: origins.some(({ state }) => state !== 'up'), origins, devices, gaps };
+}
+
+function merged<T>(items: readonly T[], keyOf: (item: T) => string, merge: (one: T, other: T) => T): T[] {
+  return [...Map.groupBy(items, keyOf).values()].map((group) => group.reduce(merge));
+}
+
+function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDelivery {
+  const progress = ({ counts }: OriginDelivery): number =>
+    counts.received + counts.stored + counts.duplicates + counts.rejected;
+  const state = (['lost', 'up'] as const).find((each) => each === one.state || each === other.state) ?? 'unreachable';
+  return { ...(progress(other) > progress(one) ? other : one), state };
+}
+
+function mergeGaps(one: DeliveryGap, other: DeliveryGap): DeliveryGap {
+  if (one.count === other.count) return { ...one, acknowledged: one.acknowledged || other.acknowledged };
+  return (one.count ?? 0) > (other.count ?? 0) ? one : other;
+}
