@@ -47,6 +47,23 @@ export {
 } from './device-command.ts';
 export { type DeviceMeta, deviceMetaSchema } from './device-meta.ts';
 export { deviceKey, deviceName } from './device-names.ts';
+export {
+  decodeFeedRequest,
+  decodeFeedResponse,
+  encodeFeedRequest,
+  encodeFeedResponse,
+  FEED_REQUEST_TOPIC,
+  FEED_RESPONSE_TOPIC,
+  FEED_WAIT_MS_MAX,
+  type FeedAdvance,
+  type FeedCursor,
+  type FeedMessage,
+  type FeedRequest,
+  type FeedResponse,
+  type FeedResult,
+  type FeedShardState,
+  feedRequestSchema,
+} from './feed.ts';
 export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fence.ts';
 export { fnv1a } from './fnv1a.ts';
 export { type Gap, gapSchema } from './gap.ts';

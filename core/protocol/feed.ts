@@ -1,0 +1,181 @@
+import { z } from 'zod';
+import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { SHARD_COUNT } from './shards.ts';
+
+/**
+ * The feed: gateways read ingested messages from the journal of the broker that received them (the origin), much as Kafka
+ * consumers read partitions. The origin numbers the messages of each shard from 0 (offsets) and keeps them until every
+ * consuming site has committed them.
+ *
+ * A gateway publishes requests to its own broker at QoS 0, which relays them over the links. The response arrives on the same
+ * connection without a subscription. Either may be lost; every request is idempotent.
+ */
+export const FEED_REQUEST_TOPIC = '$feed/request';
+export const FEED_RESPONSE_TOPIC = '$feed/response';
+export const FEED_WAIT_MS_MAX = 60_000;
+
+const count = z.int().nonnegative();
+const shard = count.max(SHARD_COUNT - 1);
+const name = z.string().min(1).max(64);
+const COUNTS_MAX = 64;
+
+const feedCursorSchema = z.object({
+  shard,
+  /** Every message below this offset is settled. */
+  offset: count,
+  /** Cumulative outcomes of those messages, under names that the consumer chooses. */
+  counts: z.record(name, count).refine((counts) => Object.keys(counts).length <= COUNTS_MAX, 'has too many names'),
+});
+export type FeedCursor = z.infer<typeof feedCursorSchema>;
+
+export const feedRequestSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('origins'), id: count }),
+  z.object({ type: z.literal('state'), id: count, origin: name }),
+  z.object({
+    type: z.literal('fetch'),
+    id: count,
+    origin: name,
+    epoch: name,
+    from: z.array(z.tuple([shard, count])).max(SHARD_COUNT),
+    /** How long the origin waits when it has nothing to send. */
+    waitMs: count.max(FEED_WAIT_MS_MAX),
+  }),
+  /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
+  z.object({
+    type: z.literal('commit'),
+    id: count,
+    origin: name,
+    epoch: name,
+    cursors: z.array(feedCursorSchema).max(SHARD_COUNT),
+  }),
+]);
+export type FeedRequest = z.infer<typeof feedRequestSchema>;
+
+export interface FeedMessage {
+  shard: number;
+  offset: number;
+  /** Journal position * 4096 + index in the record: unique and ascending at one origin. */
+  sequence: number;
+  /** The origin's wall time on receipt, in whole ms. */
+  receivedMs: number;
+  /** False when the origin had not yet synchronized its clock. */
+  isClockSynced: boolean;
+  /** The publishing account; empty for the broker itself. */
+  account: string;
+  topic: string;
+  payload: Buffer;
+  /** MQTT 5 properties in their wire encoding. */
+  properties?: Buffer | undefined;
+}
+
+export interface FeedShardState extends FeedCursor {
+  /** Messages journalled so far, which is the next offset. */
+  received: number;
+  /** Messages below this offset have left the journal. */
+  oldest: number;
+}
+
+/** How far a batch advances a shard: next = requested offset + messages + lost + filtered. */
+export interface FeedAdvance {
+  shard: number;
+  next: number;
+  /** Dropped at the journal's disk limit, or corrupt. */
+  lost: number;
+  /** Withheld by a link filter between the origin and the consumer. */
+  filtered: number;
+}
+
+export type FeedResult =
+  | { type: 'origins'; origins: { id: string; isReachable: boolean }[] }
+  | {
+      type: 'state';
+      /** Names the offsets. It survives restarts and crashes, and changes when journal data was lost. */
+      epoch: string;
+      site: string;
+      /** All shards, in order, with the cursors of the requesting site. */
+      shards: FeedShardState[];
+      /** Whether messages journalled in format 1 still wait for a link. */
+      hasLegacyBacklog: boolean;
+    }
+  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean }
+  | { type: 'committed' }
+  /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
+  | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string };
+export type FeedResponse = FeedResult & { id: number };
+
+const FLAG_CLOCK_SYNCED = 1;
+const FLAG_PROPERTIES = 2;
+const MESSAGE_OVERHEAD_BYTES = 32;
+
+const malformed = (detail: string): Error => new LatticeError('PACKET_MALFORMED', `Invalid feed packet: ${detail}`);
+
+export function encodeFeedRequest(request: FeedRequest): Buffer {
+  return Buffer.from(JSON.stringify(request));
+}
+
+/** Throws PACKET_MALFORMED. */
+export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
+  const parsed = feedRequestSchema.safeParse(tryParseJson(asBuffer(bytes)));
+  if (!parsed.success) throw malformed(z.prettifyError(parsed.error));
+  return parsed.data;
+}
+
+/** A JSON header, then the messages of a batch. A topic or account is spelled once and then referred to by number. */
+export function encodeFeedResponse(response: FeedResponse): Buffer {
+  const messages = response.type === 'batch' ? response.messages : [];
+  const writer = new ByteWriter(
+    messages.reduce((sum, { payload }) => sum + payload.length + MESSAGE_OVERHEAD_BYTES, 256),
+  );
+  writer.text(JSON.stringify({ ...response, messages: undefined }));
+  const numbers = new Map<string, number>();
+  const writeName = (text: string): void => {
+    const known = numbers.get(text);
+    writer.varint(known ?? numbers.size);
+    if (known !== undefined) return;
+    numbers.set(text, numbers.size);
+    writer.text(text);
+  };
+  for (const message of messages) {
+    writer.byte((message.isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (message.properties ? FLAG_PROPERTIES : 0));
+    writer.byte(message.shard);
+    writer.varint(message.offset);
+    writer.varint(message.sequence);
+    writer.finite(message.receivedMs);
+    writeName(message.account);
+    writeName(message.topic);
+    writer.sized(message.payload);
+    if (message.properties) writer.sized(message.properties);
+  }
+  return writer.written();
+}
+
+/** Payloads are views on the given bytes. Throws PACKET_MALFORMED. */
+export function decodeFeedResponse(bytes: Uint8Array): FeedResponse {
+  const reader = new ByteReader(asBuffer(bytes), malformed);
+  const response = tryParseJson<FeedResponse | null>(reader.sized());
+  if (typeof response?.id !== 'number') throw malformed('The header has no id.');
+  if (response.type !== 'batch') return response;
+  const names: string[] = [];
+  const readName = (): string => {
+    const number = reader.varint(names.length);
+    if (number === names.length) names.push(reader.text(bytes.length));
+    return names[number] as string;
+  };
+  response.messages = [];
+  while (reader.hasMore) {
+    const flags = reader.byte();
+    response.messages.push({
+      shard: reader.byte(),
+      offset: reader.varint(),
+      sequence: reader.varint(),
+      receivedMs: reader.finite(),
+      isClockSynced: (flags & FLAG_CLOCK_SYNCED) !== 0,
+      account: readName(),
+      topic: readName(),
+      payload: reader.sized(),
+      properties: (flags & FLAG_PROPERTIES) === 0 ? undefined : reader.sized(),
+    });
+  }
+  return response;
+}
