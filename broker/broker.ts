@@ -4,6 +4,7 @@ import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } fr
 import { HLC_COUNTS, repeat, type Timer } from '../core/time/index.ts';
 import { Bridges } from './bridge/index.ts';
 import type { BrokerConfig } from './config/config.ts';
+import { WRITE_DELAYS_MS } from './config/ingest.ts';
 import { Counters } from './counters.ts';
 import { createFederation, type FederationOptions, type LinkFederation } from './federation/index.ts';
 import { Balancer, clientUrls, followHealths, loopBusyMeter } from './load-balancing/index.ts';
@@ -13,7 +14,6 @@ import { LossLog } from './monitoring/loss-log.ts';
 import { MetricsServer } from './monitoring/metrics/index.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
 import { followRetainedAccounts } from './mqtt/auth/index.ts';
-import { Backpressure } from './mqtt/backpressure.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -32,6 +32,7 @@ import { clientIdOf } from './session-migration/index.ts';
 import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
 import { BrokerFederationPort } from './wiring/federation-port.ts';
+import { createFeed, type Feed } from './wiring/feed.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
   /** Joins the broker with others. Default: the links of broker/federation/. */
@@ -80,7 +81,7 @@ class RunningBroker implements Broker {
   readonly #server: MqttServer;
   readonly #roaming: Roaming;
   readonly #federation: LinkFederation;
-  readonly #backpressure: Backpressure;
+  readonly #feed: Feed;
   readonly #bridges: Bridges;
   readonly #healthSources: HealthSources;
   readonly #balancer: Balancer;
@@ -117,22 +118,18 @@ class RunningBroker implements Broker {
         this.#ingress.publishOwn(topic, Buffer.from(JSON.stringify(gap)), { qos: 1, onRefused });
       },
     });
-    const { sessionQueueMessagesMax: messagesMax, sessionQueueBytesMax: bytesMax } = config.limits;
-    this.#backpressure = new Backpressure({
-      clock,
-      bounds: { messagesMax, bytesMax },
-      isConnected: (session) => messageRouter.isConnected(session),
-    });
-    messageRouter.onQueued = (sessions) => this.#backpressure.look(sessions);
     const { siteKey, links } = config;
     const port = new BrokerFederationPort({
       brokerId: config.id,
       incarnation,
-      renewIncarnation: () => renewIncarnation(config.dataDir, deps.random),
+      renewIncarnation: () => {
+        // The journal is older than a peer knows it, so its offsets were used before too.
+        store.state.feed.epoch = undefined;
+        return renewIncarnation(config.dataDir, deps.random);
+      },
       store,
       messageRouter,
       shares,
-      backpressure: this.#backpressure,
       noteGap: (to, cause, count) => this.#linkGaps.note(to, cause, count),
     });
     const federate = deps.federate ?? createFederation;
@@ -154,11 +151,21 @@ class RunningBroker implements Broker {
       mustFollow: (topic: string) => this.#federation.mustFollow(topic),
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
-    const shared = { site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
+    this.#feed = createFeed(config, {
+      ...deps,
+      store,
+      federation: this.#federation,
+      onRefused: (error, messages) => {
+        this.#counters.dropped += messages;
+        this.#ingress.noteRefusal(error);
+      },
+    });
+    const { recorder, relay } = this.#feed;
+    const shared = { recorder, site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
     const { inflightInboundMax } = config.limits;
     const ingress = new Ingress({
       ...shared,
-      backpressure: this.#backpressure,
+      feed: relay,
       brokerId: config.id,
       log,
       inflightInboundMax,
@@ -176,7 +183,13 @@ class RunningBroker implements Broker {
     const onWanted = (position: number): void => port.noteWanted(position);
     const onRefused = (error: unknown): void => ingress.noteRefusal(error);
     const commandTopic = meshTopic(config.site, config.id, 'cmd');
-    const own = { backpressure: this.#backpressure, commandTopic, onWanted, onRefused, holdMs: HOLD_MS };
+    const own = {
+      readingDelayMs: WRITE_DELAYS_MS[config.wear].reading,
+      commandTopic,
+      onWanted,
+      onRefused,
+      holdMs: HOLD_MS,
+    };
     const hotPath = config.hotPath ? new FastPath({ ...shared, shares, ...own }) : undefined;
     const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
     const incarnationNow = (): string => port.incarnation;
@@ -253,7 +266,7 @@ class RunningBroker implements Broker {
         authenticator,
         health: () => measureHealth(sources),
         stamps: store.hlc,
-        alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining }),
+        alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining, journalFault: store.fault }),
       });
     }
   }
@@ -323,13 +336,13 @@ class RunningBroker implements Broker {
     this.#listeners?.refuse();
     this.#roaming.stop();
     await this.#metrics?.stop();
-    this.#backpressure.stop();
     await this.#federation.stop();
     this.#linkGaps.tell();
     await this.#bridges.stop();
     await this.#server.stop();
     // Those whom the server does not know, since they never sent a CONNECT, would hold the listeners open.
     await this.#listeners?.close();
+    this.#feed.stop();
     await this.#store.close();
   }
 

@@ -180,6 +180,7 @@ export class Bridge {
         // The other broker answers with what it retains. Were that older than what waits here, each end would get the other's value.
         this.#outbox?.afterBacklog(subscribe);
       },
+      onReplay: (hasBacklog) => this.#inbox.expectReplay(hasBacklog),
       onSubscribed: () => {
         this.#wasSubscribed = true;
       },

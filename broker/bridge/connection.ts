@@ -27,6 +27,8 @@ export interface ConnectionOptions {
   /** `subscribe` is to be called once. */
   onUp: (channel: Channel, subscribe: () => void) => void;
   onSubscribed: () => void;
+  /** Called before a SUBSCRIBE that makes the remote broker send its retained messages. */
+  onReplay: (isSessionResumed: boolean) => void;
   /** The other broker does not grant some of the subscriptions; the others work. */
   onWithheld: (error: LatticeError) => void;
   /** There may be room on the lane again. */
@@ -91,11 +93,14 @@ export class BridgeConnection {
   }
 
   #connected(connack: IConnackPacket): void {
-    const { isSubscribed, subscriptions, onUp, onRoom } = this.#options;
+    const { isSubscribed, subscriptions, config, onUp, onRoom, onReplay } = this.#options;
     this.#hasAsked = (connack.sessionPresent && isSubscribed) || subscriptions.length === 0;
     this.#client.stream.on('drain', onRoom);
     onUp(this.#channelOf(connack), () => {
-      if (!this.#hasAsked) this.#subscribe();
+      if (this.#hasAsked) return;
+      // With MQTT 5, retain handling 1 suppresses the replay for a subscription that exists.
+      if (config.protocolVersion === 4 || !connack.sessionPresent) onReplay(connack.sessionPresent);
+      this.#subscribe();
     });
   }
 

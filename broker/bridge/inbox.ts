@@ -2,6 +2,7 @@ import { topicFault } from '../mqtt/auth/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';
+import { ReplayWindow } from './replay-window.ts';
 import type { Routes } from './routes.ts';
 
 /** A message as it came from the other broker. */
@@ -25,9 +26,15 @@ export interface InboxOptions {
 /** Takes what the other broker sends, unless it has been here before. */
 export class Inbox {
   readonly #options: InboxOptions;
+  readonly #replays = new ReplayWindow();
 
   constructor(options: InboxOptions) {
     this.#options = options;
+  }
+
+  /** The remote broker is about to send its retained messages. */
+  expectReplay(hasBacklog: boolean): void {
+    this.#replays.open(this.#options.monotonicMs(), hasBacklog);
   }
 
   /** Resolves when the message may be acknowledged: it is durable here, or of no use here. Rejects when the disk does not take it. */
@@ -47,7 +54,8 @@ export class Inbox {
       return;
     }
     breaker.cameIn(topic, payload, monotonicMs());
-    await port.publish(clientId, { ...rest, topic });
+    const isReplay = (isRepeat: boolean): boolean => this.#replays.isReplay(topic, isRepeat, monotonicMs());
+    await port.publish(clientId, { ...rest, topic, isReplay });
     counters.received += 1;
   }
 

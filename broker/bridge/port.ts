@@ -23,8 +23,7 @@ export interface BridgePort {
   acknowledged(clientId: string, id: DeliveryId): void;
 }
 
-/** Client ids of bridges begin with it. */
-export const BRIDGE_SESSION_PREFIX = '$bridge/';
+export { BRIDGE_SESSION_PREFIX } from '../persistence/state/index.ts';
 
 /** What one bridge has done since the start of the process. */
 export class BridgeCounters {

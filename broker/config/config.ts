@@ -5,6 +5,7 @@ import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protoco
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { bridgesSchema } from './bridge.ts';
+import { ingestSchema } from './ingest.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
@@ -35,7 +36,7 @@ const limitsSchema = z.strictObject({
     .min(1)
     .default(100_000)
     .describe(
-      'Queued messages per session, at about 0.5 KiB of memory each plus their bytes. A full queue drops QoS 0 first, then the oldest message, even if acknowledged (SESSION_QUEUE_FULL). A connected gateway applies backpressure first; size it for the longest gateway outage.',
+      'Queued messages per session, at about 0.5 KiB of memory each plus their bytes. A full queue drops QoS 0 first, then the oldest message, even if acknowledged (SESSION_QUEUE_FULL).',
     ),
   sessionQueueBytesMax: z
     .int()
@@ -150,6 +151,13 @@ export const brokerConfigSchema = z.strictObject({
     .optional()
     .describe('HTTP listener for Prometheus /metrics and /health. Default: disabled.'),
   bridges: bridgesSchema.describe('Bridges to other MQTT brokers. Run each on one broker only, or messages repeat.'),
+  ingest: ingestSchema.prefault({}).describe('Messages that the broker keeps for the gateways.'),
+  wear: z
+    .enum(['normal', 'low'])
+    .default('normal')
+    .describe(
+      '`low` spares flash storage: QoS 1 readings wait up to 0.5 s to share a sync before they are acknowledged.',
+    ),
   hotPath: z.boolean().default(true).describe('Route plain PUBLISH packets on the fast path, bypassing Aedes.'),
   limits: limitsSchema.prefault({}).describe('Resource limits and timeouts.'),
   clock: z
@@ -194,7 +202,7 @@ export const brokerConfigSchema = z.strictObject({
         .int()
         .min(MIB)
         .default(1_024 * MIB)
-        .describe('Disk limit. The oldest segment is dropped, with any backlog for offline links.'),
+        .describe('Disk limit. The oldest segment is dropped, with any backlog for gateways and offline links.'),
       segmentBytes: z
         .int()
         .min(64 * KIB)

@@ -7,7 +7,7 @@ import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type LinkLimits, linkLimits } from './limits.ts';
 import { Link, type LinkPeer } from './link.ts';
-import { FederationNode } from './node.ts';
+import { FederationNode, type Hop } from './node.ts';
 import type { Federation, FederationPort } from './port.ts';
 import {
   type Connection,
@@ -45,6 +45,8 @@ export interface FederationOptions {
 
 /** A running federation also says where it listens, which is news when its port was 0. */
 export interface LinkFederation extends Federation {
+  /** Undefined when the broker is unreachable. Without this method, feeds are not relayed. */
+  hopTo?(node: string): Hop | undefined;
   /** Undefined when it does not listen. */
   listening(): { host: string; port: number } | undefined;
 }
@@ -133,6 +135,10 @@ class LinkedFederation implements LinkFederation {
 
   listening(): { host: string; port: number } | undefined {
     return this.#listener === undefined ? undefined : { host: this.#listener.host, port: this.#listener.port };
+  }
+
+  hopTo(node: string): Hop | undefined {
+    return this.#node.hopTo(node);
   }
 
   reachable(): readonly string[] {

@@ -44,6 +44,11 @@ export class LinkFilters {
     return this.#in.lets(topic) && this.#peersOut.lets(topic);
   }
 
+  /** The filter lists that a topic must match to come from there. */
+  get inbound(): (readonly string[])[] {
+    return [this.#in.filters, this.#peersOut.filters].filter((filters) => filters !== undefined);
+  }
+
   get letsAllOut(): boolean {
     return this.#out.isOpen;
   }
@@ -57,23 +62,23 @@ export class LinkFilters {
   }
 }
 
-class TopicGate {
-  readonly #filters: readonly string[] | undefined;
+export class TopicGate {
+  readonly filters: readonly string[] | undefined;
   readonly #known = new Map<string, boolean>();
 
   constructor(filters: readonly string[] | undefined) {
-    this.#filters = filters;
+    this.filters = filters;
   }
 
   get isOpen(): boolean {
-    return this.#filters === undefined;
+    return this.filters === undefined;
   }
 
   lets(topic: string): boolean {
-    if (this.#filters === undefined) return true;
+    if (this.filters === undefined) return true;
     let allowed = this.#known.get(topic);
     if (allowed === undefined) {
-      allowed = this.#filters.some((filter) => filterMatches(filter, topic));
+      allowed = this.filters.some((filter) => filterMatches(filter, topic));
       if (this.#known.size >= CACHED_TOPICS_MAX) this.#known.clear();
       this.#known.set(topic, allowed);
     }

@@ -29,6 +29,12 @@ export interface NodeOptions {
   onRenewed: () => void;
 }
 
+/** The first link on the route to a broker. */
+export interface Hop {
+  peer: string;
+  inboundFilters: (readonly string[])[];
+}
+
 const TICKS = 4;
 const APPLIED = 'applied';
 /** How long retained messages of a comparison wait for the streams; the next comparison brings them again. */
@@ -188,6 +194,11 @@ export class FederationNode {
   /** The brokers on the way to one, itself the last. */
   pathTo(node: string): readonly string[] | undefined {
     return this.#database.routes().path(node);
+  }
+
+  hopTo(node: string): Hop | undefined {
+    const neighbour = this.#neighbours.get(this.#database.routes().nextHop(node) ?? '');
+    return neighbour && { peer: neighbour.peer, inboundFilters: neighbour.filters.inbound };
   }
 
   streams(): StreamState[] {

@@ -21,6 +21,8 @@ export interface FederatedMessage {
   shares?: readonly ShareTarget[];
   /** Nobody but those of `shares` is to get it. */
   isForShareOnly?: true;
+  /** Gateways get it from its origin's feed. */
+  isFed?: true;
   /** From a link: which of its origin's messages it is, to tell one that came by two ways (a session that moves). */
   sequence?: number;
 }

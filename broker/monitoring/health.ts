@@ -68,6 +68,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     droppedTotal: counters.dropped + messageRouter.dropped + store.state.retained.refused,
     queued,
     journalBytes: store.log.bytes,
+    ...(store.fault === undefined ? {} : { journalFault: store.fault }),
     commitP99Ms,
     urls: sources.urls(),
     weight: isDraining ? 0 : weight,

@@ -38,8 +38,6 @@ export class LossLog {
     this.#loggedMs.set(session, nowMs);
     const { clientId, username } = session;
     const fields = { code: 'SESSION_QUEUE_FULL', clientId, username, dropped };
-    // Its drops are acknowledged readings that reach no store.
-    if (session.isGateway) this.#log.error(fields, 'gateway session queue full; dropped acknowledged readings');
-    else this.#log.warn(fields, 'session queue full; dropped messages');
+    this.#log.warn(fields, 'session queue full; dropped messages');
   }
 }

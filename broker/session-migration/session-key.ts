@@ -17,3 +17,7 @@ export function sessionKey(username: string, clientId: string): string {
 export function clientIdOf(key: string): string {
   return key.slice(key.indexOf(SEPARATOR) + 1);
 }
+
+export function accountOf(key: string): string {
+  return key.split(key.includes(SEPARATOR) ? SEPARATOR : '/', 1)[0] as string;
+}

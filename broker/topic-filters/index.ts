@@ -1,1 +1,2 @@
 export { FilterTree } from './filter-tree.ts';
+export { isIngestedMeshTopic, UNFED } from './ingested.ts';

@@ -5,6 +5,7 @@ import { type Clock, HlcClock } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
 import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
+import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import { DrainMark } from '../load-balancing/index.ts';
 import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
 import { unknownRecordFormat } from '../persistence/state/index.ts';
@@ -77,6 +78,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     journalBytesMax: journal.bytesMax,
     clock,
     hlc,
+    ackDelayMs: WRITE_DELAYS_MS[config.wear].ack,
     logger: log,
   });
   // Migrates sessions that were stored under a bare client id. A bridge's session is its own account.

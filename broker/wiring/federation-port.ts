@@ -1,7 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../federation/port.ts';
-import type { Backpressure } from '../mqtt/backpressure.ts';
 import type { MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
 import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
@@ -23,7 +22,6 @@ export interface BrokerFederationPortOptions {
   messageRouter: MessageRouter;
   /** Chooses members here for what comes for a share. */
   shares: ShareRouter<Session>;
-  backpressure: Backpressure;
   noteGap: (to: string, cause: string, count: number) => void;
 }
 
@@ -45,7 +43,6 @@ export class BrokerFederationPort implements FederationPort {
   readonly #store: BrokerStore;
   readonly #messageRouter: MessageRouter;
   readonly #shares: ShareRouter<Session>;
-  readonly #backpressure: Backpressure;
   readonly #filterCallbacks = new Set<(filter: string, isWanted: boolean) => void>();
   readonly #volatileCallbacks = new Set<(message: FederatedMessage) => void>();
   readonly #journalledVolatileCallbacks = new Set<(topic: string, position: number) => void>();
@@ -61,7 +58,6 @@ export class BrokerFederationPort implements FederationPort {
     this.#store = store;
     this.#messageRouter = messageRouter;
     this.#shares = shares;
-    this.#backpressure = options.backpressure;
     // What stood in the journal before was not looked at.
     this.#unwantedFrom = store.log.nextPosition;
     // A filter that both kept and clean sessions have is told by whichever index had it first or loses it last.
@@ -195,6 +191,7 @@ export class BrokerFederationPort implements FederationPort {
     const { shares, isForShareOnly, sequence } = rest;
     if (shares !== undefined) message.shares = shares.map((share) => this.#memberFor(share));
     if (isForShareOnly === true) message.isForShareOnly = true;
+    if (rest.isFed) message.isFed = true;
     if (sequence !== undefined) message.sequence = sequence;
     return message;
   }
@@ -215,7 +212,6 @@ export class BrokerFederationPort implements FederationPort {
     let failure: unknown;
     try {
       // What is not accepted stays in its origin's journal.
-      await this.#backpressure.room();
       committed = await this.#store.commit(record);
     } catch (error) {
       failure = error;

@@ -72,6 +72,10 @@ export class ByteReader {
     return value;
   }
 
+  skip(length: number): void {
+    this.#take(length);
+  }
+
   /** A view. */
   bytes(length: number): Buffer {
     const start = this.#take(length);

@@ -70,6 +70,12 @@ export class ByteWriter {
     this.#at += value.length;
   }
 
+  /** The bytes at [start, end), without making a view of them. */
+  range(source: Buffer, start: number, end: number): void {
+    this.#reserve(end - start);
+    this.#at += source.copy(this.#buffer, this.#at, start, end);
+  }
+
   /** Bytes behind a varint of their number. */
   sized(value: Uint8Array): void {
     this.varint(value.length);

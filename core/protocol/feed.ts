@@ -95,8 +95,6 @@ export type FeedResult =
       site: string;
       /** All shards, in order, with the cursors of the requesting site. */
       shards: FeedShardState[];
-      /** Whether messages journalled in format 1 still wait for a link. */
-      hasLegacyBacklog: boolean;
     }
   | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean }
   | { type: 'committed' }

@@ -109,6 +109,8 @@ export const brokerHealthSchema = z.object({
   /** Messages queued for sessions that are away or slow. */
   queued: count,
   journalBytes: count,
+  /** Error code, such as DISK_FULL, while the journal refuses writes. */
+  journalFault: z.string().max(64).optional(),
   /** p99 of the last minute, ms from arrival to sync. */
   commitP99Ms: count,
   /** Where clients reach it. Defaults here and below: brokers of before, and health in buffers of before, do not say it. */

@@ -216,9 +216,11 @@ export class SegmentStore implements GroupSink {
 
   /** One at a time, oldest first, so that a crash in between leaves no hole. */
   #dropFirst(isAtBound: boolean): Promise<void> {
+    const [chosen] = this.#segments;
     const dropped = this.#dropping.then(async () => {
       const [segment, next] = this.#segments;
-      if (segment === undefined || next === undefined) return;
+      // A concurrent caller may have dropped the chosen segment, and the next one may still be needed.
+      if (segment === undefined || segment !== chosen || next === undefined) return;
       await this.#readers.beforeDrop(segment.base, next.base, isAtBound);
       this.#segments.shift();
       segment.isDropped = true;

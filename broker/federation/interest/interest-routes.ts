@@ -1,10 +1,12 @@
 import { parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
-import { FilterTree } from '../../topic-filters/index.ts';
+import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
 /** Who wants a topic. */
 export interface TopicRoute {
   /** The brokers with a subscriber to the topic, by itself or inside its shard's space. */
   readonly nodes: ReadonlySet<string>;
+  /** For an ingested topic, the route of a message that is in no feed: it includes the brokers of the shard's gateways. */
+  readonly unfed?: TopicRoute;
   /** For each `$share/{group}/{filter}` that matches it, the brokers with members, sorted. */
   readonly shares: ReadonlyMap<string, readonly string[]>;
 }
@@ -52,16 +54,17 @@ export class InterestRoutes {
   of(topic: string): TopicRoute {
     const known = this.#cache.get(topic);
     if (known !== undefined) return known;
-    const route = this.#find(topic);
+    const unfed = this.#find(topic, false);
+    const route = isIngestedMeshTopic(topic) && unfed !== NOBODY ? { ...this.#find(topic, true), unfed } : unfed;
     if (this.#cache.size >= CACHED_TOPICS_MAX) this.#cache.clear();
     this.#cache.set(topic, route);
     return route;
   }
 
-  #find(topic: string): TopicRoute {
-    const nodes = new Set<string>();
+  #find(topic: string, isFed: boolean): TopicRoute {
     const members = new Map<string, Set<string>>();
     const shard = shardOfTopic(topic);
+    const nodes = new Set(isFed || shard === undefined ? [] : this.#plain.get(shardTopic(shard, UNFED)));
     for (const name of shard === undefined ? [topic] : [topic, shardTopic(shard, topic)]) {
       this.#plain.match(name, (found) => {
         for (const node of found) nodes.add(node);

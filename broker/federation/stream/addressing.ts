@@ -21,7 +21,8 @@ export function address(
     const { topic, payload, qos, retain, stamp, isForShareOnly, sequence } = message;
     let to = isForShareOnly === true ? 0 : everybody;
     if (!retain && to !== 0) {
-      const route = interest.routeOf(topic);
+      const usual = interest.routeOf(topic);
+      const route = message.isFed ? usual : (usual.unfed ?? usual);
       let known = masks.get(route);
       if (known === undefined) {
         known = 0;
@@ -48,6 +49,7 @@ export function address(
     if (to === 0 && (shares?.length ?? 0) === 0) continue;
     anyTo |= to;
     const plain: DataMessage = { topic, payload, qos, retain, to };
+    if (message.isFed) plain.isFed = true;
     if (stamp !== undefined) plain.stamp = stamp;
     if (sequence !== undefined) plain.sequence = sequence;
     if (shares !== undefined && shares.length > 0) plain.shares = shares;

@@ -152,7 +152,7 @@ function messagesFor(frame: DataFrame, index: number, brokerId: string): Federat
 }
 
 function federatedMessageOf(
-  { topic, payload, qos, retain, stamp, sequence }: DataMessage,
+  { topic, payload, qos, retain, stamp, sequence, isFed }: DataMessage,
   isPlain: boolean,
   shares: DataMessage['shares'],
   broker: string,
@@ -161,6 +161,7 @@ function federatedMessageOf(
   if (stamp !== undefined) message.stamp = stamp;
   if (sequence !== undefined) message.sequence = sequence;
   if (shares !== undefined) message.shares = shares.map(({ filter }) => ({ filter, broker }));
+  if (isFed) message.isFed = true;
   if (!isPlain) message.isForShareOnly = true;
   return message;
 }

@@ -11,6 +11,7 @@ import {
   DESTINATIONS_MAX,
   type Destination,
   FLAG_DICTIONARY_RESET,
+  FLAG_FED,
   FLAG_JUMP,
   FLAG_RETAIN,
   FLAG_SEQUENCES,
@@ -19,7 +20,6 @@ import {
   FLAG_TO,
   FLAG_VOLATILE,
   FRAME_FLAGS_KNOWN,
-  MESSAGE_FLAGS_KNOWN,
   QOS_MASK,
   SHARES_MAX,
 } from './data.ts';
@@ -79,7 +79,7 @@ export class DataDecoder {
     for (let i = 0; i < count; i++) {
       const flags = reader.byte();
       const qos = flags & QOS_MASK;
-      if ((flags & ~MESSAGE_FLAGS_KNOWN) !== 0 || qos === 3) throw linkProtocolError(`Unknown flags ${flags}.`);
+      if (qos === 3) throw linkProtocolError(`Unknown flags ${flags}.`);
       const topic = this.#topics.read(reader);
       payloadBytes.push(reader.varint(section.length));
       if ((flags & FLAG_TO) !== 0) to = reader.varint(allOf(destinations));
@@ -90,6 +90,7 @@ export class DataDecoder {
         retain: (flags & FLAG_RETAIN) !== 0,
         to,
       };
+      if ((flags & FLAG_FED) !== 0) message.isFed = true;
       if ((flags & FLAG_STAMP) !== 0) message.stamp = { ms: reader.finite(), broker: this.#names.read(reader) };
       if ((flags & FLAG_SHARES) !== 0) message.shares = this.#shares(reader, destinations);
       if ((flags & FLAG_JUMP) !== 0) sequence += reader.varint(Number.MAX_SAFE_INTEGER - sequence);

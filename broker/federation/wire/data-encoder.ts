@@ -9,6 +9,7 @@ import {
   type DataMessage,
   DESTINATIONS_MAX,
   FLAG_DICTIONARY_RESET,
+  FLAG_FED,
   FLAG_JUMP,
   FLAG_RETAIN,
   FLAG_SEQUENCES,
@@ -109,7 +110,7 @@ export class DataEncoder {
   }
 
   #writeMessageHead(
-    { topic, payload, qos, retain, to, stamp, shares, sequence }: DataMessage,
+    { topic, payload, qos, retain, to, stamp, shares, sequence, isFed }: DataMessage,
     previousTo: number,
     nextSequence: number | undefined,
   ): void {
@@ -119,6 +120,7 @@ export class DataEncoder {
     if (jump < 0) throw beyond(`out-of-order sequence numbers at ${nextSequence}`);
     section.byte(
       qos |
+        (isFed ? FLAG_FED : 0) |
         (retain ? FLAG_RETAIN : 0) |
         (stamp === undefined ? 0 : FLAG_STAMP) |
         (unsignedTo === previousTo ? 0 : FLAG_TO) |

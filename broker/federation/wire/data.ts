@@ -12,6 +12,8 @@ export interface DataMessage {
   stamp?: { ms: number; broker: string };
   /** Which of its origin's messages it is, ascending in a frame; none or all of a frame's messages have one. */
   sequence?: number;
+  /** Gateways get it from its origin's feed. */
+  isFed?: true;
   /** Shared subscriptions whose member is to be found at a destination, given by its index. */
   shares?: { filter: string; to: number }[];
 }
@@ -74,7 +76,7 @@ export const FLAG_STAMP = 0x08;
 export const FLAG_TO = 0x10;
 export const FLAG_SHARES = 0x20;
 export const FLAG_JUMP = 0x40;
-export const MESSAGE_FLAGS_KNOWN = 0x7f;
+export const FLAG_FED = 0x80;
 
 /** The mask with the bits of so many destinations. */
 export function allOf(destinations: number): number {

@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 
-export const LINK_PROTOCOL_VERSION = 5;
+export const LINK_PROTOCOL_VERSION = 6;
 
 export function linkProtocolError(detail: string, cause?: unknown): LatticeError {
   return new LatticeError('LINK_PROTOCOL', detail, cause === undefined ? undefined : { cause });

@@ -19,7 +19,7 @@ export interface MetricsServerOptions {
   health: () => BrokerHealth;
   stamps: StampMetrics;
   /** What anybody may ask at any rate, so it must cost next to nothing. */
-  alive: () => { id: string; isDraining: boolean };
+  alive: () => { id: string; isDraining: boolean; journalFault?: string | undefined };
 }
 
 /** The broker's HTTP: /metrics for Prometheus, as HTTP Basic lets readers in, and /health, which is open. */
@@ -32,9 +32,10 @@ export class MetricsServer {
     const { authenticator, health, stamps, alive } = options;
     const metrics = metricsPage((registry) => fillMetrics(registry, health(), stamps));
     letReadersIn(this.#app, authenticator, '/health');
-    this.#app.get('/health', () => {
-      const { id, isDraining } = alive();
-      return { id, ok: !isDraining, isDraining };
+    this.#app.get('/health', (_request, reply) => {
+      const { id, isDraining, journalFault } = alive();
+      if (journalFault !== undefined) reply.code(503);
+      return { id, ok: !isDraining && journalFault === undefined, isDraining, journalFault };
     });
     this.#app.get('/metrics', async (_request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
   }

@@ -1,5 +1,5 @@
 import { isKey } from '../../../core/bytes/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
+import type { ReceiptContext } from '../../persistence/state/index.ts';
 import { mayPublish, TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastPathHandler } from '../server/index.ts';
 import { type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
@@ -36,10 +36,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   hasPublished = false;
   /** What it published was refused; it is not read any more, and sent away soon. */
   isHeld = false;
-  /** It waits for a gateway, and has a place in line. */
-  isInLine = false;
-  /** When it is read all the same, for what keeps the connection alive. */
-  keepAliveRead: Timer | undefined;
+  #receiptContext: ReceiptContext | undefined;
   /** Told when packets were taken, for the keep-alive. */
   onTaken: () => void = () => {};
 
@@ -47,6 +44,17 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.#fastPath = fastPath;
     this.connection = connection;
     this.stream = stream;
+  }
+
+  /** Shared by the packets of one chunk, which arrived together. */
+  get receiptContext(): ReceiptContext {
+    this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
+    return this.#receiptContext;
+  }
+
+  /** Whether the present chunk added to the journal. */
+  get hasJournalled(): boolean {
+    return this.#receiptContext !== undefined;
   }
 
   /** Aedes has finished with a packet. */
@@ -66,6 +74,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.#hasTaken = false;
     const mayReadOn = this.#fastPath.mayReadOn(this);
     this.hasPublished = false;
+    this.#receiptContext = undefined;
     return mayReadOn;
   }
 
@@ -102,7 +111,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     if (isQos1) return this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd);
     // It must not overtake what the same client published before it [MQTT-4.6.0-6].
     if (this.connection.pendingPublishes > 0) return false;
-    return this.#fastPath.routeVolatile(route, bytes, start, end, topicEnd);
+    return this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
   }
 
   #acknowledge(packetId: number): boolean {

@@ -1,9 +1,9 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
+import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { lesserQos, type Message, type Qos, type Session } from '../../persistence/state/index.ts';
-import type { Backpressure } from '../backpressure.ts';
+import { lesserQos, type Message, NO_SHARD, type Qos, type Session } from '../../persistence/state/index.ts';
 import type { CleanReceiver, Connection, MessageRouter } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
@@ -31,13 +31,15 @@ export interface FastPathOptions {
   onRefused: (error: unknown) => void;
   /** How long its publishers are held then, without an acknowledgement, before they are sent away. */
   holdMs: number;
-  backpressure: Backpressure;
+  recorder: FeedRecorder;
+  /** How long readings may wait to share a sync. */
+  readingDelayMs: number;
 }
 
 /** Beyond so many bytes that wait for the disk, publishers are not read any more until half of them is synced. */
 const PENDING_BYTES_MAX = 8 * 1_024 * 1_024;
-/** A publisher that is held is read so many times, a chunk each, in the time after which silence ends its connection. */
-const KEEPALIVE_READS = 3;
+/** A publisher with so many unacknowledged messages is sending a backlog, which `readingDelayMs` must not throttle. */
+const BACKLOG_MESSAGES = 8;
 /** Batches kept for use again, about 100 KiB each; large payloads fill many while one sync goes on. */
 const SPARE_BATCHES_MAX = 32;
 const PUBACK = 0x40;
@@ -52,10 +54,13 @@ export class FastPath {
   readonly site: string;
   readonly commandTopic: string;
   readonly routes: RouteTable;
+  readonly recorder: FeedRecorder;
   readonly #options: FastPathOptions;
   #batch = new PacketBatch();
   readonly #spare: PacketBatch[] = [];
   #isScheduled = false;
+  /** Set while the batch holds only messages that may wait. */
+  #delay: Timer | undefined;
   #syncing = 0;
   /** Those that the disk is to catch up with. */
   readonly #waiting = new Set<FastPathConnection>();
@@ -65,7 +70,8 @@ export class FastPath {
     this.#options = options;
     this.site = options.site;
     this.commandTopic = options.commandTopic;
-    this.routes = new RouteTable(options.messageRouter);
+    this.routes = new RouteTable(options.messageRouter, (topic) => options.recorder.shardOf(topic));
+    this.recorder = options.recorder;
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -96,7 +102,7 @@ export class FastPath {
     }
     this.#batch.add(handler, route, bytes, start, end, idAt);
     handler.connection.pendingPublishes += 1;
-    if (!this.#isScheduled) {
+    if (!this.#defers(handler, route) && !this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
     }
@@ -104,12 +110,20 @@ export class FastPath {
   }
 
   /** Routes a PUBLISH packet of QoS 0 at [start, end), whose payload begins at payloadAt. False when it has to go the long way. */
-  routeVolatile(route: Route, bytes: Uint8Array, start: number, end: number, payloadAt: number): boolean {
+  routeVolatile(
+    handler: FastPathConnection,
+    route: Route,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    payloadAt: number,
+  ): boolean {
     if (this.#options.mustFollow(route.topic)) return false;
     const { counters, messageRouter, onVolatile, isWantedElsewhere } = this.#options;
     counters.published += 1;
     this.routes.refresh(route);
     const buffer = bytes as Buffer;
+    if (route.shard !== NO_SHARD) this.recorder.recordPacket(buffer, start, end, route.shard, handler.receiptContext);
     for (const receiver of route.clean) {
       if (!receiver.sharded && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
       this.#offer(receiver, messageAt(-1, 0, route.topic, buffer.subarray(payloadAt, end), 0));
@@ -130,35 +144,26 @@ export class FastPath {
       return false;
     }
     const isSaturated = this.#options.store.queue.pendingBytes >= PENDING_BYTES_MAX;
-    if (isSaturated && handler.connection.pendingPublishes > 0) {
+    if (isSaturated && (handler.connection.pendingPublishes > 0 || handler.hasJournalled)) {
       this.#waiting.add(handler);
       this.#lineUp();
       return false;
     }
-    return !this.#waitsForGateway(handler);
+    return true;
   }
 
-  /** Gateways do not: one would otherwise wait for itself, or for one that waits for it. */
-  #waitsForGateway(handler: FastPathConnection): boolean {
-    const { client, sender } = handler.connection;
-    if (!handler.hasPublished || sender?.session.isGateway !== false) return false;
-    const { backpressure, clock } = this.#options;
-    const room = handler.isInLine ? undefined : backpressure.room();
-    if (room === undefined && !handler.isInLine) return false;
-    // A PINGREQ may be among what is not read: without an answer the client would go, and without the PINGREQ be sent away.
-    const silenceMsMax = client._keepaliveInterval;
-    handler.keepAliveRead?.cancel();
-    if (silenceMsMax > 0) {
-      handler.keepAliveRead = clock.setTimer(silenceMsMax / KEEPALIVE_READS, () => readOn(handler));
-    }
-    if (room === undefined) return true;
-    handler.isInLine = true;
-    void room.then(() => {
-      handler.isInLine = false;
-      handler.keepAliveRead?.cancel();
-      readOn(handler);
-    });
-    return true;
+  /** Whether the message just added leaves the batch free to wait. */
+  #defers({ connection }: FastPathConnection, { shard }: Route): boolean {
+    const { clock, readingDelayMs } = this.#options;
+    if (readingDelayMs === 0) return false;
+    if (shard === NO_SHARD || connection.pendingPublishes >= BACKLOG_MESSAGES) this.#endDelay();
+    else if (this.#batch.count === 1) this.#delay = clock.setTimer(readingDelayMs, () => this.#seal());
+    return this.#delay !== undefined;
+  }
+
+  #endDelay(): void {
+    this.#delay?.cancel();
+    this.#delay = undefined;
   }
 
   /** Wakes those who wait for the disk when what it had to do then is done, whatever way that came. */
@@ -181,6 +186,7 @@ export class FastPath {
   #seal(): void {
     const batch = this.#batch;
     if (batch.count === 0) return;
+    this.#endDelay();
     this.#batch = this.#spare.pop() ?? new PacketBatch();
     this.#syncing += 1;
     const { store, clock } = this.#options;
@@ -250,7 +256,7 @@ export class FastPath {
     this.#syncing -= 1;
     batch.clear();
     if (this.#spare.length < SPARE_BATCHES_MAX) this.#spare.push(batch);
-    if (this.#syncing === 0 && !this.#isScheduled) this.#seal();
+    if (this.#syncing === 0 && !this.#isScheduled && this.#delay === undefined) this.#seal();
     this.#readOn();
   }
 

@@ -3,8 +3,8 @@ import {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
-  PACKETS_HEADER_BYTES,
-  writePacketsHeader,
+  NO_SHARD,
+  ReceiptsWriter,
 } from '../../persistence/state/index.ts';
 import type { FastPathConnection } from './fast-path-connection.ts';
 import type { Route } from './route-table.ts';
@@ -14,14 +14,16 @@ import type { Route } from './route-table.ts';
  * goes. One object serves many batches, one after the other.
  */
 export class PacketBatch {
-  readonly bytes = Buffer.allocUnsafeSlow(BATCH_BYTES_MAX);
+  readonly #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
+  /** The record, once sealed. */
+  bytes: Buffer = Buffer.alloc(0);
   readonly routes: Route[] = [];
   readonly handlers: FastPathConnection[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
   /** Where the packet id stands; the payload is behind it. */
   readonly idsAt = new Uint32Array(BATCH_MESSAGES_MAX);
-  end = PACKETS_HEADER_BYTES;
+  end = this.#writer.end;
   count = 0;
   stampMs = 0;
 
@@ -37,7 +39,7 @@ export class PacketBatch {
     this.packetIds[count] = ((bytes[idAt] as number) << 8) | (bytes[idAt + 1] as number);
     this.routes[count] = route;
     this.handlers[count] = handler;
-    (bytes as Buffer).copy(this.bytes, this.end, start, end);
+    this.#writer.add(bytes as Buffer, start, end, route.shard, handler.receiptContext);
     this.end += end - start;
     this.count = count + 1;
   }
@@ -53,16 +55,18 @@ export class PacketBatch {
   /** The record as it goes into the journal. */
   seal(stampMs: number): Buffer {
     this.stampMs = stampMs;
-    writePacketsHeader(this.bytes, stampMs);
-    return this.bytes.subarray(0, this.end);
+    this.bytes = this.#writer.seal(stampMs);
+    return this.bytes;
   }
 
   /** What decoding the record would give. */
   record(): BatchRecord {
     const messages: BatchMessage[] = [];
     for (let index = 0; index < this.count; index++) {
-      const { topic } = this.routes[index] as Route;
-      messages.push({ topic, payload: this.payloadOf(index), qos: 1, retain: false });
+      const { topic, shard } = this.routes[index] as Route;
+      const message: BatchMessage = { topic, payload: this.payloadOf(index), qos: 1, retain: false };
+      if (shard !== NO_SHARD) message.isFed = true;
+      messages.push(message);
     }
     return { kind: 'batch', stampMs: this.stampMs, messages };
   }
@@ -70,7 +74,8 @@ export class PacketBatch {
   clear(): void {
     this.routes.length = 0;
     this.handlers.length = 0;
-    this.end = PACKETS_HEADER_BYTES;
+    this.#writer.clear();
+    this.end = this.#writer.end;
     this.count = 0;
   }
 }

@@ -4,6 +4,8 @@ import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 /** What is known of a topic that clients publish to; `bytes` are the topic as it stands in packets. */
 export interface Route extends ByteEntry<Route> {
   readonly topic: string;
+  /** Its shard in the feed, or NO_SHARD. */
+  readonly shard: number;
   /** Of the switchboard, when the rest was asked for. */
   version: number;
   clean: readonly CleanReceiver[];
@@ -17,7 +19,10 @@ export class RouteTable {
   readonly #messageRouter: MessageRouter;
   readonly #routes = new ByteTable<Route>(ROUTES_MAX);
 
-  constructor(messageRouter: MessageRouter) {
+  readonly #shardOf: (topic: string) => number;
+
+  constructor(messageRouter: MessageRouter, shardOf: (topic: string) => number) {
+    this.#shardOf = shardOf;
     this.#messageRouter = messageRouter;
   }
 
@@ -30,6 +35,7 @@ export class RouteTable {
     const route: Route = {
       topic,
       bytes: Uint8Array.from(bytes.subarray(start, end)),
+      shard: this.#shardOf(topic),
       version: -1,
       clean: [],
       hasKept: false,

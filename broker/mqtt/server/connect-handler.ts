@@ -78,11 +78,12 @@ export class ConnectHandler {
     await claim(connection, identity.username);
     const session = client.clean ? undefined : await this.#lastingSession(client.id);
     if (client.clean) return;
-    const record = { kind: 'session', clientId: client.id, username: identity.username } as const;
+    const isGateway = identity.role === 'gateway' && clientId === identity.username;
+    const record = { kind: 'session', clientId: client.id, username: identity.username, isGateway } as const;
     if (session !== undefined) {
       this.#present.add(client.id);
       session.awaySinceMs = undefined;
-      if (session.username === undefined) await store.commit(record);
+      if (session.username === undefined || isGateway !== (session.isGateway ?? false)) await store.commit(record);
       this.#dropForbidden(client.id, session, identity);
       return;
     }

@@ -1,22 +1,29 @@
 import type { Logger } from 'pino';
 import type { Identity } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { deadLetter, isMeshName, meshTopic } from '../../../core/protocol/index.ts';
+import {
+  deadLetter,
+  FEED_REQUEST_TOPIC,
+  FEED_RESPONSE_TOPIC,
+  isMeshName,
+  meshTopic,
+} from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
+import type { FeedRecorder, FeedRelay } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type {
-  Message,
-  MessageMarks,
-  PublishRecord,
-  Qos,
-  Session,
-  ShareTarget,
-  Will,
+import {
+  type Message,
+  type MessageMarks,
+  NO_SHARD,
+  type PublishRecord,
+  type Qos,
+  type Session,
+  type ShareTarget,
+  type Will,
 } from '../../persistence/state/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { mayPublish, topicFault } from '../auth/index.ts';
-import type { Backpressure } from '../backpressure.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
 import type { MessageRouter } from './message-router.ts';
@@ -38,6 +45,8 @@ export interface BridgedMessage {
   retain: boolean;
   /** The brokers that it has passed, as far as it says so. */
   path: readonly string[];
+  /** Asked of a retained message on an ingested topic: whether the remote broker only replays it. */
+  isReplay?: (isRepeat: boolean) => boolean;
 }
 
 interface OwnOptions {
@@ -56,7 +65,8 @@ export interface IngressOptions {
   clock: Clock;
   log: Logger;
   inflightInboundMax: number;
-  backpressure: Backpressure;
+  recorder: FeedRecorder;
+  feed: FeedRelay;
   /** Chooses members of the shared subscriptions that match a topic. */
   shares: ShareRouter<Session>;
   /** Told of each QoS 0, not retained message that was published here and that somebody elsewhere may want. */
@@ -89,6 +99,10 @@ export class Ingress {
 
   /** A message of a client. `done` without an error means: it is durable (or QoS 0), and routed. */
   take(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
+    if (packet.topic === FEED_REQUEST_TOPIC && !isWill) {
+      done(this.#requestFeed(connection, packet));
+      return;
+    }
     const refusal = this.#refusalOf(connection, packet);
     if (refusal !== undefined) {
       this.#refuse(connection, packet, refusal);
@@ -99,18 +113,24 @@ export class Ingress {
     // Here and not where it is routed: over a link nobody knows who published it.
     if (packet.topic === this.#commandTopic && !isWill)
       this.#options.onCommand(connection.identity as Identity, payload);
-    const mayWait = connection.sender?.session.isGateway === false && !isWill;
-    const room = mayWait ? this.#options.backpressure.room() : undefined;
-    if (room === undefined) {
-      this.#admit(connection, { ...packet, payload }, isWill, done);
-      return;
+    this.#admit(connection, { ...packet, payload }, isWill, done);
+  }
+
+  /** Returns the error if the request is refused. */
+  #requestFeed(connection: Connection, packet: IncomingPacket): LatticeError | undefined {
+    const { feed, messageRouter } = this.#options;
+    const respond = (payload: Buffer): void => {
+      const message: Message = { position: -1, topic: FEED_RESPONSE_TOPIC, payload, qos: 0, retain: false };
+      if (connection.sender !== undefined) messageRouter.offer(connection.sender, message, message.topic, 0, false);
+    };
+    try {
+      feed.request(connection.identity as Identity, Buffer.from((packet.payload ?? '') as string), respond);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof LatticeError)) throw error;
+      this.#refuse(connection, packet, error);
+      return error;
     }
-    // What the client publishes next must not overtake it.
-    connection.pendingPublishes += 1;
-    void room.then(() => {
-      connection.pendingPublishes -= 1;
-      this.#admit(connection, { ...packet, payload }, isWill, done);
-    });
   }
 
   #admit(connection: Connection, packet: IncomingPacket & { payload: Buffer }, isWill: boolean, done: Done): void {
@@ -135,7 +155,7 @@ export class Ingress {
       this.#routeVolatile(topic, payload);
       return;
     }
-    const record = this.#recordOf({ topic, payload, qos, retain });
+    const record = this.#recordOf({ topic, payload, qos, retain }, '');
     this.#options.store.commitWith(
       record,
       () => {},
@@ -150,29 +170,45 @@ export class Ingress {
 
   /** The will of a connection that died with the last process. */
   async publishWill({ clientId, topic, payload, qos, retain }: Will, stampMs: number): Promise<void> {
-    const record = this.#recordOf({ topic, payload, qos, retain });
+    const record = this.#recordOf({ topic, payload, qos, retain }, accountOf(clientId));
     await this.#options.store.commit({ ...record, stampMs, clientId, will: true });
   }
 
   /** A message that a bridge took from the other broker. Resolves once it is durable (or QoS 0), and routed. */
-  async takeBridged(clientId: string, { path, ...packet }: BridgedMessage): Promise<void> {
-    const { store, counters, backpressure } = this.#options;
-    await backpressure.room();
+  async takeBridged(clientId: string, message: BridgedMessage): Promise<void> {
+    const { store, counters, recorder } = this.#options;
+    const { path, ...packet } = message;
+    const isReplay = this.#isReplay(message);
     await new Promise<void>((resolve, reject) => {
       const route = (): void => {
         counters.published += 1;
         resolve();
       };
       if (packet.qos > 0 || packet.retain) {
-        store.commitWith({ ...this.#recordOf(packet), clientId, path: [...path] }, route, reject);
+        const record = { ...this.#recordOf(packet, clientId), clientId, path: [...path] };
+        if (isReplay && record.receipt !== undefined) record.receipt.shard = NO_SHARD;
+        store.commitWith(record, route, (error) => {
+          if (!isReplay) store.state.feed.forgetBridged(packet.topic);
+          reject(error);
+        });
         return;
       }
+      recorder.record(packet.topic, packet.payload, clientId);
       // It must not overtake what came over the same bridge before it.
       store.after(() => {
         this.#routeVolatile(packet.topic, packet.payload, { via: clientId, path });
         route();
       });
     });
+  }
+
+  #isReplay({ topic, payload, retain, isReplay }: BridgedMessage): boolean {
+    const { store, recorder } = this.#options;
+    if (recorder.shardOf(topic) === NO_SHARD) return false;
+    const { feed, retained } = store.state;
+    const isLast = feed.noteBridged(topic, payload);
+    if (!retain || isReplay === undefined) return false;
+    return isReplay(isLast || [...retained.matching(topic)].some((kept) => payload.equals(kept.payload)));
   }
 
   #refusalOf({ identity }: Connection, { topic }: IncomingPacket): LatticeError | undefined {
@@ -206,6 +242,9 @@ export class Ingress {
       this.#routeVolatile(topic, payload);
       done();
     };
+    // Seals this client's earlier messages into the journal first.
+    if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
+    this.#options.recorder.record(topic, payload, connection.identity?.username ?? '');
     if (connection.pendingPublishes === 0) {
       route();
       return;
@@ -225,7 +264,10 @@ export class Ingress {
     done: Done,
   ): void {
     const { store, counters } = this.#options;
-    const record: PublishRecord = { ...this.#recordOf(packet), clientId: connection.client.id };
+    const record: PublishRecord = {
+      ...this.#recordOf(packet, connection.identity?.username ?? ''),
+      clientId: connection.client.id,
+    };
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;
     if (isWill) {
       record.will = true;
@@ -241,6 +283,7 @@ export class Ingress {
       },
       (error) => {
         connection.pendingPublishes -= 1;
+        if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
         this.#hold(packet, error, done);
       },
     );
@@ -283,10 +326,14 @@ export class Ingress {
     });
   }
 
-  #recordOf({ topic, payload, qos, retain }: IncomingPacket & { payload: Buffer }): PublishRecord {
+  #recordOf({ topic, payload, qos, retain }: IncomingPacket & { payload: Buffer }, account: string): PublishRecord {
     const { brokerId, store, clock } = this.#options;
     const stampMs = retain ? store.hlc.now() : Math.floor(clock.wallMs());
     const record: PublishRecord = { kind: 'publish', topic, payload, qos, retain, stampMs, origin: brokerId };
+    const receipt = this.#options.recorder.receiptOf(topic, account);
+    // An empty retained payload is a deletion.
+    if (receipt !== undefined)
+      record.receipt = retain && payload.length === 0 ? { ...receipt, shard: NO_SHARD } : receipt;
     const shares = this.#options.shares.targetsOf(topic);
     return shares.length === 0 ? record : { ...record, shares: [...shares] };
   }

@@ -69,8 +69,6 @@ export class MessageRouter {
   onOrphaned: (message: Message, filter: string) => void = () => {};
   /** Told when a connection has ended, of the session as it is then. */
   onDetached: (session: Session, isKept: boolean) => void = () => {};
-  /** Told of kept sessions that have got something, which may wait in their queues. */
-  onQueued: (sessions: readonly Session[]) => void = () => {};
   /** Told of each drop, for the log. */
   onDropped: (session: Session, count: number) => void = () => {};
 
@@ -158,7 +156,7 @@ export class MessageRouter {
 
   /** Sends the retained messages that a new subscription asks for; those that are durable for a kept session it has already. */
   sendRetained(sender: SessionConsumer, filter: string, qos: Qos): void {
-    for (const { retained, topic } of this.#store.state.retainedFor(filter)) {
+    for (const { retained, topic } of this.#store.state.retainedFor(sender.session.indexedFilter(filter))) {
       const sentQos = lesserQos(retained.qos, qos);
       if ((sender.isKept && sentQos > 0) || retained.via === sender.session.clientId) continue;
       const { payload } = retained;
@@ -187,7 +185,6 @@ export class MessageRouter {
     for (const { session, message, topic } of volatile) {
       this.#send(message, [{ subscriber: session, qos: 0 }], topic, false);
     }
-    this.onQueued(woken);
   }
 
   #countDrops({ session }: SessionConsumer, dropped: number): void {

@@ -77,7 +77,7 @@ export function checkCheckpointFormat(directory: string): Promise<void> {
 
 async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void): Promise<CheckpointResult> {
   const add = (frame: SnapshotFrame): void => {
-    const unknown = frame.kind === 'head' ? unknownVersion(frame.version, [1]) : unknownKind(frame.kind, KINDS);
+    const unknown = frame.kind === 'head' ? unknownVersion(frame.version, [1, 2]) : unknownKind(frame.kind, KINDS);
     if (unknown !== undefined) throw unsupportedFormat(`A frame of ${path}`, unknown);
     onFrame(frame);
   };

@@ -1,18 +1,23 @@
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { asBuffer } from '../../../core/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import {
   type Applied,
   type BatchRecord,
+  BRIDGE_SESSION_PREFIX,
   type BrokerRecord,
   BrokerState,
   type DeliveryId,
   decodeRecord,
   encodeRecord,
   type PublishRecord,
+  type ReceiptVisitor,
   type Session,
   type StateBounds,
+  shardsOf,
+  visitIngested,
 } from '../state/index.ts';
 import { readCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
@@ -29,6 +34,8 @@ export interface StoreOptions {
   /** Stamps what this broker retains and claims. */
   hlc: HlcClock;
   logger: Logger;
+  /** Default: ACK_DELAY_MS. */
+  ackDelayMs?: number;
 }
 
 export interface Committed {
@@ -59,12 +66,20 @@ export class BrokerStore {
   #retryTimer: Timer | undefined;
   #moveTimer: Timer | undefined;
   #bytesSinceCheckpoint = 0;
+  /** Recovery needs the journal from here on. */
+  #replayFrom: number;
   #checkpoint: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   /** Whether the journal has begun anew, at positions that were in use before or might have been. */
   readonly isJournalNew: boolean;
   /** Called before something takes its place in the journal, so that what came earlier and is still being gathered goes first. */
   beforeAppend: () => void = () => {};
+  /** Called before every write, so that deferred records keep their order and share its sync. */
+  flushDeferred: () => void = () => {};
+  /** Called after each record has taken effect. */
+  onRecord: () => void = () => {};
+  /** The error code of the last write, if it failed. */
+  fault: string | undefined;
   /** Told of each record of messages that did not come over a link, in the turn in which it is applied; packets are left out. */
   onPublished: (position: number, record: PublishRecord | BatchRecord) => void = () => {};
   /** Told of each change right after it was applied. */
@@ -74,6 +89,7 @@ export class BrokerStore {
     this.#options = options;
     this.isJournalNew = isJournalNew;
     this.state = state;
+    this.#replayFrom = state.position + 1;
     this.log = options.log;
     this.queue = new CommitQueue(options.log, options.clock);
     this.hlc = options.hlc;
@@ -101,9 +117,9 @@ export class BrokerStore {
       );
     }
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
-    await store.#replay(firstWanted);
+    const isWhole = await store.#replay(firstWanted);
     // By the checkpoint on disk the next start would pass over what comes now.
-    if (isBehind) await store.#requireCheckpoint();
+    if (state.classifySessions() || isBehind || !isWhole) await store.#requireCheckpoint();
     await store.#takeUpStamps();
     const nowMs = options.clock.monotonicMs();
     for (const session of state.sessions.values()) {
@@ -144,6 +160,7 @@ export class BrokerStore {
       encoded,
       (position) => {
         if (own.kind === 'end') this.#ending.delete(own.clientId);
+        if (own.kind === 'publish' && own.receipt !== undefined) this.state.feed.count(own.receipt.shard);
         const applied = this.state.apply(position, own);
         if ((own.kind === 'publish' || own.kind === 'batch') && own.link === undefined) this.onPublished(position, own);
         this.onApplied(applied);
@@ -162,11 +179,22 @@ export class BrokerStore {
   }
 
   /**
-   * Makes a batch of packets durable: version 2 of state/batch.ts, as it is. Whoever is called back applies it to the state, in the
+   * Makes a batch of packets durable: a record of state/receipts.ts, as it is. Whoever is called back applies it to the state, in the
    * same turn. The bytes are to stay as they are until then.
    */
   commitPackets(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
-    this.#append(encoded, onCommitted, onFailed);
+    const count = (position: number): void => {
+      const shards = shardsOf(encoded);
+      for (let index = 0; index < shards.length; index++) this.state.feed.count(shards[index] as number);
+      onCommitted(position);
+    };
+    this.#append(encoded, count, onFailed);
+  }
+
+  /** Deletes the segments that neither recovery, nor a link, nor the feed (from `feedPosition` on) needs. */
+  async trim(feedPosition: number): Promise<void> {
+    await this.log.trim(Math.min(this.#replayFrom, feedPosition));
+    this.state.feed.forgetMarksBelow(this.log.firstPosition);
   }
 
   /** Calls back after everything that came so far has taken effect; at once when there is nothing. */
@@ -180,7 +208,7 @@ export class BrokerStore {
     const ids = this.#acks.get(clientId);
     if (ids === undefined) this.#acks.set(clientId, [id]);
     else ids.push(id);
-    this.#ackTimer ??= this.#options.clock.setTimer(ACK_DELAY_MS, () => this.#recordAcks());
+    this.#ackTimer ??= this.#options.clock.setTimer(this.#options.ackDelayMs ?? ACK_DELAY_MS, () => this.#recordAcks());
   }
 
   /** Writes what is pending and a last checkpoint, and closes the journal. Safe twice. */
@@ -202,20 +230,28 @@ export class BrokerStore {
   }
 
   #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
+    this.flushDeferred();
+    const fail = (error: unknown): void => {
+      this.fault = codeOf(error);
+      onFailed(error);
+    };
     // Above its bound the journal drops its oldest segment; the state must not depend on that one any more.
     if (this.#bytesSinceCheckpoint > this.#options.journalBytesMax / 2) {
       this.#checkpointIfDue();
-      this.queue.after(() => onFailed(new LatticeError('LOG_FULL', 'Checkpoints have been failing for too long.')));
+      this.queue.after(() => fail(new LatticeError('LOG_FULL', 'Checkpoints have been failing for too long.')));
       return;
     }
     this.queue.append(
       encoded,
       (position) => {
         this.#bytesSinceCheckpoint += encoded.length;
+        this.fault = undefined;
         onCommitted(position);
+        this.state.feed.passed(position, encoded.length);
+        this.onRecord();
         this.#checkpointIfDue();
       },
-      onFailed,
+      fail,
     );
   }
 
@@ -236,9 +272,10 @@ export class BrokerStore {
   async #writeCheckpoint(): Promise<void> {
     const covered = this.#bytesSinceCheckpoint;
     try {
-      const position = await writeCheckpoint(this.#options.directory, this.state);
+      const feedPosition = this.state.feed.neededFrom(this.state.position + 1);
+      this.#replayFrom = await writeCheckpoint(this.#options.directory, this.state);
       this.#bytesSinceCheckpoint -= covered;
-      await this.log.trim(position);
+      await this.trim(feedPosition);
     } catch (cause) {
       this.#options.logger.error({ error: messageOf(cause) }, 'checkpoint failed; retrying');
       this.#retryTimer = this.#options.clock.setTimer(CHECKPOINT_RETRY_MS, () => {
@@ -296,20 +333,39 @@ export class BrokerStore {
     }
   }
 
-  async #replay(fromPosition: number): Promise<void> {
+  /** Returns false when records are missing. Offsets behind those cannot be reproduced, so the feed's epoch ends. */
+  async #replay(fromPosition: number): Promise<boolean> {
+    const { state, log } = this;
+    const { feed } = state;
+    const counter: ReceiptVisitor = {
+      wants: () => true,
+      take: (shard, _index, { account }, topic, payload) => {
+        feed.count(shard);
+        if (account.startsWith(BRIDGE_SESSION_PREFIX)) feed.noteBridged(topic, payload);
+      },
+    };
     let next = fromPosition;
-    for (;;) {
-      const records = await this.log.read(next, READ_BYTES);
-      const last = records.at(-1);
-      if (last === undefined) return;
+    let isWhole = true;
+    for (
+      let records = await log.read(next, READ_BYTES);
+      records.length > 0;
+      records = await log.read(next, READ_BYTES)
+    ) {
       for (const { position, payload } of records) {
+        isWhole &&= position === next;
+        if (!isWhole) feed.epoch = undefined;
         // A copy, so that one small payload does not keep the whole chunk in memory.
-        const record = decodeRecord(Uint8Array.from(payload));
-        this.state.apply(position, record);
+        state.apply(position, decodeRecord(Uint8Array.from(payload)));
+        visitIngested(asBuffer(payload), counter);
+        feed.passed(position, payload.length);
         this.#bytesSinceCheckpoint += payload.length;
+        next = position + 1;
       }
-      next = last.position + 1;
     }
+    if (isWhole && next >= log.nextPosition) return true;
+    feed.epoch = undefined;
+    state.position = log.nextPosition - 1;
+    return false;
   }
 }
 
@@ -342,6 +398,8 @@ function restartPositions(state: BrokerState, { log, logger }: StoreOptions): vo
     'the journal is older than the checkpoint',
   );
   state.position = log.nextPosition - 1;
+  state.feed.epoch = undefined;
+  state.feed.marks = state.feed.marks.filter(({ position }) => position < log.nextPosition);
   for (const session of state.sessions.values()) {
     session.appliedPosition = -1;
     // The positions that they were named after will be in use again.

@@ -1,17 +1,19 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import type { Qos } from './message.ts';
+import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, shardsOf } from './receipts.ts';
 import type { LinkOrigin } from './records.ts';
 
 /**
- * Records of the journal that hold many messages, in two encodings:
+ * Records of the journal that hold many messages, in three encodings:
  *
- * - version 2: stamp f64, then PUBLISH packets of MQTT 3.1.1 one after the other, as clients sent them. Each was checked when it
+ * - version 2 (read only): stamp f64, then PUBLISH packets of MQTT 3.1.1 one after the other, as clients sent them. Each was checked when it
  *   came; its packet id and its DUP flag mean nothing any more.
  * - version 3: stamp f64, u8 flags (1: came over a link), then for a link u8 length and peer, u8 length and incarnation, f64
  *   position, f64 previous; then the messages to the end. A message is u8 flags (bits 0 and 1 QoS, 4 retain, 8 stamp,
  *   16 shares, 32 for members of
- *   shares only, 64 sequence), u16 length and topic, u32 length and payload, then for a stamp f64 ms and u8 length and broker, for a sequence f64, and for shares u16
+ *   shares only, 64 sequence, 128 in its origin's feed), u16 length and topic, u32 length and payload, then for a stamp f64 ms and u8 length and broker, for a sequence f64, and for shares u16
  *   count and for each u16 length and filter, u8 length and broker, u8 whether a client is named and, if so, u16 length and client id.
+ * - version 4: packets with receipts; see receipts.ts.
  *
  * All numbers are big-endian, as in MQTT.
  */
@@ -36,6 +38,8 @@ export interface BatchMessage {
   shares?: ShareTarget[];
   /** Nobody but those members gets it. */
   isForShareOnly?: true;
+  /** Gateways get it from its origin's feed. */
+  isFed?: true;
   /**
    * Over a link: which message of its origin it is (see sequenceOf). With it, a session that moves tells what it has from what
    * it gets; without, the client may get a message of QoS 1 twice around a move.
@@ -57,8 +61,6 @@ export const BATCH_VERSION = 3;
 export const BATCH_MESSAGES_MAX = 4_096;
 /** What a batch should not exceed; one message that is larger makes a batch by itself. */
 export const BATCH_BYTES_MAX = 64 * 1_024;
-/** Version and stamp, in front of the packets. */
-export const PACKETS_HEADER_BYTES = 9;
 
 const FLAG_LINK = 1;
 const QOS_MASK = 3;
@@ -67,13 +69,8 @@ const FLAG_STAMP = 8;
 const FLAG_SHARES = 16;
 const FLAG_SHARE_ONLY = 32;
 const FLAG_SEQUENCE = 64;
+const FLAG_FED = 128;
 const PUBLISH_RETAIN = 1;
-
-/** Writes the header of a version 2 record into the first PACKETS_HEADER_BYTES; the packets follow. */
-export function writePacketsHeader(into: Buffer, stampMs: number): void {
-  into[0] = PACKETS_VERSION;
-  into.writeDoubleBE(stampMs, 1);
-}
 
 /** Encodes a batch as version 3. */
 export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
@@ -91,7 +88,7 @@ export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
   return writer.written();
 }
 
-/** Reads a batch of either version; payloads are views on the bytes given. */
+/** Reads a batch of any version; payloads are views on the bytes given. */
 export function decodeBatch(bytes: Buffer): BatchRecord {
   const reader = new ByteReader(bytes, RangeError);
   const version = reader.byte();
@@ -101,6 +98,14 @@ export function decodeBatch(bytes: Buffer): BatchRecord {
     while (reader.hasMore) messages.push(readPacket(reader));
     return { kind: 'batch', stampMs, messages };
   }
+  if (version === RECEIPTS_VERSION) {
+    for (const shard of isFeedOnly(bytes) ? [] : shardsOf(bytes)) {
+      const message = readPacket(reader);
+      if (shard !== NO_SHARD) message.isFed = true;
+      messages.push(message);
+    }
+    return { kind: 'batch', stampMs, messages };
+  }
   const link = (reader.byte() & FLAG_LINK) === 0 ? undefined : readLink(reader);
   while (reader.hasMore) messages.push(readMessage(reader));
   return { kind: 'batch', stampMs, messages, ...(link === undefined ? {} : { link }) };
@@ -108,7 +113,7 @@ export function decodeBatch(bytes: Buffer): BatchRecord {
 
 function writeMessage(
   writer: ByteWriter,
-  { topic, payload, qos, retain, stampMs, stampBroker, shares, isForShareOnly, sequence }: BatchMessage,
+  { topic, payload, qos, retain, stampMs, stampBroker, shares, isForShareOnly, isFed, sequence }: BatchMessage,
 ): void {
   const hasStamp = stampMs !== undefined && stampBroker !== undefined;
   writer.byte(
@@ -117,6 +122,7 @@ function writeMessage(
       (hasStamp ? FLAG_STAMP : 0) |
       (shares === undefined ? 0 : FLAG_SHARES) |
       (isForShareOnly === true ? FLAG_SHARE_ONLY : 0) |
+      (isFed === true ? FLAG_FED : 0) |
       (sequence === undefined ? 0 : FLAG_SEQUENCE),
   );
   writer.prefixedText(2, topic);
@@ -150,6 +156,7 @@ function readMessage(reader: ByteReader): BatchMessage {
     message.stampBroker = reader.prefixedText(1);
   }
   if ((flags & FLAG_SHARE_ONLY) !== 0) message.isForShareOnly = true;
+  if ((flags & FLAG_FED) !== 0) message.isFed = true;
   if ((flags & FLAG_SEQUENCE) !== 0) message.sequence = reader.double();
   if ((flags & FLAG_SHARES) === 0) return message;
   message.shares = Array.from({ length: reader.uint(2) }, () => {

@@ -35,11 +35,11 @@ export class Distribution {
   }
 
   /** Each kept session that wants the message gets it once, and once more inside the shard's space if it asked for that. */
-  route(message: Message, applied: Applied): void {
+  route(message: Message, applied: Applied, isFed: boolean): void {
     const { topic } = message;
     const plain = this.#index.match(topic);
     const sharded = this.#index.hasShards ? shardedTopic(topic) : undefined;
-    const inShard = sharded === undefined ? [] : this.#index.matchShard(sharded.shard, topic);
+    const inShard = sharded === undefined ? [] : this.#index.matchShard(sharded.shard, topic, isFed);
     const shared = plain.length + inShard.length > 0 ? ownMessage(message) : message;
     applied.messages.push(shared);
     this.#deliver(shared, plain, topic, false, applied);

@@ -4,10 +4,10 @@ export {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
-  PACKETS_HEADER_BYTES,
   type ShareTarget,
-  writePacketsHeader,
 } from './batch.ts';
+export { type FeedMark, zeroPerShard } from './feed-state.ts';
+export { visitIngested } from './ingested.ts';
 export {
   createDelivery,
   type Delivery,
@@ -34,6 +34,14 @@ export {
 } from './moved.ts';
 export { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
 export {
+  NO_SHARD,
+  type Receipt,
+  type ReceiptContext,
+  ReceiptsWriter,
+  type ReceiptVisitor,
+  shardsOf,
+} from './receipts.ts';
+export {
   type BrokerRecord,
   decodeRecord,
   encodeRecord,
@@ -44,7 +52,7 @@ export {
   type WillPacket,
 } from './records.ts';
 export { type Retained, RetainedStore } from './retained-store.ts';
-export { Session } from './session.ts';
+export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
 export { ShareGroup, ShareGroups, type ShareMember } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';
 export { BrokerState, type StateBounds } from './state.ts';

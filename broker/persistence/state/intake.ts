@@ -1,3 +1,4 @@
+import { isIngestedMeshTopic } from '../../topic-filters/index.ts';
 import { type Applied, isApplied } from './applied.ts';
 import type { BatchRecord } from './batch.ts';
 import type { Distribution } from './distribution.ts';
@@ -46,7 +47,7 @@ export class Intake {
       const session = this.#options.sessions.get(clientId);
       if (session !== undefined && !isApplied(position, session)) session.incoming.set(messageId, message);
     }
-    this.#options.distribution.route(message, applied);
+    this.#options.distribution.route(message, applied, record.receipt !== undefined);
     this.#options.distribution.share(message, record.shares, applied);
   }
 
@@ -76,7 +77,7 @@ export class Intake {
       const place = { position, index, source, sequence };
       const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks };
       // Subscribers have this one or a later one already, by a comparison or from another broker. Of a share nobody has it.
-      if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied);
+      if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied, rest.isFed === true);
       this.#options.distribution.share(message, shares, applied);
     }
   }
@@ -86,7 +87,11 @@ export class Intake {
     applied.taken = this.#options.retained.merge({ topic, payload, qos, stampMs, stampBroker });
     if (!applied.taken) return;
     const marks: MessageMarks = { retained: true, origin: stampBroker };
-    this.#options.distribution.route({ position, topic, payload, qos, retain: false, marks }, applied);
+    this.#options.distribution.route(
+      { position, topic, payload, qos, retain: false, marks },
+      applied,
+      isIngestedMeshTopic(topic),
+    );
   }
 
   /**

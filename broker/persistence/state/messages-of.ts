@@ -13,6 +13,7 @@ export interface LocalMessage {
   stampMs?: number;
   shares?: ShareTarget[];
   isForShareOnly?: true;
+  isFed?: true;
 }
 
 const NONE: readonly LocalMessage[] = [];
@@ -24,5 +25,15 @@ export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
   if (record.link !== undefined) return NONE;
   if (record.kind === 'batch') return record.messages;
   const { topic, payload, qos, retain, stampMs, shares } = record;
-  return [{ topic, payload, qos, retain, ...(retain ? { stampMs } : {}), ...(shares === undefined ? {} : { shares }) }];
+  return [
+    {
+      topic,
+      payload,
+      qos,
+      retain,
+      ...(retain ? { stampMs } : {}),
+      ...(shares === undefined ? {} : { shares }),
+      ...(record.receipt && { isFed: true }),
+    },
+  ];
 }

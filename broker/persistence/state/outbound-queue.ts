@@ -27,7 +27,6 @@ export class OutboundQueue {
   #order = 0;
   #bytes = 0;
   #dropped = 0;
-  #landed = 0;
 
   constructor(bounds: QueueBounds) {
     this.#bounds = bounds;
@@ -51,11 +50,6 @@ export class OutboundQueue {
   /** How many were dropped at the bound since the session was made or loaded. */
   get dropped(): number {
     return this.#dropped;
-  }
-
-  /** How many were acknowledged since then. */
-  get landed(): number {
-    return this.#landed;
   }
 
   /** In the order sent; those left out that are in flight as packet ids alone. */
@@ -206,7 +200,6 @@ export class OutboundQueue {
 
   #land(delivery: Delivery): void {
     this.#inflight.delete(delivery);
-    this.#landed += 1;
     if (delivery.messageId !== undefined) this.#findAgain(delivery.messageId);
   }
 

@@ -9,7 +9,9 @@ import {
   PACKETS_VERSION,
   type ShareTarget,
 } from './batch.ts';
+import type { FeedRecord } from './feed-state.ts';
 import type { DeliveryId, Qos } from './message.ts';
+import { RECEIPTS_VERSION, type Receipt } from './receipts.ts';
 import type { StampsPutBack } from './retained-store.ts';
 
 /**
@@ -42,6 +44,8 @@ export interface PublishRecord {
   shares?: ShareTarget[];
   /** It came in through a bridge, whose session is clientId, and had passed these brokers before. */
   path?: string[];
+  /** Present on ingested topics. */
+  receipt?: Receipt;
 }
 
 /** Where in a peer's journal a message stood, and the position before it that this broker had taken or was about to take. */
@@ -71,8 +75,9 @@ export interface WillPacket {
 export type BrokerRecord =
   | PublishRecord
   | BatchRecord
+  | FeedRecord
   /** A client with clean=0 has connected; its session is made if there is none. */
-  | { kind: 'session'; clientId: string; username: string }
+  | { kind: 'session'; clientId: string; username: string; isGateway?: boolean }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }
   | { kind: 'unsubscribe'; clientId: string; filters: string[] }
@@ -139,6 +144,7 @@ export type BrokerRecord =
   | { kind: 'moveEnd'; clientId: string; from: string };
 
 const VERSION = 1;
+const BATCH_VERSIONS = [PACKETS_VERSION, BATCH_VERSION, RECEIPTS_VERSION];
 const PREFIX_BYTES = 5;
 const EMPTY: Buffer = Buffer.alloc(0);
 
@@ -169,7 +175,7 @@ export function encodeRecord(record: BrokerRecord): Buffer {
 /** Reads a record back; payloads are views on the bytes given. Throws FORMAT_UNSUPPORTED. */
 export function decodeRecord(bytes: Uint8Array): BrokerRecord {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (buffer[0] === PACKETS_VERSION || buffer[0] === BATCH_VERSION) return decodeBatch(buffer);
+  if (BATCH_VERSIONS.includes(buffer[0] as number)) return decodeBatch(buffer);
   const unknown = unknownRecordFormat(buffer);
   if (unknown !== undefined) throw unsupportedFormat('A journal record', unknown);
   const headerEnd = PREFIX_BYTES + buffer.readUInt32LE(1);
@@ -208,12 +214,15 @@ const KINDS = Object.keys({
   given: true,
   moved: true,
   moveEnd: true,
+  feedEpoch: true,
+  feedCommit: true,
+  feedLoss: true,
 } satisfies Record<Exclude<BrokerRecord['kind'], 'batch'>, true>);
 const LEADING_KIND = /^\{"kind":"(\w+)"/;
 
 /** The FormatCheck of the journal. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
-  if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION, PACKETS_VERSION, BATCH_VERSION]);
+  if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION, ...BATCH_VERSIONS]);
   if (record.length < PREFIX_BYTES) return 'no header';
   const header = record.subarray(PREFIX_BYTES, PREFIX_BYTES + record.readUInt32LE(1));
   // The kind usually comes first, which saves parsing the whole journal.

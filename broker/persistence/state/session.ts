@@ -1,6 +1,11 @@
+import { MESH_ROOT, parseShardTopic, shardTopic } from '../../../core/protocol/index.ts';
+import { UNFED } from '../../topic-filters/index.ts';
 import type { DeliveryId, Message } from './message.ts';
 import { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
 import type { StoredSubscription } from './records.ts';
+
+/** Client ids of bridges begin with it. */
+export const BRIDGE_SESSION_PREFIX = '$bridge/';
 
 /** A session that is on its way here. */
 export interface SessionMove {
@@ -24,6 +29,8 @@ export class Session {
   readonly pendingIncoming = new Map<number, ((error?: Error) => void)[]>();
   /** The account that owns it. Undefined when nobody has connected with it yet. */
   username: string | undefined;
+  /** Whether it is a gateway's main session, named after its account. Format 1 did not record that. */
+  isGateway: boolean | undefined;
   /**
    * Monotonic ms since which its client is away; undefined while it is connected, or about to be. It is not durable: a restart
    * begins anew, since the wall clock of a computer without a clock of its own may leap by decades after each.
@@ -40,10 +47,10 @@ export class Session {
     this.queue = new OutboundQueue(bounds);
   }
 
-  /** Whoever subscribes to shards is a gateway. */
-  get isGateway(): boolean {
-    for (const filter of this.subscriptions.keys()) if (filter.startsWith('$shard/')) return true;
-    return false;
+  /** The filter by which a subscription is routed; see UNFED. */
+  indexedFilter(filter: string): string {
+    const sharded = this.isGateway ? parseShardTopic(filter) : undefined;
+    return sharded?.topic === `${MESH_ROOT}/#` ? shardTopic(sharded.shard, UNFED) : filter;
   }
 
   /** A packet id that is not in flight; 1 to 65535 in turn (MQTT 3.1.1, 2.3.1). */

@@ -1,4 +1,5 @@
 import { ADOPTED } from './adoption.ts';
+import { type FeedImage, zeroPerShard } from './feed-state.ts';
 import type { AcceptedPosition } from './intake.ts';
 import type { Delivery, DeliveryId, Message, MessageMarks, Qos } from './message.ts';
 import { createDelivery } from './message.ts';
@@ -14,7 +15,8 @@ import type { BrokerState } from './state.ts';
  * A message that several sessions wait for is written once, before the first of them.
  */
 export type SnapshotFrame =
-  | { kind: 'head'; version: 1; brokerId: string; fromPosition: number }
+  /** Version 2 adds the feed, exactly as of `fromPosition`. */
+  | { kind: 'head'; version: 1 | 2; brokerId: string; fromPosition: number; feed?: FeedImage }
   | {
       kind: 'retained';
       topic: string;
@@ -53,6 +55,7 @@ export type SnapshotFrame =
       kind: 'session';
       clientId: string;
       username?: string | undefined;
+      isGateway?: boolean | undefined;
       appliedPosition: number;
       subscriptions: StoredSubscription[];
       move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
@@ -83,7 +86,13 @@ export function* snapshotFrames(state: BrokerState): Generator<SnapshotFrame> {
 }
 
 function* framesOf(state: BrokerState): Generator<SnapshotFrame> {
-  yield { kind: 'head', version: 1, brokerId: state.brokerId, fromPosition: state.position + 1 };
+  yield {
+    kind: 'head',
+    version: 2,
+    brokerId: state.brokerId,
+    fromPosition: state.position + 1,
+    feed: state.feed.image(),
+  };
   for (const { topic, qos, stampMs, stampBroker, via, payload } of state.retained.entries()) {
     yield { kind: 'retained', topic, qos, stampMs, stampBroker, via, payload };
   }
@@ -109,6 +118,7 @@ function* sessionFrames(
     kind: 'session',
     clientId: session.clientId,
     username: session.username,
+    isGateway: session.isGateway,
     appliedPosition,
     subscriptions: [...session.subscriptions.values()],
     move: move && { from: [...move.from], known: [...move.known], reserved: [...move.reserved] },
@@ -162,6 +172,9 @@ export class SnapshotLoader {
     switch (frame.kind) {
       case 'head':
         this.#state.position = frame.fromPosition - 1;
+        if (frame.feed === undefined)
+          this.#state.feed.marks = [{ position: frame.fromPosition, offsets: zeroPerShard() }];
+        else this.#state.feed.restore(frame.feed);
         return;
       case 'retained': {
         const { topic, qos, stampMs, stampBroker, via, payload } = frame;
@@ -185,6 +198,7 @@ export class SnapshotLoader {
         this.#finishSession();
         const session = this.#state.createSession(frame.clientId);
         session.username = frame.username;
+        session.isGateway = frame.isGateway;
         session.appliedPosition = frame.appliedPosition;
         const { move } = frame;
         session.move = move && {

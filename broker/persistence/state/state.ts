@@ -1,6 +1,8 @@
-import { SHARD_COUNT, shardTopic } from '../../../core/protocol/index.ts';
+import { BROKERS_TOPIC, MESH_ROOT, SHARD_COUNT, shardTopic } from '../../../core/protocol/index.ts';
+import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { type Applied, isApplied, nothingApplied } from './applied.ts';
 import { Distribution } from './distribution.ts';
+import { FeedState } from './feed-state.ts';
 import { type AcceptedPosition, Intake } from './intake.ts';
 import { deliveryIdOf, lesserQos, type Message } from './message.ts';
 import type { QueueBounds } from './outbound-queue.ts';
@@ -38,6 +40,8 @@ export class BrokerState {
   readonly index = new SubscriptionIndex<Session>(this.shares);
   readonly retained: RetainedStore;
   readonly wills = new Wills();
+  /** The store counts messages into it, since most of them bypass `apply`. */
+  readonly feed = new FeedState();
   readonly accepted = new Map<string, AcceptedPosition>();
   /** Of the last record applied; -1 before the first. */
   position = -1;
@@ -65,12 +69,18 @@ export class BrokerState {
       case 'retained':
         this.#intake.mergeRetained(position, record, applied);
         break;
+      case 'feedEpoch':
+      case 'feedCommit':
+      case 'feedLoss':
+        this.feed.apply(record);
+        break;
       case 'putBack':
         this.retained.putBack(record, this.brokerId);
         break;
       case 'session':
         this.#on(position, record.clientId, (session) => {
           session.username ??= record.username;
+          if (record.isGateway !== undefined) this.#setGateway(session, record.isGateway);
         });
         break;
       case 'end':
@@ -157,8 +167,10 @@ export class BrokerState {
       return;
     }
     const shards = sharded.shard === '+' ? Array.from({ length: SHARD_COUNT }, (_, shard) => shard) : [sharded.shard];
+    const isUnfed = sharded.filter === UNFED;
     for (const shard of shards) {
-      for (const retained of this.retained.matchingIn(shard, sharded.filter)) {
+      for (const retained of this.retained.matchingIn(shard, isUnfed ? `${MESH_ROOT}/#` : sharded.filter)) {
+        if (isUnfed && isIngestedMeshTopic(retained.topic)) continue;
         yield { retained, topic: shardTopic(shard, retained.topic) };
       }
     }
@@ -175,22 +187,43 @@ export class BrokerState {
     const earlier = this.sessions.get(session.clientId);
     if (earlier !== undefined) this.#end(earlier);
     this.sessions.set(session.clientId, session);
-    for (const { topic, qos } of session.subscriptions.values()) this.index.add(topic, session, qos);
+    for (const { topic, qos } of session.subscriptions.values())
+      this.index.add(session.indexedFilter(topic), session, qos);
   }
 
   /** Moves a session to another key, replacing any session there. */
   rekeySession(session: Session, key: string): void {
-    for (const filter of session.subscriptions.keys()) this.index.remove(filter, session);
+    for (const filter of session.subscriptions.keys()) this.index.remove(session.indexedFilter(filter), session);
     this.sessions.delete(session.clientId);
     session.clientId = key;
     this.restoreSession(session);
   }
 
+  /** Recognizes the gateways among sessions of format 1 by their names and subscriptions. Returns whether it found any. */
+  classifySessions(): boolean {
+    let isChanged = false;
+    for (const session of this.sessions.values()) {
+      const { isGateway, clientId, username, subscriptions } = session;
+      if (isGateway !== undefined || clientId !== username || !subscriptions.has(BROKERS_TOPIC)) continue;
+      if (![...subscriptions.keys()].some(parseShardFilter)) continue;
+      this.#setGateway(session, true);
+      isChanged = true;
+    }
+    return isChanged;
+  }
+
+  #setGateway(session: Session, isGateway: boolean): void {
+    for (const filter of session.subscriptions.keys()) this.index.remove(session.indexedFilter(filter), session);
+    session.isGateway = isGateway;
+    for (const { topic, qos } of session.subscriptions.values())
+      this.index.add(session.indexedFilter(topic), session, qos);
+  }
+
   #subscribe(position: number, session: Session, subscription: StoredSubscription, applied: Applied): void {
     session.subscriptions.set(subscription.topic, subscription);
-    this.index.add(subscription.topic, session, subscription.qos);
+    this.index.add(session.indexedFilter(subscription.topic), session, subscription.qos);
     if (subscription.qos === 0) return;
-    for (const { retained, topic } of this.retainedFor(subscription.topic)) {
+    for (const { retained, topic } of this.retainedFor(session.indexedFilter(subscription.topic))) {
       if (retained.via === session.clientId) continue;
       const qos = lesserQos(retained.qos, subscription.qos);
       if (qos === 0) continue;
@@ -205,11 +238,11 @@ export class BrokerState {
   #subscribeMoved(session: Session, subscription: StoredSubscription): void {
     if (session.subscriptions.has(subscription.topic)) return;
     session.subscriptions.set(subscription.topic, subscription);
-    this.index.add(subscription.topic, session, subscription.qos);
+    this.index.add(session.indexedFilter(subscription.topic), session, subscription.qos);
   }
 
   #unsubscribe(session: Session, filter: string): void {
-    if (session.subscriptions.delete(filter)) this.index.remove(filter, session);
+    if (session.subscriptions.delete(filter)) this.index.remove(session.indexedFilter(filter), session);
   }
 
   #end(session: Session): void {

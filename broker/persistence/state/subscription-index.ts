@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
+import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { FilterTrie } from './filter-trie.ts';
 import type { Qos } from './message.ts';
 import { ShareGroups } from './share-groups.ts';
@@ -93,22 +94,22 @@ export class SubscriptionIndex<S> {
   match(topic: string): readonly Receiver<S>[] {
     const known = this.#cache.get(topic);
     if (known !== undefined) return known;
-    const found = receiversOf<S>([this.#plain], topic);
+    const found = receiversOf<S>([this.#plain], [topic]);
     this.#remember(topic, found);
     return found;
   }
 
   /** Those who receive the topic inside its shard's space. */
-  matchShard(shard: number, topic: string): readonly Receiver<S>[] {
+  matchShard(shard: number, topic: string, isFed = isIngestedMeshTopic(topic)): readonly Receiver<S>[] {
     const one = this.#shards.get(shard);
     const any = this.#shards.get('+');
     if (one === undefined && any === undefined) return NOBODY;
-    const key = `$shard\0${topic}`;
+    const key = `${isFed ? '$shard' : UNFED}\0${topic}`;
     const known = this.#cache.get(key);
     if (known !== undefined) return known;
     const found = receiversOf(
       [one, any].filter((trie) => trie !== undefined),
-      topic,
+      isFed ? [topic] : [topic, UNFED],
     );
     this.#remember(key, found);
     return found;
@@ -135,13 +136,12 @@ export function parseShardFilter(filter: string): { shard: number | '+'; filter:
   return parsed === undefined ? undefined : { shard: parsed.shard, filter: parsed.topic };
 }
 
-function receiversOf<S>(tries: FilterTrie<S>[], topic: string): readonly Receiver<S>[] {
+function receiversOf<S>(tries: FilterTrie<S>[], topics: string[]): readonly Receiver<S>[] {
   const best = new Map<S, Qos>();
-  for (const trie of tries) {
-    trie.match(topic, (subscriber, qos) => {
-      const known = best.get(subscriber);
-      if (known === undefined || known < qos) best.set(subscriber, qos);
-    });
-  }
+  const visit = (subscriber: S, qos: Qos): void => {
+    const known = best.get(subscriber);
+    if (known === undefined || known < qos) best.set(subscriber, qos);
+  };
+  for (const trie of tries) for (const topic of topics) trie.match(topic, visit);
   return best.size === 0 ? NOBODY : [...best].map(([subscriber, qos]) => ({ subscriber, qos }));
 }

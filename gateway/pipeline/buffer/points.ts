@@ -79,6 +79,7 @@ function brokerPoint(site: string, health: BrokerHealth): Point {
     links.reduce((total, link) => total + of(link), 0);
   return healthPoint(MEASUREMENTS.broker, site, node, atMs, {
     ...fields,
+    journalFault: undefined,
     linksUp: links.filter((link) => link.state === 'up').length,
     linksDown: links.filter((link) => link.state !== 'up').length,
     linkBacklogMessages: streams.reduce((total, stream) => total + stream.backlogMessages, 0),

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import type { Backpressure } from '../../../broker/mqtt/backpressure.ts';
 import { MessageRouter } from '../../../broker/mqtt/server/index.ts';
 import type { ShareRouter } from '../../../broker/mqtt/shared-subscriptions/index.ts';
 import type { Session } from '../../../broker/persistence/state/index.ts';
@@ -15,7 +14,6 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
     ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
     messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
-    backpressure: { room: () => undefined } as unknown as Backpressure,
   });
   const stampMs = Date.now() - 10_000;
   const entry = (topic: string, payload: string, laterMs = 0) => {
@@ -32,16 +30,13 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
   expect(await port.mergeRetained(many)).toBe(0);
 });
 
-it('a batch that waited for a gateway does not take the place of one before it that the disk refused', async () => {
+it('a batch does not take the place of one before it that the disk refused', async () => {
   const journal = new MemoryLog();
   const store = await openStore(journal);
-  const room = Promise.withResolvers<void>();
-  let isCongested = false;
   const port = new BrokerFederationPort({
     ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
     messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
-    backpressure: { room: () => (isCongested ? room.promise : undefined) } as Backpressure,
   });
   const accept = (until: number): Promise<unknown> => {
     const message = {
@@ -58,12 +53,10 @@ it('a batch that waited for a gateway does not take the place of one before it t
   journal.append = () => refusal.promise;
   const refused = accept(2);
   await new Promise(setImmediate);
-  isCongested = true;
-  const behind = accept(3);
   journal.append = append;
+  const behind = accept(3);
   refusal.reject(new LatticeError('LOG_FULL', 'full'));
   expect(await refused).toBe('LOG_FULL');
-  room.resolve();
   expect(await behind).toBe('DISK_FAILED');
   expect(port.acceptedUntil('b', 'ib')).toBe(1);
 });
@@ -76,7 +69,6 @@ it('a member of a shared subscription gets a retained message that a comparison 
     shares: {
       localTarget: (filter: string) => ({ filter, broker: 'broker-42', clientId: 'member' }),
     } as unknown as ShareRouter<Session>,
-    backpressure: { room: () => undefined } as unknown as Backpressure,
   });
   const filter = '$share/g/mesh/v1/home/+/meta';
   await store.commit({ kind: 'subscribe', clientId: 'member', subscriptions: [{ topic: filter, qos: 1 }] });

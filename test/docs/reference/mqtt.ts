@@ -123,6 +123,8 @@ const OTHERS: Record<string, Topic> = {
   '$SYS/{id}/disconnect/clients': ['broker', 'The id of a client that disconnected.'],
   '$share/{group}/{filter}': ['', 'Shared subscription: each message goes to one member of the group in the mesh.'],
   '$shard/{n}/{filter}': ['', `Subscribes to the devices of one shard, 0 to ${SHARD_COUNT - 1}, or \`+\` for all.`],
+  '$feed/request': ['gateway', 'Internal: fetches and commits ingested messages.'],
+  '$feed/response': ['broker', 'Internal: the response, sent to the requesting connection only.'],
   'homeassistant/device/{id}/config': ['gateway', 'Home Assistant device discovery. Retained.'],
   'homeassistant/{platform}/{id}/{metric}/config': [
     'gateway',

@@ -12,7 +12,7 @@ function fakeMessageRouter() {
       return { clean: [] as CleanReceiver[], hasKept: true };
     },
   };
-  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter) };
+  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0) };
 }
 
 const bytesOf = (text: string): Uint8Array => Buffer.from(`..${text}..`);

@@ -1,6 +1,5 @@
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { PACKETS_HEADER_BYTES, writePacketsHeader } from '../../../../broker/persistence/state/batch.ts';
 import {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
@@ -23,8 +22,8 @@ function batch(messages: BatchMessage[], parts: Partial<BatchRecord> = {}): Batc
 }
 
 function packets(...all: { topic: string; payload: string; qos: 0 | 1; messageId?: number; dup?: boolean }[]): Buffer {
-  const header = Buffer.alloc(PACKETS_HEADER_BYTES);
-  writePacketsHeader(header, 42);
+  const header = Buffer.alloc(9, 2);
+  header.writeDoubleBE(42, 1);
   return Buffer.concat([
     header,
     ...all.map((each) => generate({ cmd: 'publish', retain: false, dup: false, ...each })),

@@ -1,0 +1,3 @@
+export { FeedOrigin } from './origin.ts';
+export { FeedRecorder } from './recorder.ts';
+export { FeedRelay } from './relay.ts';

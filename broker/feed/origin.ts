@@ -1,0 +1,150 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import type { FeedCursor, FeedRequest, FeedResult } from '../../core/protocol/index.ts';
+import type { Random } from '../../core/random/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import { FeedReader, type Offsets, type ReadOptions } from './reader.ts';
+
+export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
+
+export interface Consumer extends ReadOptions {
+  site: string;
+  /** Only a gateway's request makes the journal keep messages for the site. */
+  isGateway: boolean;
+}
+
+export interface FeedOriginOptions {
+  site: string;
+  store: BrokerStore;
+  clock: Clock;
+  random: Random;
+  /** How long commits are gathered into one record. */
+  commitDelayMs: number;
+}
+
+/** More concurrent requests are answered with an error. */
+export const REQUESTS_MAX = 4_096;
+const EPOCH_DIGITS = 16;
+
+/** Answers feed requests from this broker's journal. */
+export class FeedOrigin {
+  readonly #options: FeedOriginOptions;
+  readonly #store: BrokerStore;
+  readonly #reader: FeedReader;
+  readonly #polls = new Map<() => void, Offsets>();
+  /** Shards by site whose cursors are not yet in the journal. */
+  readonly #unsaved = new Map<string, Set<number>>();
+  #save: { timer: Timer; done: PromiseWithResolvers<void> } | undefined;
+  #newEpoch: Promise<unknown> | undefined;
+  #requests = 0;
+
+  constructor(options: FeedOriginOptions) {
+    this.#options = options;
+    this.#store = options.store;
+    this.#reader = new FeedReader(options.store);
+    options.store.onRecord = () => {
+      for (const [wake, from] of this.#polls) if (this.#reader.hasMore(from)) wake();
+    };
+  }
+
+  /** Never rejects. */
+  async answer(request: OriginRequest, consumer: Consumer): Promise<FeedResult> {
+    if (this.#requests >= REQUESTS_MAX) return { type: 'error', reason: 'failed', detail: 'Too many open requests.' };
+    this.#requests += 1;
+    try {
+      if (request.type === 'state') return await this.#state(consumer);
+      const offsets: Offsets =
+        request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);
+      if (!this.#checkEpoch(request.epoch, offsets))
+        return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
+      if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors);
+      await this.#poll(offsets, request.waitMs);
+      return await this.#reader.read(offsets, consumer);
+    } catch (error) {
+      return { type: 'error', reason: 'failed', detail: messageOf(error) };
+    } finally {
+      this.#requests -= 1;
+    }
+  }
+
+  stop(): void {
+    for (const wake of this.#polls.keys()) wake();
+    this.#saveNow();
+  }
+
+  /** A consumer that is ahead of the journal proves that its end was lost, as after restoring a backup. */
+  #checkEpoch(epoch: string, offsets: Offsets): boolean {
+    const { feed } = this.#store.state;
+    if (epoch === feed.epoch && offsets.some(([shard, offset]) => offset > feed.received[shard]!))
+      feed.epoch = undefined;
+    return epoch === feed.epoch;
+  }
+
+  async #state({ site, isGateway }: Consumer): Promise<FeedResult> {
+    const { feed } = this.#store.state;
+    const { offsets: oldest } = await this.#reader.oldest();
+    while (feed.epoch === undefined) await this.#beginEpoch();
+    const { epoch } = feed;
+    if (isGateway && !feed.consumers.has(site)) {
+      // Messages that were trimmed before another site linked up were never owed to it.
+      const cursors = site === this.#options.site ? [] : oldest.map((offset, shard) => ({ shard, offset, counts: {} }));
+      await this.#store.commit({ kind: 'feedCommit', epoch, site, cursors });
+    }
+    const shards = feed
+      .cursorsOf(site)
+      .map((cursor, shard) => ({ ...cursor, received: feed.received[shard]!, oldest: oldest[shard]! }));
+    return { type: 'state', epoch, site: this.#options.site, shards };
+  }
+
+  #beginEpoch(): Promise<unknown> {
+    const epoch = Array.from({ length: EPOCH_DIGITS }, () => this.#options.random.below(16).toString(16)).join('');
+    this.#newEpoch ??= this.#store.commit({ kind: 'feedEpoch', epoch }).finally(() => {
+      this.#newEpoch = undefined;
+    });
+    return this.#newEpoch;
+  }
+
+  #poll(from: Offsets, waitMs: number): Promise<void> | undefined {
+    if (waitMs === 0 || this.#reader.hasMore(from)) return undefined;
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        this.#polls.delete(wake);
+        resolve();
+      };
+      const timer = this.#options.clock.setTimer(waitMs, wake);
+      this.#polls.set(wake, from);
+    });
+  }
+
+  async #commit(site: string, cursors: readonly FeedCursor[]): Promise<FeedResult> {
+    const { clock, commitDelayMs } = this.#options;
+    this.#store.state.feed.commit(site, cursors);
+    const unsaved = getOrCreate(this.#unsaved, site, () => new Set<number>());
+    for (const { shard } of cursors) unsaved.add(shard);
+    this.#save ??= { timer: clock.setTimer(commitDelayMs, () => this.#saveNow()), done: Promise.withResolvers() };
+    await this.#save.done.promise;
+    return { type: 'committed' };
+  }
+
+  #saveNow(): void {
+    const save = this.#save;
+    this.#save = undefined;
+    save?.timer.cancel();
+    save?.done.resolve(this.#writeCursors());
+  }
+
+  async #writeCursors(): Promise<void> {
+    const { feed } = this.#store.state;
+    const { epoch = '' } = feed;
+    const neededFrom = feed.neededFrom(this.#store.state.position + 1);
+    const writes = [...this.#unsaved].map(([site, shards]) => {
+      const cursors = feed.cursorsOf(site).filter(({ shard }) => shards.has(shard));
+      return this.#store.commit({ kind: 'feedCommit', epoch, site, cursors });
+    });
+    this.#unsaved.clear();
+    // Also after a failure: on a full disk, only trimming makes room for the cursors.
+    await Promise.all(writes).finally(() => this.#store.trim(neededFrom));
+  }
+}

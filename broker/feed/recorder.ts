@@ -1,0 +1,129 @@
+import { generate } from 'mqtt-packet';
+import { filterMatches, MESH_ROOT, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
+import type { IngestedTopic } from '../config/ingest.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import {
+  BATCH_BYTES_MAX,
+  BATCH_MESSAGES_MAX,
+  NO_SHARD,
+  type Receipt,
+  type ReceiptContext,
+  ReceiptsWriter,
+  shardsOf,
+  zeroPerShard,
+} from '../persistence/state/index.ts';
+import { isIngestedMeshTopic } from '../topic-filters/index.ts';
+
+export interface FeedRecorderOptions {
+  site: string;
+  topics: readonly IngestedTopic[];
+  store: BrokerStore;
+  clock: Clock;
+  isClockSynced: () => boolean;
+  /** How long a QoS 0 message may wait for another write. */
+  delayMs: number;
+  onRefused: (error: unknown, messages: number) => void;
+}
+
+const LOSS_RETRY_MS = 1_000;
+const SPARE_WRITERS_MAX = 32;
+
+/** Decides which messages enter the feed, issues their receipts, and journals QoS 0 messages after they were routed. */
+export class FeedRecorder {
+  readonly #options: FeedRecorderOptions;
+  #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
+  readonly #spare: ReceiptsWriter[] = [];
+  #timer: Timer | undefined;
+  /** Refused by the disk, by shard; not yet in a loss record. */
+  #lost: number[] | undefined;
+  #lossTimer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(options: FeedRecorderOptions) {
+    this.#options = options;
+    options.store.flushDeferred = () => this.#flush();
+  }
+
+  /** NO_SHARD for a topic that is not ingested. */
+  shardOf(topic: string): number {
+    if (topic.startsWith(`${MESH_ROOT}/`)) return isIngestedMeshTopic(topic) ? (shardOfTopic(topic) ?? 0) : NO_SHARD;
+    const match = this.#options.topics.find(({ filter }) => filterMatches(filter, topic));
+    if (match === undefined) return NO_SHARD;
+    const levels = topic.split('/');
+    return shardOf(this.#options.site, match.keyLevels?.map((level) => levels[level - 1]).join('/') ?? topic);
+  }
+
+  contextOf(account: string): ReceiptContext {
+    const { clock, isClockSynced } = this.#options;
+    return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), account };
+  }
+
+  /** Undefined for a topic that is not ingested. */
+  receiptOf(topic: string, account: string): Receipt | undefined {
+    const shard = this.shardOf(topic);
+    return shard === NO_SHARD ? undefined : { shard, ...this.contextOf(account) };
+  }
+
+  /** Journals a QoS 0 message if its topic is ingested. */
+  record(topic: string, payload: Buffer, account: string): void {
+    const receipt = this.receiptOf(topic, account);
+    if (receipt === undefined) return;
+    const packet = generate({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
+    this.recordPacket(packet, 0, packet.length, receipt.shard, receipt);
+  }
+
+  /** Journals the QoS 0 PUBLISH packet at [start, end). */
+  recordPacket(bytes: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
+    if (this.#writer.count === BATCH_MESSAGES_MAX || this.#writer.end + end - start > BATCH_BYTES_MAX) this.#flush();
+    this.#writer.add(bytes, start, end, shard, context);
+    this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#flush();
+    this.#recordLoss();
+  }
+
+  #flush(): void {
+    const writer = this.#writer;
+    if (writer.count === 0) return;
+    const { store, clock, onRefused } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#writer = this.#spare.pop() ?? new ReceiptsWriter(BATCH_BYTES_MAX);
+    const record = writer.seal(Math.floor(clock.wallMs()));
+    store.commitPackets(
+      record,
+      (position) => {
+        store.state.position = position;
+        writer.clear();
+        if (this.#spare.length < SPARE_WRITERS_MAX) this.#spare.push(writer);
+      },
+      (error) => {
+        onRefused(error, writer.count);
+        for (const shard of shardsOf(record)) this.noteLost(shard, 1);
+      },
+    );
+  }
+
+  /** Counts messages that the disk refused and that their publishers will not retry. */
+  noteLost(shard: number, count: number): void {
+    if (shard === NO_SHARD || this.#isStopped) return;
+    this.#lost ??= zeroPerShard();
+    this.#lost[shard]! += count;
+    this.#lossTimer ??= this.#options.clock.setTimer(LOSS_RETRY_MS, () => this.#recordLoss());
+  }
+
+  #recordLoss(): void {
+    const counts = this.#lost;
+    this.#lossTimer?.cancel();
+    this.#lossTimer = undefined;
+    this.#lost = undefined;
+    if (counts === undefined) return;
+    this.#options.store.commit({ kind: 'feedLoss', counts }).catch(() => {
+      for (const [shard, count] of counts.entries()) this.noteLost(shard, count);
+    });
+  }
+}

@@ -1,0 +1,154 @@
+import { z } from 'zod';
+import type { Identity } from '../../core/auth/index.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  decodeFeedRequest,
+  encodeFeedResponse,
+  FEED_WAIT_MS_MAX,
+  type FeedResult,
+  feedRequestSchema,
+} from '../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
+import { DATAGRAM_BYTES_MAX, type LinkFederation, TopicGate } from '../federation/index.ts';
+import { type FeedOrigin, type OriginRequest, REQUESTS_MAX } from './origin.ts';
+import { ResponseAssembler, splitResponse, tokenOf } from './response-parts.ts';
+
+export interface FeedRelayOptions {
+  site: string;
+  origin: FeedOrigin;
+  federation: LinkFederation;
+  clock: Clock;
+  /** Random, so that a response meant for the previous process matches no request. */
+  firstToken: number;
+  compresses: boolean;
+}
+
+const REQUEST = 'feed-request';
+const RESPONSE = 'feed-response';
+const LOCAL_BATCH_BYTES = 512 * 1_024;
+/** Smaller, since other traffic on the link waits behind a batch. */
+const LINK_BATCH_BYTES = 128 * 1_024;
+const HOPS_MAX = 16;
+
+const envelopeSchema = z.object({
+  replyTo: z.string(),
+  token: z.int(),
+  site: z.string().max(64),
+  isGateway: z.boolean(),
+  hops: z.int().max(HOPS_MAX),
+  /** The filter lists of the links passed. A topic must match each list. */
+  gates: z.array(z.array(z.string())),
+  request: feedRequestSchema,
+});
+type Envelope = z.infer<typeof envelopeSchema>;
+
+type Respond = (response: Buffer) => void;
+
+interface Pending {
+  request: OriginRequest;
+  respond: Respond;
+  assembler: ResponseAssembler;
+  timer: Timer;
+}
+
+/**
+ * Takes feed requests from clients to their origin. A request travels hop by hop and collects the filters of each link, which the
+ * origin applies. Brokers on the way store nothing.
+ */
+export class FeedRelay {
+  readonly #options: FeedRelayOptions;
+  readonly #pending = new Map<number, Pending>();
+  #nextToken: number;
+
+  constructor(options: FeedRelayOptions) {
+    const { federation } = options;
+    this.#options = options;
+    this.#nextToken = options.firstToken;
+    federation.onDatagram(REQUEST, (_from, body) => void this.#onRequest(body));
+    federation.onDatagram(RESPONSE, (from, body) => this.#onResponse(from, body));
+    federation.onReachableChanged((_joined, left) => {
+      for (const [token, { request }] of this.#pending) if (left.includes(request.origin)) this.#fail(token);
+    });
+  }
+
+  /** Throws TOPIC_FORBIDDEN or PACKET_MALFORMED. */
+  request({ role, username }: Identity, payload: Buffer, respond: Respond): void {
+    const { site, origin, federation, clock } = this.#options;
+    const isGateway = role === 'gateway';
+    const request = isGateway || role === 'operator' ? decodeFeedRequest(payload) : undefined;
+    if (request === undefined || (!isGateway && request.type !== 'origins' && request.type !== 'state')) {
+      throw new LatticeError('TOPIC_FORBIDDEN', `"${username}" may not consume the feed.`);
+    }
+    const answer = (result: FeedResult): void => respond(encodeFeedResponse({ ...result, id: request.id }));
+    if (request.type === 'origins') answer(this.#origins());
+    else if (request.origin === federation.brokerId) {
+      void origin.answer(request, { site, isGateway, bytesMax: LOCAL_BATCH_BYTES, allows: () => true }).then(answer);
+    } else {
+      const token = this.#nextToken++;
+      const timer = clock.setTimer(2 * FEED_WAIT_MS_MAX, () => this.#fail(token));
+      this.#pending.set(token, { request, respond, timer, assembler: new ResponseAssembler() });
+      const envelope = { replyTo: federation.brokerId, token, site, isGateway, hops: 0, gates: [], request };
+      if (this.#pending.size > REQUESTS_MAX || !this.#forward(request.origin, envelope)) this.#fail(token);
+    }
+  }
+
+  stop(): void {
+    for (const token of this.#pending.keys()) this.#fail(token);
+  }
+
+  #origins(): FeedResult {
+    const { federation } = this.#options;
+    const reachable = [federation.brokerId, ...federation.reachable()];
+    const known = new Set([...reachable, ...federation.streams().map(({ to }) => to)]);
+    return { type: 'origins', origins: [...known].map((id) => ({ id, isReachable: reachable.includes(id) })) };
+  }
+
+  #forward(to: string, envelope: Envelope): boolean {
+    const { federation } = this.#options;
+    const hop = federation.hopTo?.(to);
+    if (hop === undefined) return false;
+    const next = { ...envelope, hops: envelope.hops + 1, gates: [...envelope.gates, ...hop.inboundFilters] };
+    const body = Buffer.from(JSON.stringify(next));
+    return body.length <= DATAGRAM_BYTES_MAX && federation.send(hop.peer, REQUEST, body);
+  }
+
+  async #onRequest(body: Buffer): Promise<void> {
+    const { origin, federation, compresses } = this.#options;
+    const envelope = tryParseJson(body, envelopeSchema);
+    if (envelope === undefined || envelope.request.type === 'origins') return;
+    const { request, site, isGateway, replyTo, token } = envelope;
+    if (request.origin !== federation.brokerId) {
+      this.#forward(request.origin, envelope);
+      return;
+    }
+    const gates = envelope.gates.map((filters) => new TopicGate(filters));
+    const allows = (topic: string): boolean => gates.every((gate) => gate.lets(topic));
+    const result = await origin.answer(request, { site, isGateway, bytesMax: LINK_BATCH_BYTES, allows });
+    const response = encodeFeedResponse({ ...result, id: request.id });
+    for (const part of splitResponse(token, response, compresses)) federation.send(replyTo, RESPONSE, part);
+  }
+
+  #onResponse(from: string, part: Buffer): void {
+    const token = tokenOf(part);
+    const pending = this.#pending.get(token);
+    if (pending?.request.origin !== from) return;
+    const response = pending.assembler.add(part);
+    if (response !== undefined) this.#finish(token, response);
+  }
+
+  #fail(token: number): void {
+    const { id, origin } = (this.#pending.get(token) as Pending).request;
+    this.#finish(
+      token,
+      encodeFeedResponse({ id, type: 'error', reason: 'unreachable', detail: `${origin} is unreachable.` }),
+    );
+  }
+
+  #finish(token: number, response: Buffer): void {
+    const { timer, respond } = this.#pending.get(token) as Pending;
+    this.#pending.delete(token);
+    timer.cancel();
+    respond(response);
+  }
+}

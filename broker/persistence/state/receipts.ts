@@ -1,0 +1,144 @@
+import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+
+/**
+ * Journal record version 4: PUBLISH packets as clients sent them, with a receipt for each. Numbers are big-endian.
+ *
+ *   u8 version, f64 time of sealing
+ *   packets    MQTT 3.1.1 encoding
+ *   contexts   each: varint index of its first packet, u8 flags (1 clock synchronized, 2 properties), f64 receive time,
+ *              u16 length and account, varint length and MQTT 5 properties. It applies until the next context.
+ *   shards     one byte per packet; NO_SHARD for a packet that is not ingested
+ *   u32 end of the packets, u16 number of packets
+ *
+ * A record holds either QoS 1 or QoS 0 packets. The latter were routed before they were written and exist only for the feed.
+ */
+export const RECEIPTS_VERSION = 4;
+export const NO_SHARD = 255;
+
+export interface ReceiptContext {
+  receivedMs: number;
+  isClockSynced: boolean;
+  account: string;
+  /** MQTT 5 properties in their wire encoding, as base64. */
+  properties?: string;
+}
+
+/** The broker's note on a message that it received on an ingested topic. */
+export interface Receipt extends ReceiptContext {
+  /** NO_SHARD when the message is no new reading: a deletion or redelivery of a retained message. */
+  shard: number;
+}
+
+const HEADER_BYTES = 9;
+const FOOTER_BYTES = 6;
+const FLAG_CLOCK_SYNCED = 1;
+const FLAG_PROPERTIES = 2;
+const PUBLISH_QOS_MASK = 6;
+
+/** Builds one record after another in the same memory. */
+export class ReceiptsWriter {
+  readonly #packets: ByteWriter;
+  readonly #contexts = new ByteWriter();
+  readonly #shards = new ByteWriter();
+  #context: ReceiptContext | undefined;
+
+  constructor(initialBytes: number) {
+    this.#packets = new ByteWriter(initialBytes);
+    this.clear();
+  }
+
+  get count(): number {
+    return this.#shards.at;
+  }
+
+  /** Where the next packet will begin. */
+  get end(): number {
+    return this.#packets.at;
+  }
+
+  /** Consecutive packets that pass the same context object share its bytes. */
+  add(packet: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
+    if (shard !== NO_SHARD && context !== this.#context) this.#addContext(context);
+    this.#packets.range(packet, start, end);
+    this.#shards.byte(shard);
+  }
+
+  /** The record: a view that is valid until `clear`. */
+  seal(stampMs: number): Buffer {
+    const { end, count } = this;
+    this.#packets.bytes(this.#contexts.written());
+    this.#packets.bytes(this.#shards.written());
+    this.#packets.uint(4, end);
+    this.#packets.uint(2, count);
+    const record = this.#packets.written();
+    record[0] = RECEIPTS_VERSION;
+    record.writeDoubleBE(stampMs, 1);
+    return record;
+  }
+
+  clear(): void {
+    this.#packets.reset(HEADER_BYTES);
+    this.#contexts.reset();
+    this.#shards.reset();
+    this.#context = undefined;
+  }
+
+  #addContext(context: ReceiptContext): void {
+    const { receivedMs, isClockSynced, account, properties } = context;
+    this.#context = context;
+    this.#contexts.varint(this.count);
+    this.#contexts.byte((isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (properties === undefined ? 0 : FLAG_PROPERTIES));
+    this.#contexts.finite(receivedMs);
+    this.#contexts.prefixedText(2, account);
+    if (properties !== undefined) this.#contexts.sized(Buffer.from(properties, 'base64'));
+  }
+}
+
+/** The shard of each packet. */
+export function shardsOf(record: Buffer): Buffer {
+  const end = record.length - FOOTER_BYTES;
+  return record.subarray(end - record.readUInt16BE(record.length - 2), end);
+}
+
+export function isFeedOnly(record: Buffer): boolean {
+  return ((record[HEADER_BYTES] as number) & PUBLISH_QOS_MASK) === 0;
+}
+
+export interface ReceiptVisitor {
+  /** Called once for each ingested message, in order. Only wanted messages are decoded. */
+  wants(shard: number): boolean;
+  take(shard: number, index: number, context: ReceiptContext, topic: string, payload: Buffer): void;
+}
+
+export function visitReceipts(record: Buffer, visitor: ReceiptVisitor): void {
+  const shards = shardsOf(record);
+  const footerAt = record.length - FOOTER_BYTES;
+  const contexts = new ByteReader(record.subarray(record.readUInt32BE(footerAt), footerAt - shards.length), RangeError);
+  const packets = new ByteReader(record, RangeError, HEADER_BYTES);
+  const idBytes = isFeedOnly(record) ? 0 : 2;
+  const nextContextIndex = (): number => (contexts.hasMore ? contexts.varint() : -1);
+  let contextIndex = nextContextIndex();
+  let context: ReceiptContext | undefined;
+  for (let index = 0; index < shards.length; index++) {
+    if (index === contextIndex) {
+      context = readContext(contexts);
+      contextIndex = nextContextIndex();
+    }
+    packets.byte();
+    const end = packets.varint() + packets.at;
+    const shard = shards[index] as number;
+    if (shard !== NO_SHARD && visitor.wants(shard)) {
+      const topic = packets.prefixedText(2);
+      visitor.take(shard, index, context as ReceiptContext, topic, record.subarray(packets.at + idBytes, end));
+    }
+    packets.skip(end - packets.at);
+  }
+}
+
+function readContext(reader: ByteReader): ReceiptContext {
+  const flags = reader.byte();
+  const isClockSynced = (flags & FLAG_CLOCK_SYNCED) !== 0;
+  const context: ReceiptContext = { receivedMs: reader.double(), isClockSynced, account: reader.prefixedText(2) };
+  if ((flags & FLAG_PROPERTIES) !== 0) context.properties = reader.sized().toString('base64');
+  return context;
+}

@@ -1,0 +1,51 @@
+import type { BrokerConfig } from '../config/config.ts';
+import { WRITE_DELAYS_MS } from '../config/ingest.ts';
+import type { LinkFederation } from '../federation/index.ts';
+import { FeedOrigin, FeedRecorder, FeedRelay } from '../feed/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import type { BrokerDataDeps } from './broker-data.ts';
+
+export interface FeedDeps extends BrokerDataDeps {
+  store: BrokerStore;
+  federation: LinkFederation;
+  /** Called when the journal refuses QoS 0 messages. */
+  onRefused: (error: unknown, messages: number) => void;
+}
+
+export interface Feed {
+  recorder: FeedRecorder;
+  relay: FeedRelay;
+  /** Appends all deferred records. Call it before the store closes. */
+  stop(): void;
+}
+
+export function createFeed({ site, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
+  const { store, federation, clock, onRefused } = deps;
+  const random = deps.random.fork('feed');
+  const delaysMs = WRITE_DELAYS_MS[wear];
+  const isClockSynced = (): boolean => Number.isFinite(deps.clockUncertaintyMs?.() ?? 0);
+  const recorder = new FeedRecorder({
+    site,
+    topics: ingest.topics,
+    store,
+    clock,
+    isClockSynced,
+    delayMs: delaysMs.qos0,
+    onRefused,
+  });
+  const origin = new FeedOrigin({ site, store, clock, random, commitDelayMs: delaysMs.commit });
+  const relay = new FeedRelay({
+    site,
+    origin,
+    federation,
+    clock,
+    firstToken: random.below(2 ** 31),
+    compresses: links.compresses,
+  });
+  const stop = (): void => {
+    relay.stop();
+    recorder.stop();
+    origin.stop();
+  };
+  return { recorder, relay, stop };
+}
