@@ -1,5 +1,7 @@
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { type ConnectionOptions, connectClient } from '../../clients/mqtt.ts';
+import { rejectionsOf } from './rejections.ts';
 
 export interface PubOptions extends ConnectionOptions {
   topic: string;
@@ -23,5 +25,13 @@ export async function pub({ topic, message, qos, retain, ...connection }: PubOpt
     throw new LatticeError('PUBLISH_REFUSED', `The broker closed the connection on a publish to ${topic}.`);
   }
   await client.endAsync();
+  const isRetainedDelete = retain && message === '';
+  const [first, ...others] = isRetainedDelete ? [] : rejectionsOf(topic, message, systemClock.wallMs());
+  if (first !== undefined) {
+    const readings = others.length === 0 ? 'a reading' : `${others.length + 1} readings`;
+    process.stderr.write(
+      `Warning: published ${readings} that the gateway will reject. ${first.code}: ${first.message}\n`,
+    );
+  }
   return EXIT.ok;
 }
