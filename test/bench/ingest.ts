@@ -4,14 +4,14 @@ import { SITE } from '../../core/local-mesh/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { Generator } from './ingest/generator.ts';
 import { startLattice } from './ingest/lattice.ts';
-import { nodeRedFolder } from './ingest/node-red.ts';
+import { CACHE, nodeRedFolder } from './ingest/node-red.ts';
 import { startPeer } from './ingest/peer.ts';
 import { figuresOf, lineOf } from './ingest/report.ts';
 import { nextRate } from './ingest/search.ts';
 import type { Side } from './ingest/side.ts';
 import { type Extent, LATENCY_MS_MAX, type Trial, tryRate } from './ingest/trial.ts';
 import { untilStored } from './ingest/until-stored.ts';
-import { FLAG, readOptions, refuse, runIn, TEXT, wholeNumber } from './program.ts';
+import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 
 /*
  * How many readings a second get from devices into the store, on one machine: ours, and the usual set-up. See --help.
@@ -20,14 +20,14 @@ const DEVICES = 1_000;
 const CONNECTIONS = 20;
 /** Each side begins where it is sure to hold. */
 const FIRST = { ours: 4_000, peer: 250 };
-const FIRST_QUICK = { ours: 4_000, peer: 500 };
+const FIRST_QUICK = { ours: 16_000, peer: 1_000 };
 const WHOLE: Extent & { halvings: number } = { warmUpMs: 2_000, measureMs: 10_000, quietMs: 20_000, halvings: 2 };
 const QUICK: typeof WHOLE = { warmUpMs: 500, measureMs: 2_500, quietMs: 8_000, halvings: 1 };
 /** Code is compiled, and devices that are new are announced; nobody judges a process by that. */
 const COLD = { perSecond: 500, warmUpMs: 0, measureMs: 6_000 };
-/** After the start of this process no more rates are tried. */
-const QUICK_END_MS = { ours: 20_000, peer: 36_000 };
-const CACHE = join('.artifacts', 'bench-ingest');
+/** With --quick, a search starts no trial after this time. */
+const QUICK_SEARCH_MS = 12_000;
+const KINDS = ['numbered', 'plain'];
 
 const HELP = `npm run bench:ingest [-- OPTIONS]
 
@@ -36,11 +36,13 @@ through Mosquitto, Node-RED and InfluxDB, set up as their documentation says. ${
 twice as many until it does not hold, then half way between. A rate holds when the store has every reading that was acknowledged,
 once, and a query shows 99% of them less than ${LATENCY_MS_MAX / 1_000} s after they were due, no later at the end than at the beginning. What is not there
 when the store has had nothing new for ${WHOLE.quietMs / 1_000} s (${QUICK.quietMs / 1_000} s with --quick) counts as missing. Ends with code 1 when a goal is missed, with
-2 when it cannot run. A whole run takes some five minutes, and wants the machine for itself.
+2 when it cannot run. A whole run takes some ten minutes, and wants the machine for itself.
 
+Both sides get numbered readings (with ts, boot and seq), then plain ones (metrics only).
 The first run installs Node-RED from the registry into ${CACHE}; it is no dependency of Lattice.
 
-  --quick          ends in 45 s, once Node-RED is installed
+  --quick          shorter trials: about a minute for each kind of reading
+  --case KIND      only numbered or only plain readings
   --without-peer   only Lattice
   --rate N         only this rate, for Lattice alone
   --brokers N      brokers of the mesh (default: 1)
@@ -55,8 +57,9 @@ Examples:
   $ npm run bench:ingest -- --json | tail -1`;
 
 const options = readOptions(HELP, {
-  ...{ quick: FLAG, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
+  ...{ quick: FLAG, case: TEXTS, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
 });
+checkCases(options.case, KINDS);
 const rate = options.rate === undefined ? undefined : wholeNumber('rate', options.rate, 1);
 const counts = {
   brokers: wholeNumber('brokers', options.brokers, 1),
@@ -73,24 +76,24 @@ if (hasPeer) {
 await runIn(tmpdir(), 'bench-ingest', compare);
 
 async function compare(folder: string): Promise<void> {
-  const nodeRed = hasPeer ? await nodeRedFolder(CACHE, say) : undefined;
+  const nodeRed = hasPeer ? await nodeRedFolder(say) : undefined;
   const [processor] = cpus();
   say(`${cpus().length} cores (${processor?.model ?? 'unknown'}), for the load generator too.`);
-  const ours = await trialsOf(
-    await startLattice(counts, options.profile),
-    first.ours,
-    hasPeer ? QUICK_END_MS.ours : QUICK_END_MS.peer,
-  );
-  const peers =
-    nodeRed === undefined
-      ? undefined
-      : await trialsOf(await startPeer(join(folder, 'peer'), nodeRed), first.peer, QUICK_END_MS.peer);
-  const figures = figuresOf(ours, peers);
+  const figures: ReturnType<typeof figuresOf> = [];
+  for (const kind of options.case ?? KINDS) {
+    const ours = await trialsOf(await startLattice(counts, { folder, profileTo: options.profile }), first.ours, kind);
+    const peers =
+      nodeRed === undefined
+        ? undefined
+        : await trialsOf(await startPeer(join(folder, kind), nodeRed), first.peer, kind);
+    const prefix = kind === 'plain' ? 'plain: ' : '';
+    figures.push(...figuresOf(ours, peers).map((figure) => ({ ...figure, name: prefix + figure.name })));
+  }
   say('');
   for (const { name, value, unit, goal, ok, peer } of figures) {
     const beside = peer === null ? '' : `   beside ${peer.toLocaleString('en')}`;
     say(
-      `${ok ? ' ' : '✗'} ${name.padEnd(44)} ${value.toLocaleString('en').padStart(9)} ${unit.padEnd(11)} ${goal}${beside}`,
+      `${ok ? ' ' : '✗'} ${name.padEnd(50)} ${value.toLocaleString('en').padStart(9)} ${unit.padEnd(11)} ${goal}${beside}`,
     );
   }
   if (options.json) say(JSON.stringify({ bench: 'ingest', figures }));
@@ -98,22 +101,23 @@ async function compare(folder: string): Promise<void> {
 }
 
 /** Rate after rate, until the highest that holds is found or there is no more time. Ends the side. */
-async function trialsOf(side: Side, firstRate: number, quickEndMs: number): Promise<Trial[]> {
+async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Trial[]> {
   await untilStored(side);
   const generator = new Generator();
   const trials: Trial[] = [];
   const devices = Array.from({ length: DEVICES }, (_, index) => `bench-${String(index).padStart(4, '0')}`);
   const { ports, username, password } = side;
-  say(`\n${side.name}`);
+  const isPlain = kind === 'plain';
+  say(`\n${side.name}, ${kind} readings`);
   try {
     await generator.open({ ports, username, password, site: SITE, devices, connections: CONNECTIONS });
-    await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD });
-    // performance.now() counts from the start of this process.
-    while (!options.quick || trials.length === 0 || performance.now() < quickEndMs) {
+    await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD, isPlain });
+    const quickEndMs = performance.now() + QUICK_SEARCH_MS;
+    while (!options.quick || !trials.some(({ isHeld }) => isHeld) || performance.now() < quickEndMs) {
       const next =
         rate === undefined ? nextRate(trials, firstRate, extent.halvings) : trials.length === 0 ? rate : undefined;
       if (next === undefined) break;
-      const trial = await tryRate(side, generator, devices, next, extent);
+      const trial = await tryRate(side, generator, devices, next, { ...extent, isPlain });
       trials.push(trial);
       say(lineOf(trial));
     }

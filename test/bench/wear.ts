@@ -1,9 +1,9 @@
-import { readFile, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { delay, systemClock } from '../../core/time/index.ts';
 import { openLog } from '../../core/wal/index.ts';
 import { bufferConfigSchema, encodeRecord, logOptionsOf } from '../../gateway/pipeline/buffer/index.ts';
+import { writtenBytes } from './disk.ts';
 import { rounded } from './figures.ts';
 import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
@@ -13,9 +13,6 @@ import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
  */
 const PER_SECOND = 200;
 const SECONDS = 5;
-/** In the kernel's block/stat.rst. */
-const SECTORS_WRITTEN = 6;
-const SECTOR_BYTES = 512;
 
 const HELP = `npm run bench:wear [-- OPTIONS]
 
@@ -66,17 +63,4 @@ function readingOf(index: number): Uint8Array {
   const of = { site: 'home', device: `sensor-${index % 100}`, boot: 'b1x7f3k2', seq: 1 + Math.floor(index / 100) };
   const reading = { ...of, tsMs: 1_800_000_000_000 + index, timeQuality: 'sync' as const, metrics };
   return encodeRecord({ type: 'reading', reading });
-}
-
-/**
- * By the whole disk, journal of the file system included. What the system counts for a process are pages of its cache, and those may be sixteen times as
- * large as what is written of them.
- */
-async function writtenBytes(folder: string): Promise<number> {
-  const { dev } = await stat(folder);
-  const device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
-  const counts = await readFile(`/sys/dev/block/${device}/stat`, 'utf8').catch(() => {
-    throw new Error(`${folder} is on no disk of this machine; see --data.`);
-  });
-  return Number(counts.trim().split(/\s+/)[SECTORS_WRITTEN]) * SECTOR_BYTES;
 }

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -67,6 +67,11 @@ export class TestMesh {
   /** One that is yet to be started. */
   static async prepare(folder = tmpdir()): Promise<TestMesh> {
     return new TestMesh(mkdtempSync(join(folder, 'lattice-mesh-')), await freePortBase());
+  }
+
+  /** Writes settings.yaml, which takes effect at the next start. */
+  configure(settings: object): void {
+    writeFileSync(join(this.dataDir, 'settings.yaml'), JSON.stringify(settings));
   }
 
   /** Starts (again) over the same data and ports. */

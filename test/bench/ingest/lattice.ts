@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning, TestMesh } from '../../support/mesh.ts';
@@ -10,21 +10,22 @@ const PROFILE_MS_MAX = 60_000;
 /** A mesh as `lattice up` makes it, without devices. `profileTo`: a folder for the CPU profiles of its processes. */
 export async function startLattice(
   counts: { brokers: number; gateways: number },
-  profileTo: string | undefined,
+  { folder, profileTo, settings }: { folder: string; profileTo?: string | undefined; settings?: object },
 ): Promise<Side> {
-  const mesh = await TestMesh.prepare();
+  const mesh = await TestMesh.prepare(folder);
+  if (settings !== undefined) mesh.configure(settings);
   if (profileTo !== undefined) {
     const directory = resolve(profileTo);
     mkdirSync(directory, { recursive: true });
     mesh.env = { NODE_OPTIONS: `--cpu-prof --cpu-prof-dir=${directory}` };
   }
-  process.once('exit', () => rmSync(mesh.dataDir, { recursive: true, force: true, maxRetries: 5 }));
   await mesh.up('--no-demo', '--brokers', String(counts.brokers), '--gateways', String(counts.gateways));
   const forget = endWithParent(mesh.pid);
   const { endpoints } = mesh;
   return {
     name: 'Lattice',
     ports: endpoints.brokers.map(({ port }) => port),
+    pids: [mesh.pid],
     store: endpoints.store,
     username: endpoints.username,
     password: endpoints.password,

@@ -6,16 +6,17 @@ import { join } from 'node:path';
 
 /** Pinned, and no dependencies of the project: who does not run this benchmark does not have them. */
 const PACKAGES = { 'node-red': '5.0.7', 'node-red-contrib-influxdb': '0.7.0' };
+export const CACHE = join('.artifacts', 'bench-ingest');
 const NAME = Object.entries(PACKAGES)
   .map((parts) => parts.join('-'))
   .join('_');
 
 /** The folder of Node-RED below the cache folder; installed from the registry when it is not there yet. */
-export async function nodeRedFolder(cache: string, say: (line: string) => void): Promise<string> {
-  const folder = join(cache, NAME);
+export async function nodeRedFolder(say: (line: string) => void): Promise<string> {
+  const folder = join(CACHE, NAME);
   if (existsSync(folder)) return folder;
   const packages = Object.entries(PACKAGES).map((parts) => parts.join('@'));
-  say(`Installing ${packages.join(' and ')} into ${cache}, once; this takes a minute.`);
+  say(`Installing ${packages.join(' and ')} into ${CACHE}, once; this takes a minute.`);
   // Under another name until it is whole.
   const unfinished = `${folder}.part`;
   await rm(unfinished, { recursive: true, force: true });
@@ -37,7 +38,7 @@ export function flowOf(mqttPort: number, influxPort: number, database: string): 
   const toPoint = `
     const { ts, tq, ...fields } = msg.payload;
     const [, , site, device] = msg.topic.split('/');
-    msg.payload = [{ ...fields, tq, time: new Date(ts) }, { site, device }];
+    msg.payload = [ts === undefined ? fields : { ...fields, tq, time: new Date(ts) }, { site, device }];
     return msg;`;
   return [
     { id: 'flow', type: 'tab', label: 'readings' },

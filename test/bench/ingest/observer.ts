@@ -28,11 +28,11 @@ export class Observer {
   #isStopped = false;
   readonly #watching: Promise<void>;
 
-  constructor(store: Store, clock: Clock, devices: readonly string[], startMs: number) {
+  constructor(store: Store, clock: Clock, devices: readonly string[], startMs: number, isPlain: boolean) {
     this.#store = store;
     this.#clock = clock;
     this.#seen = new Map(devices.map((device) => [device, { seq: 0, tsMs: startMs, beyond: new Map() }]));
-    this.#watching = this.#watch();
+    this.#watching = this.#watch(isPlain ? '"n", "due"' : '"seq"');
     // Whoever stops it hears of it.
     this.#watching.catch(() => {});
   }
@@ -42,7 +42,7 @@ export class Observer {
     await this.#watching;
   }
 
-  async #watch(): Promise<void> {
+  async #watch(fields: string): Promise<void> {
     const devices = `"device" =~ /^(${[...this.#seen.keys()].join('|')})$/`;
     while (!this.#isStopped) {
       await delay(this.#clock, POLL_MS);
@@ -50,12 +50,13 @@ export class Observer {
       const sinceMs = Math.max(oldestMs, this.#clock.wallMs() - LOOK_BACK_MS);
       const series = await queryStore(
         this.#store,
-        `SELECT "seq" FROM "reading" WHERE ${devices} AND time >= ${nanoseconds(sinceMs)} GROUP BY "device"`,
+        `SELECT ${fields} FROM "reading" WHERE ${devices} AND time >= ${nanoseconds(sinceMs)} GROUP BY "device"`,
       );
       const nowMs = this.#clock.wallMs();
       for (const { tags, values } of series) {
         const seen = this.#seen.get(tags?.['device'] ?? '');
-        if (seen !== undefined) for (const [tsMs, seq] of values) this.#note(seen, Number(seq), Number(tsMs), nowMs);
+        if (seen === undefined) continue;
+        for (const [tsMs, seq, dueMs = tsMs] of values) this.#note(seen, Number(seq), Number(dueMs), nowMs);
       }
     }
   }

@@ -37,6 +37,9 @@ export async function startPeer(folder: string, nodeRed: string): Promise<Side> 
   const side: Side = {
     name: 'Mosquitto, Node-RED and InfluxDB',
     ports: [mqttPort],
+    get pids() {
+      return servers.map(({ pid }) => pid as number);
+    },
     store: { url: `http://127.0.0.1:${influxPort}`, db: DATABASE },
     // As good as none: nobody asks.
     username: 'bench',
@@ -51,7 +54,16 @@ export async function startPeer(folder: string, nodeRed: string): Promise<Side> 
     body: new URLSearchParams({ q: `CREATE DATABASE ${DATABASE}` }),
   });
   const entry = join(nodeRed, 'node_modules', 'node-red', 'red.js');
-  const args = [entry, '--userDir', join(folder, 'node-red'), '--port', String(nodeRedPort), flowFile];
+  const args = [
+    entry,
+    '--userDir',
+    join(folder, 'node-red'),
+    '--port',
+    String(nodeRedPort),
+    '-D',
+    'uiHost=127.0.0.1',
+    flowFile,
+  ];
   servers.push(start(process.execPath, args));
   return side;
 }

@@ -7,13 +7,13 @@ const trial = (perSecond: number, isHeld: boolean, lost = 0): Trial => {
 };
 
 describe('figuresOf', () => {
-  it('compares the highest rates that held, and wants twenty times as many', () => {
+  it('compares the highest rates that held, and wants thirty times as many', () => {
     const peers = [trial(1_000, true), trial(2_000, false, 130)];
-    const [rate, p99, lost] = figuresOf([trial(16_000, true), trial(24_000, true)], peers);
-    expect(rate).toMatchObject({ value: 24_000, peer: 1_000, ok: true, ratio: { median: 24 } });
+    const [rate, p99, lost] = figuresOf([trial(16_000, true), trial(34_000, true)], peers);
+    expect(rate).toMatchObject({ value: 34_000, peer: 1_000, ok: true, ratio: { median: 34 } });
     expect(p99).toMatchObject({ value: 60, ok: true });
     expect(lost).toMatchObject({ value: 0, peer: 130, ok: true });
-    expect(figuresOf([trial(19_000, true)], peers)[0]).toMatchObject({ ok: false });
+    expect(figuresOf([trial(29_000, true)], peers)[0]).toMatchObject({ ok: false });
   });
 
   it('misses its goals when nothing held or an acknowledged reading is not in the store', () => {

@@ -3,7 +3,7 @@ import { highestHeld } from './search.ts';
 import { LATENCY_MS_MAX, type Trial } from './trial.ts';
 
 /** Ours to the peer's readings a second. */
-const TIMES_MIN = 20;
+const TIMES_MIN = 30;
 
 type IngestFigure = Omit<Figure, 'peer'> & { peer: number | null };
 

@@ -10,5 +10,7 @@ export interface Side extends Store {
   name: string;
   /** Of its brokers. */
   ports: readonly number[];
+  /** Its processes, without their children. */
+  pids: number[];
   stop(): Promise<void>;
 }

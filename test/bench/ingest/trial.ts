@@ -39,14 +39,16 @@ export async function tryRate(
   generator: Generator,
   devices: readonly string[],
   perSecond: number,
-  { warmUpMs, measureMs, quietMs }: Extent,
+  { warmUpMs, measureMs, quietMs, isPlain }: Extent & { isPlain: boolean },
 ): Promise<Trial> {
   const startMs = Math.ceil(systemClock.wallMs()) + LEAD_MS;
-  const observer = new Observer(to, systemClock, observedOf(devices, perSecond), startMs);
+  // Plain readings are timestamped by the receiver, whose clock may be slightly behind.
+  const sinceMs = startMs - LEAD_MS / 2;
+  const observer = new Observer(to, systemClock, observedOf(devices, perSecond), sinceMs, isPlain);
   const durationMs = warmUpMs + measureMs;
-  const stretch = { boot: `b${startMs}`, startMs, perSecond, durationMs };
+  const stretch = { boot: isPlain ? undefined : `b${startMs}`, startMs, perSecond, durationMs };
   const { sent, acknowledged } = await generator.publish(stretch);
-  const stored = await settledCount(to, startMs, acknowledged, quietMs);
+  const stored = await settledCount(to, isPlain ? 'n' : 'seq', sinceMs, acknowledged, quietMs);
   await observer.stop();
   const sightings = observer.sightings.filter(({ tsMs }) => tsMs >= startMs + warmUpMs);
   const latencies = sightings.map(({ latencyMs }) => latencyMs);
@@ -76,11 +78,20 @@ function observedOf(devices: readonly string[], perSecond: number): string[] {
 }
 
 /** How many readings since then the store has, once it has so many or no more have come for a while. */
-async function settledCount(to: Store, sinceMs: number, wanted: number, quietMs: number): Promise<number> {
+export async function settledCount(
+  to: Store,
+  field: string,
+  sinceMs: number,
+  wanted: number,
+  quietMs: number,
+): Promise<number> {
   let count = -1;
   let changedMs = systemClock.monotonicMs();
   for (;;) {
-    const [series] = await queryStore(to, `SELECT count("seq") FROM "reading" WHERE time >= ${nanoseconds(sinceMs)}`);
+    const [series] = await queryStore(
+      to,
+      `SELECT count("${field}") FROM "reading" WHERE time >= ${nanoseconds(sinceMs)}`,
+    );
     const next = Number(series?.values[0]?.[1] ?? 0);
     const nowMs = systemClock.monotonicMs();
     if (next !== count) changedMs = nowMs;

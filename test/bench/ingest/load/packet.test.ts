@@ -18,3 +18,10 @@ it('is a PUBLISH packet with a reading that a gateway takes', () => {
   expect(reading).toMatchObject({ ...due, timeQuality: 'sync' });
   expect(Object.keys(reading.metrics)).toEqual(['temperature', 'humidity', 'battery']);
 });
+
+it('encodes a plain reading without ts, boot or seq', () => {
+  const found: IPublishPacket[] = [];
+  const parse = parser().on('packet', (packet) => found.push(packet as IPublishPacket));
+  parse.parse(publishPacket({ topic: Buffer.from('t'), boot: undefined, seq: 7, tsMs: 99, nth: 0 }, 1));
+  expect(JSON.parse(String(found[0]?.payload))).toEqual({ n: 7, due: 99, temperature: 15, humidity: 40, battery: 3 });
+});

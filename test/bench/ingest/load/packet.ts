@@ -2,7 +2,8 @@ import { encodeReading } from '../../../../core/protocol/index.ts';
 
 export interface DueReading {
   topic: Buffer;
-  boot: string;
+  /** Undefined for a plain reading, which carries `seq` and `tsMs` as the ordinary metrics `n` and `due`. */
+  boot: string | undefined;
   seq: number;
   tsMs: number;
   /** How many-th of all: decides its values. */
@@ -19,16 +20,20 @@ export function publishPacket({ topic, boot, seq, tsMs, nth }: DueReading, packe
     humidity: 40 + (nth % 307) / 10,
     battery: 3 + (nth % 89) / 100,
   };
-  const payload = encodeReading({ tsMs, seq, boot, timeQuality: 'sync', metrics });
-  // All of it is ASCII. From 128 to 16,383 the length takes two bytes, and no reading here is shorter or longer.
+  const payload =
+    boot === undefined
+      ? JSON.stringify({ n: seq, due: tsMs, ...metrics })
+      : encodeReading({ tsMs, seq, boot, timeQuality: 'sync', metrics });
+  // All ASCII, and below 16,384 bytes, so the remaining length takes one or two bytes.
   const length = 2 + topic.length + 2 + payload.length;
-  const packet = Buffer.allocUnsafe(3 + length);
+  const header = length < 128 ? 2 : 3;
+  const packet = Buffer.allocUnsafe(header + length);
   packet[0] = PUBLISH_QOS_1;
-  packet[1] = (length & 0x7f) | 0x80;
-  packet[2] = length >> 7;
-  packet.writeUInt16BE(topic.length, 3);
-  topic.copy(packet, 5);
-  packet.writeUInt16BE(packetId, 5 + topic.length);
-  packet.write(payload, 7 + topic.length, 'latin1');
+  packet[1] = header === 2 ? length : (length & 0x7f) | 0x80;
+  if (header === 3) packet[2] = length >> 7;
+  packet.writeUInt16BE(topic.length, header);
+  topic.copy(packet, header + 2);
+  packet.writeUInt16BE(packetId, header + 2 + topic.length);
+  packet.write(payload, header + 4 + topic.length, 'latin1');
   return packet;
 }

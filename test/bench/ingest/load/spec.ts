@@ -11,8 +11,8 @@ export interface FleetSpec {
 
 /** What is published in one go: every device in turn, evenly. */
 export interface Stretch {
-  /** One life of the devices: they number their readings from 1 on. */
-  boot: string;
+  /** One life of the devices: they number their readings from 1 on. Undefined for plain readings. */
+  boot: string | undefined;
   /** When the first reading is due, wall time. */
   startMs: number;
   perSecond: number;
