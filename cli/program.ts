@@ -13,6 +13,7 @@ import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';
 import { addFlashCommand } from './commands/flash.ts';
 import { addFleetCommands } from './commands/fleet/command.ts';
+import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
@@ -77,6 +78,7 @@ export function createProgram(entry: string): Command {
   addQueryCommand(program);
   addStoreCommands(program);
   addDeadLetterCommands(program);
+  addGapCommands(program);
   addDetectCommand(program);
 
   program.commandsGroup('Administration:');

@@ -45,3 +45,9 @@ export function shortDuration(ms: number): string {
 export function signed(value: number, text: (magnitude: number) => string): string {
   return `${value < 0 ? '-' : '+'}${text(Math.abs(value))}`;
 }
+
+/** Text from a device on one line, without control characters that a terminal would interpret. */
+export function oneLine(text: string, lengthMax = 120): string {
+  const line = text.replace(/[\p{Cc}\s]+/gu, ' ');
+  return line.length > lengthMax ? `${line.slice(0, lengthMax - 1)}…` : line;
+}

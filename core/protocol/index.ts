@@ -38,6 +38,7 @@ export {
   meshDelivery,
   type OriginDelivery,
 } from './delivery.ts';
+export { gapText } from './delivery-text.ts';
 export { type DeviceAccess, deviceAccessSchema } from './device-access.ts';
 export {
   type DeviceCommand,

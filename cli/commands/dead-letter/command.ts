@@ -5,13 +5,13 @@ import { meshOptions, run, whole } from '../../../core/command/options.ts';
 export function addDeadLetterCommands(program: Command): void {
   const letters = program
     .command('dead-letter')
-    .description('list, replay or discard readings that a store rejected')
+    .description('list, replay or discard rejected readings')
     .addHelpText(
       'after',
       `
-Each gateway keeps the latest 64 MiB of rejected points with the reason, such as a field type conflict or a
-timestamp outside retention. Fix the cause, then \`replay\`. A field's type is fixed while its measurement exists, so
-correct type conflicts on the device.
+Each gateway keeps the latest 64 MiB of rejections with the reason: invalid messages, and points that a store
+rejected. \`lattice status\` exits with 1 until they are replayed or discarded. \`replay\` decodes and writes them
+again, unchanged; correct a malformed payload or a field type conflict on the device, then \`discard\`.
 
 Examples:
   $ lattice dead-letter list
@@ -19,12 +19,12 @@ Examples:
   $ lattice dead-letter replay --all`,
     );
   meshOptions(letters.command('list'))
-    .description('list rejected points and reasons, oldest first')
+    .description('list rejected messages and points with reasons, oldest first')
     .option('--limit <n>', 'maximum entries per gateway', whole(1, 1_000), 50)
     .addHelpText('after', '\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
     .action(run(async (options) => (await load()).listDeadLetters(options)));
   const acts = [
-    ['replay', 'retry writing dead letters to their stores', 'Exit code 1 if any could not be stored.'],
+    ['replay', 'retry decoding and storing dead letters', 'Exit code 1 if any could not be stored.'],
     ['discard', 'delete dead letters', 'This cannot be undone.'],
   ] as const;
   for (const [act, description, more] of acts) {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { count, table } from '../../../core/command/output.ts';
+import { count, oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
@@ -22,6 +22,10 @@ export const pageSchema = z.object({
       measurement: z.string(),
       tags: z.record(z.string(), z.string()),
       record: z.unknown(),
+      /** Only for a message that the gateway rejected. */
+      code: z.string().optional(),
+      topic: z.string().optional(),
+      payloadBase64: z.string().optional(),
     }),
   ),
 });
@@ -32,7 +36,7 @@ const outcomeSchema = z.object({
   discarded: z.number().default(0),
 });
 
-/** Prints what the stores refused, gateway by gateway. Throws UNREACHABLE. */
+/** Prints the rejected messages and points, gateway by gateway. Throws UNREACHABLE. */
 export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   const pages = await Promise.all(
@@ -46,18 +50,21 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
     return EXIT.ok;
   }
   const rows = pages.flatMap(({ gateway, letters }) =>
-    letters.map(({ id, atMs, measurement, tags, reason, store }) => [
+    letters.map(({ id, atMs, measurement, tags, reason, store, code, topic, record }) => [
       `${gateway}/${id}`,
       new Date(atMs).toISOString(),
-      `${measurement} ${Object.values(tags).join('/')}`,
-      reason,
-      store,
+      oneLine(topic ?? `${measurement} ${Object.values(tags).join('/')}`),
+      oneLine(code === undefined ? reason : `${code}: ${reason}`, 240),
+      store || gateway,
+      typeof record === 'string' ? oneLine(record, 60) : '',
     ]),
   );
   const total = pages.reduce((sum, page) => sum + page.total, 0);
   const more = total > rows.length ? `${count(total)} in total; --limit shows more.\n` : '';
   process.stdout.write(
-    rows.length === 0 ? 'No dead letters.\n' : `${table(['ID', 'TIME', 'POINT', 'REASON', 'STORE'], rows)}\n${more}`,
+    rows.length === 0
+      ? 'No dead letters.\n'
+      : `${table(['ID', 'TIME', 'SOURCE', 'REASON', 'REJECTED BY', 'PAYLOAD'], rows)}\n${more}`,
   );
   return EXIT.ok;
 }
@@ -95,7 +102,7 @@ function replayText({
 }): string {
   const lines = [`${count(stored)} stored.`];
   if (refused.length > 0) lines.push(`${count(refused.length)} rejected again:`);
-  for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${reason}`);
+  for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${oneLine(reason, 240)}`);
   if (withoutStore > 0) lines.push(`${count(withoutStore)} belong to stores that are not configured any more.`);
   return `${lines.join('\n')}\n`;
 }

@@ -6,7 +6,7 @@ export function addStatusCommand(program: Command): void {
     .description('show component health and delivery accounting')
     .addHelpText(
       'after',
-      '\nAccounting balances when sent = stored + buffered + dropped + rejected. Exit code 1 if readings are unaccounted for\nor cannot be checked, 3 if no broker or gateway responds.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
+      '\nReadings are counted from the broker on: received = stored + queued + duplicates + rejected + dropped.\nExit code 1 for an unacknowledged loss (`lattice gap`), rejected readings (`lattice dead-letter`), an unhealthy\ncomponent, or counts that cannot be checked; 3 if no broker or gateway responds.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
     )
     .action(run(async (options) => (await import('./status.ts')).status(options)));
 }

@@ -10,7 +10,9 @@ import {
   type Health,
   healthSchema,
   MEASUREMENTS,
+  type MeshDelivery,
   meshAccount,
+  meshDelivery,
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
@@ -19,12 +21,15 @@ import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
-import { accountLine, isClosed } from '../../views/accounting-line.ts';
+import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { absences, agreementText } from '../../views/cluster-table.ts';
+import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
 import { clockLines } from '../../views/time-table.ts';
+import { findingsOf } from './findings.ts';
+import { acknowledgedStoreGap } from './store-gap.ts';
 
 export interface MeshStatus {
   site: string;
@@ -32,12 +37,19 @@ export interface MeshStatus {
   brokersDown: { id: string; reason: string }[];
   gateways: GatewayStatus[];
   gatewaysDown: { id: string; reason: string }[];
+  /** Counted from the brokers on; undefined if no gateway responds. */
+  delivery?: MeshDelivery | undefined;
+  /** Counted by the devices' sequence numbers. */
   account: ReadingAccount;
   /** Shards that no gateway that answers accounts for, where shards move. */
   unownedShards?: number;
   /** Numbered readings that the store counts; undefined when it was not asked, or does not answer. */
   storeCount?: number | undefined;
-  /** Numbered readings that the gateways have written to the store and that it does not have. */
+  /** All readings in the store, numbered or not. */
+  storePoints?: number;
+  /** How many of `storeLacks` an operator has acknowledged. */
+  storeLacksAcknowledged?: number;
+  /** Readings that the gateways have written to the store and that it does not have. */
   storeLacks?: number;
   /** The store lets old readings go, as it was told to: then fewer than were written say nothing. */
   storeLetsGo?: true;
@@ -56,24 +68,34 @@ const HEALTH_AGE_MS_MAX = 15_000;
 
 /** Prints the state of every part and the account of readings. Exit code 1 when the account is not closed. */
 export async function status(options: { data: string; json: boolean }): Promise<number> {
-  const endpoints = loadEndpoints(resolve(options.data));
-  const parts = await meshStatus(endpoints, systemClock);
-  // Asked behind the gateways, so that it has at least what they call stored.
-  const mesh = withStore(parts, await askStore(endpoints));
+  const mesh = await fullStatus(resolve(options.data));
   process.stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
   const isNobodyThere = mesh.gateways.length === 0 && mesh.brokers.length === 0;
   if (isNobodyThere) return EXIT.unreachable;
   return mesh.closed ? EXIT.ok : EXIT.failed;
 }
 
-type StoreAnswer = Pick<MeshStatus, 'storeCount' | 'storeLetsGo' | 'storeError'>;
+/** The state of every part, compared with the store. */
+export async function fullStatus(dataDir: string): Promise<MeshStatus> {
+  const endpoints = loadEndpoints(dataDir);
+  const parts = await meshStatus(endpoints, systemClock);
+  // Queried after the gateways, so that it has at least what they count as stored.
+  return withStore(parts, { ...(await askStore(endpoints)), storeLacksAcknowledged: acknowledgedStoreGap(dataDir) });
+}
+
+type StoreAnswer = Pick<
+  MeshStatus,
+  'storePoints' | 'storeLacksAcknowledged' | 'storeCount' | 'storeLetsGo' | 'storeError'
+>;
 
 /** The account is closed only when the store, too, has what was written to it, but for what it was told to let go. */
 export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
   if (store.storeCount === undefined) return { ...parts, ...store, closed: false };
   const { stored, unnumbered } = parts.account;
-  const storeLacks = store.storeLetsGo ? 0 : Math.max(0, stored - unnumbered - store.storeCount);
-  return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks === 0 };
+  const { stored: points = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
+  const shortfall = Math.max(stored - unnumbered - store.storeCount, points - (store.storePoints ?? points));
+  const storeLacks = store.storeLetsGo ? 0 : Math.max(0, shortfall - overwritten);
+  return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks <= (store.storeLacksAcknowledged ?? 0) };
 }
 
 /** The state of every part but the store, which is asked apart: to count all that it holds is too much for every 2 s. */
@@ -87,16 +109,18 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
   const { account, unowned } = meshAccount(gatewaysUp);
   // Where shards move, others account for the devices of a gateway that is away.
   const isWhole = unowned === 0 && (gatewaysUp.length === endpoints.gateways.length || movesShards(gatewaysUp));
-  return {
+  const mesh: MeshStatus = {
     site: endpoints.site,
     brokers: brokersUp.map((health) => ({ id: health.node, up: true, ...health })),
     brokersDown: rejected(brokers, endpoints.brokers),
     gateways: gatewaysUp,
     gatewaysDown: rejected(gateways, endpoints.gateways),
+    delivery: meshDelivery(gatewaysUp),
     account,
     unownedShards: unowned,
     closed: isClosed(account) && isWhole && brokersUp.length === endpoints.brokers.length,
   };
+  return { ...mesh, closed: mesh.closed && findingsOf(mesh).length === 0 };
 }
 
 const movesShards = (gateways: readonly GatewayStatus[]): boolean =>
@@ -134,15 +158,16 @@ function parseHealth(text: string): Health | undefined {
   return tryParseJson(text, healthSchema);
 }
 
-/** Readings with a number of their own; each is one point, however often it was written. */
+/** Every reading has the field `tq`, and numbered ones `seq`. */
 async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   try {
     const [series, policies] = await Promise.all([
-      queryStore(endpoints, `SELECT count("seq") FROM "${MEASUREMENTS.reading}"`),
+      queryStore(endpoints, `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`),
       queryStore(endpoints, `SHOW RETENTION POLICIES ON "${endpoints.store.db}"`),
     ]);
     const storeCount = Number(series[0]?.values[0]?.[1] ?? 0);
-    return letsGo(policies) ? { storeCount, storeLetsGo: true } : { storeCount };
+    const storePoints = Number(series[0]?.values[0]?.[2] ?? 0);
+    return { storeCount, storePoints, ...(letsGo(policies) && { storeLetsGo: true }) };
   } catch (error) {
     return { storeError: messageOf(error) };
   }
@@ -159,7 +184,7 @@ export function statusText(mesh: MeshStatus): string {
   const brokers = [
     ...mesh.brokers.map((broker) => [
       broker.id,
-      broker.isDraining ? 'draining' : 'up',
+      brokerState(broker),
       count(broker.connections),
       count(broker.publishedTotal),
       count(broker.queued),
@@ -201,30 +226,50 @@ export function statusText(mesh: MeshStatus): string {
     ...(clocks === undefined ? [] : [clocks, '']),
     ...(agreement === undefined ? [] : [agreement, ...absences(mesh.gateways), '']),
     ...stateLines(mesh.gateways),
-    `Readings ${accountLine(mesh.account)}`,
-    ...(mesh.storeCount === undefined
-      ? []
-      : [`Store    ${count(mesh.storeCount)} numbered readings${mesh.storeLetsGo ? '; retention applies' : ''}`]),
-    ...(mesh.storeLacks === undefined || mesh.storeLacks === 0
-      ? []
-      : [`Store    is missing ${count(mesh.storeLacks)} readings that were written to it: ${lackOf(mesh)}`]),
-    ...(mesh.storeError === undefined ? [] : [`Store    unavailable: ${mesh.storeError}`]),
+    ...(mesh.delivery === undefined ? [] : deviceLines(mesh.delivery)),
+    `Readings ${deliveryLine(mesh.delivery)}`,
+    ...(mesh.delivery === undefined ? [] : lossLines(mesh.delivery)),
+    ...sequenceLines(mesh.account),
+    ...storeLines(mesh),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
-    mesh.closed
-      ? 'Balanced: every reading is accounted for.'
-      : 'Not balanced: readings are in flight or missing, or a component is unreachable.',
+    ...verdictLines(mesh),
   ].join('\n');
+}
+
+function storeLines(mesh: MeshStatus): string[] {
+  const { storeCount, storePoints = storeCount, storeLacks = 0, storeLacksAcknowledged = 0, storeError } = mesh;
+  if (storeError !== undefined) return [`Store    unavailable: ${storeError}`];
+  if (storePoints === undefined) return [];
+  const advice = storeLacks > storeLacksAcknowledged ? lackOf(mesh) : 'acknowledged';
+  return [
+    `Store    ${count(storePoints)} readings${mesh.storeLetsGo ? '; retention applies' : ''}`,
+    ...(storeLacks > 0 ? [`Store    is missing ${count(storeLacks)} readings that were written to it: ${advice}`] : []),
+  ];
+}
+
+function verdictLines(mesh: MeshStatus): string[] {
+  const findings = findingsOf(mesh);
+  if (findings.length > 0) return ['Needs attention:', ...findings.map((finding) => `  ${finding}`)];
+  if (!mesh.closed) return ['Not balanced: readings are in flight or missing, or a component is unreachable.'];
+  if (mesh.delivery?.gaps.length || mesh.storeLacks) return ['Balanced, apart from acknowledged losses.'];
+  return [mesh.delivery?.unknown ? 'Balanced for the reachable brokers.' : 'Balanced: every reading is accounted for.'];
+}
+
+function brokerState({ journalFault, isDraining }: BrokerHealth): string {
+  if (journalFault !== undefined) return 'UNHEALTHY';
+  return isDraining ? 'draining' : 'up';
 }
 
 function lackOf({ gateways }: MeshStatus): string {
   const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));
   return wasAway
     ? 'a store outage outlasted the buffers. To backfill now: lattice jobs run repair'
-    : 'was its data removed?';
+    : 'was its data removed? To accept the loss: lattice gap ack store';
 }
 
-function gatewayState({ brokerUp, storeUp, buffer }: GatewayStatus): string {
+function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatus): string {
   if (buffer.refuses !== undefined) return 'NO SPACE';
+  if (problems.length > 0) return 'UNHEALTHY';
   if (!brokerUp) return 'broker down';
   return storeUp ? 'up' : 'store down';
 }

@@ -23,7 +23,7 @@ export async function top(options: TopOptions): Promise<number> {
     if (n > 0) await delay(systemClock, options.intervalS * 1000, ended.signal);
     if (ended.signal.aborted) break;
     const mesh = await meshStatus(endpoints, systemClock);
-    const now = { atMs: systemClock.monotonicMs(), stored: mesh.account.stored };
+    const now = { atMs: systemClock.monotonicMs(), stored: (mesh.delivery?.counts ?? mesh.account).stored };
     const storedPerS = last === undefined ? undefined : ((now.stored - last.stored) * 1000) / (now.atMs - last.atMs);
     last = now;
     if (options.json) {

@@ -10,10 +10,11 @@ import {
   settleNetwork,
   type WantedCounts,
 } from '../../../core/local-mesh/index.ts';
-import { meshAccount } from '../../../core/protocol/index.ts';
+import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
-import { accountLine } from '../../views/accounting-line.ts';
+import { deliveryLine } from '../../views/delivery-lines.ts';
+import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
 import { MeshRun } from './mesh-run.ts';
 
@@ -98,7 +99,10 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const devices = statuses.reduce((total, status) => total + status.devices, 0);
     const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
     const silent = endpoints.gateways.length - statuses.length;
-    const line = `${count(devices)} devices · ${accountLine(meshAccount(statuses).account)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
+    const delivery = meshDelivery(statuses);
+    // First, since a narrow terminal truncates the line.
+    const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
+    const line = `${needsAttention ? 'CHECK lattice status · ' : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
     process.stdout.write(
       isTerminal ? `${clearLine}  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}` : `${line}\n`,
     );

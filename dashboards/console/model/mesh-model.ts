@@ -14,6 +14,7 @@ import {
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { DeadLetterList } from './dead-letters.ts';
+import { deliveryOf } from './delivery.ts';
 import { DeviceTable, type Instant } from './devices.ts';
 import { Overdue } from './overdue.ts';
 import { accountOf, stateInWords } from './overview.ts';
@@ -43,7 +44,7 @@ interface Gateway {
   row: GatewayRow;
   rate: CounterRate;
   /** What it said last of its part of the account. */
-  told?: Pick<GatewayStatus, 'account' | 'sharding'>;
+  told?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
   /** How its clock goes; undefined while it does not answer or takes no part. */
   time?: ClockStatus | undefined;
 }
@@ -118,6 +119,7 @@ export class MeshModel {
       time: timeOf([...this.#gateways].map(([id, { time }]) => ({ id, time }))),
       store: this.#store,
       account: accountOf(this.#account(), gateways, this.#missing.count(now.monotonicMs)),
+      delivery: deliveryOf([...this.#gateways.values()].flatMap(({ told }) => told ?? [])),
       deadLetters: this.#deadLetters.snapshot(),
     };
     return { ...parts, ...stateInWords(parts) };
@@ -205,6 +207,7 @@ export class MeshModel {
         bufferReadings: status.buffer.readings,
         bufferBytes: status.buffer.bytes,
         isFull: status.buffer.refuses !== undefined,
+        problems: (status.problems ?? []).map(({ reason }) => reason),
         latencyP50Ms: status.latencyMs.p50,
         latencyP99Ms: status.latencyMs.p99,
         account: status.account,
@@ -255,6 +258,7 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
             commitP99Ms: health.commitP99Ms,
             publishedPerS: fresh ? broker.publishedPerS : null,
             isDraining: health.isDraining,
+            journalFault: health.journalFault ?? null,
           },
     links: (health?.links ?? []).map((link) => ({
       peer: link.peer,

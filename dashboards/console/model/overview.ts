@@ -20,6 +20,13 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
     ...downWords('broker', parts.brokers),
     ...downWords('gateway', parts.gateways),
     ...agreementWords(parts.gateways),
+    ...parts.gateways.flatMap(({ id, state, status }) =>
+      state === 'up' ? (status?.problems ?? []).map((reason) => `${named('gateway', id)} is unhealthy: ${reason}`) : [],
+    ),
+    ...parts.brokers.flatMap(({ id, health }) =>
+      health?.journalFault ? [`${named('broker', id)} cannot write its journal (${health.journalFault})`] : [],
+    ),
+    ...(parts.delivery?.openGaps ?? []),
     ...clockWords(parts, 'alarmed'),
     ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
     ...(parts.account.lost > 0 ? [`${counted(parts.account.lost, 'reading')} lost to disk corruption`] : []),

@@ -2,6 +2,8 @@ import type {
   AgreementStatus,
   ClockFault,
   ClockRow,
+  DeliveryCounts,
+  DeviceOutcome,
   ReadingAccount,
   TimeReferenceStatus,
 } from '../../../core/protocol/index.ts';
@@ -41,6 +43,8 @@ export interface BrokerRow {
     publishedPerS: number | null;
     /** It takes no clients any more. */
     isDraining: boolean;
+    /** An error code while its journal refuses writes. */
+    journalFault: string | null;
   } | null;
   links: LinkRow[];
 }
@@ -60,6 +64,8 @@ export interface GatewayRow {
     bufferBytes: number;
     /** It has no room on its disk, and takes nothing in. */
     isFull: boolean;
+    /** Why it is unhealthy. */
+    problems: string[];
     latencyP50Ms: number;
     latencyP99Ms: number;
     account: ReadingAccount;
@@ -94,6 +100,19 @@ export interface AccountRow extends ReadingAccount {
   unknown: string[];
 }
 
+/** Delivery accounting from the brokers on. */
+export interface DeliveryRow {
+  counts: DeliveryCounts;
+  /** A journal is lost or unreachable, so more may have been received. */
+  unknown: boolean;
+  unreachable: string[];
+  /** Unacknowledged losses, a sentence each. */
+  openGaps: string[];
+  hasDeadLetters: boolean;
+  /** The devices with the most rejected, dropped or overwritten readings. */
+  devices: DeviceOutcome[];
+}
+
 export interface DeadLetterRow {
   id: number;
   device: string;
@@ -124,6 +143,7 @@ export interface Overview {
   time: TimeOverview | null;
   store: StoreRow;
   account: AccountRow;
+  delivery: DeliveryRow | null;
   deadLetters: { total: number; newest: DeadLetterRow[] };
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { accountLine, isClosed } from '../../../cli/views/accounting-line.ts';
+import { isClosed, sequenceLines } from '../../../cli/views/accounting-line.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
 import { accountSchema, type ReadingAccount, sumAccounts } from '../../../core/protocol/index.ts';
@@ -43,14 +43,11 @@ describe('the account of readings', () => {
     expect(Object.values(sumAccounts([]))).toEqual(keys.map(() => 0));
   });
 
-  it('is one line, with what is not nought', () => {
-    expect(accountLine(account({ sent: 1_234, stored: 1_200, buffered: 34 }))).toBe(
-      '1 234 sent = 1 200 stored + 34 buffered + 0 dropped · 0 duplicates skipped',
-    );
-    const open = account({ sent: 10, stored: 1, dropped: 2, rejected: 3, missing: 4, duplicates: 5 });
-    expect(accountLine(open)).toBe(
-      '10 sent = 1 stored + 0 buffered + 2 dropped + 3 rejected + 4 missing · 5 duplicates skipped',
-    );
+  it('has a line only when sequence numbers reveal a loss', () => {
+    expect(sequenceLines(account({ sent: 1_234, stored: 1_200, buffered: 34 }))).toEqual([]);
+    expect(sequenceLines(account({ dropped: 2, lost: 3, missing: 4_000 }))).toEqual([
+      'Devices  by sequence number: 4 000 missing, 2 dropped, 3 lost',
+    ]);
   });
 
   it('is closed when nothing is missing', () => {

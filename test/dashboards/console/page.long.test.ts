@@ -3,6 +3,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type BrokerHealth, deadLetter, meshTopic } from '../../../core/protocol/index.ts';
 import { clockStatus, meshClocks, unsynchronised } from '../../support/clocks.ts';
+import { LOSSY_DELIVERY } from '../../support/delivery-status.ts';
 import { eventually } from '../../support/eventually.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
@@ -127,6 +128,25 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     );
     expect(await page.locator('.node[data-state=up]').count()).toBe(7);
     await eventually(async () => expect(await page.textContent('.edge-label')).toContain('ms'));
+  });
+
+  it('shows each term of the accounting, an unknown loss, and rejections as text', async () => {
+    for (const gateway of gateways) gateway.delivery = LOSSY_DELIVERY;
+    try {
+      await eventually(async () =>
+        expect(await page.textContent('.sum')).toBe(
+          '65 received=10 stored+1 queued+2 duplicates+49 rejected+3 dropped·more unknown',
+        ),
+      );
+      expect(await page.textContent('.verdict')).toContain('Unacknowledged loss');
+      expect(await page.locator('#account li').allTextContents()).toEqual([
+        expect.stringContaining('broker-1 lost an unknown number of readings'),
+        expect.stringMatching(/^porch: \d+ rejected \(READING_NOT_JSON\) <b>/),
+      ]);
+    } finally {
+      for (const gateway of gateways) gateway.delivery = undefined;
+    }
+    await eventually(async () => expect(await page.textContent('.verdict')).toContain('Every reading'));
   });
 
   it('marks the gateway that leads, and tells the term and what the members are', async () => {

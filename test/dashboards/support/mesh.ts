@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { Aedes } from 'aedes';
 import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../../core/protocol/index.ts';
+import { deliveryStatus } from '../../support/delivery-status.ts';
 
 export const SITE = 'home';
 export const SITE_KEY = 'a-site-key-for-tests-only';
@@ -117,6 +118,8 @@ export interface TestGateway {
   id: string;
   http: string;
   account: ReadingAccount;
+  /** Replaces the counts that follow from `account`. */
+  delivery?: GatewayStatus['delivery'];
   /** How it agrees with the others; part of its next status. */
   agreement: GatewayStatus['agreement'];
   /** How its clock goes; part of its next status. */
@@ -157,6 +160,9 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
       devices: 9,
       shards: Array.from({ length: 22 }, (_, shard) => shard),
       account: full,
+      delivery:
+        gateway.delivery ??
+        deliveryStatus({ received: full.stored + full.buffered, stored: full.stored, queued: full.buffered }),
       buffer: { readings: full.buffered, bytes: full.buffered * 140, lostPositions: 0 },
       latencyMs: { p50: 18, p99: 74 },
       ...(gateway.agreement && { agreement: gateway.agreement }),

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { findingsOf } from '../../../../cli/commands/status/findings.ts';
 import { type MeshStatus, statusText, withStore } from '../../../../cli/commands/status/status.ts';
-import { type ShardsStatus, sumAccounts } from '../../../../core/protocol/index.ts';
+import { meshDelivery, type ShardsStatus, sumAccounts } from '../../../../core/protocol/index.ts';
+import { deliveryStatus, LOSSY_DELIVERY } from '../../../support/delivery-status.ts';
 import { plainStatus } from '../../support/gateways.ts';
 
 const parts: MeshStatus = {
@@ -34,6 +36,38 @@ describe('the account beside the store', () => {
   it('is open when the store lacks some, or does not answer', () => {
     expect(withStore(parts, { storeCount: 40 })).toMatchObject({ closed: false, storeLacks: 60 });
     expect(withStore(parts, { storeError: 'away' })).toMatchObject({ closed: false, storeError: 'away' });
+  });
+});
+
+describe('delivery accounting', () => {
+  const delivery = meshDelivery([{ delivery: LOSSY_DELIVERY }]);
+
+  it('shows each term, the devices and unknown losses, without control characters', () => {
+    const text = statusText({ ...parts, delivery });
+    expect(text).toContain(
+      '65 received = 10 stored + 1 queued + 2 duplicates + 49 rejected + 3 dropped · more unknown',
+    );
+    expect(text).toMatch(/^home\/porch +rejected +49 +READING_NOT_JSON: <b> \[2J$/m);
+    expect(text).toContain('broker-1 lost an unknown number of readings');
+    expect(text).not.toContain('Balanced');
+  });
+
+  it('reports an unhealthy gateway, an open gap and dead letters', () => {
+    const gateway = { ...plainStatus('g1'), deadLetters: 49, problems: [{ code: 'DISK_FULL', reason: 'No space.' }] };
+    expect(findingsOf({ brokers: [], gateways: [gateway], delivery })).toEqual([
+      'g1 is unhealthy (DISK_FULL): No space.',
+      expect.stringContaining('lattice gap ack'),
+      expect.stringContaining('lattice dead-letter list'),
+    ]);
+  });
+
+  it('fails when the store is missing plain readings, until that many are acknowledged', () => {
+    const mesh = { ...parts, delivery: meshDelivery([{ delivery: deliveryStatus({ stored: 205, overwritten: 5 }) }]) };
+    const compare = (storePoints: number, storeLacksAcknowledged = 0): MeshStatus =>
+      withStore(mesh, { storeCount: 100, storePoints, storeLacksAcknowledged });
+    expect(compare(200)).toMatchObject({ closed: true, storeLacks: 0 });
+    expect(compare(150)).toMatchObject({ closed: false, storeLacks: 50 });
+    expect([compare(150, 50).closed, compare(149, 50).closed]).toEqual([true, false]);
   });
 });
 

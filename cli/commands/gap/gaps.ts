@@ -1,0 +1,80 @@
+import { resolve } from 'node:path';
+import { count, oneLine, table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import type { DeliveryGap } from '../../../core/protocol/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { printJson } from '../../clients/site.ts';
+import { fullStatus, type MeshStatus } from '../status/status.ts';
+import { acknowledgeStoreGap } from '../status/store-gap.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+/** Readings that were written to the store and are missing from it. Their times are unknown. */
+const STORE_GAP = { id: 'store', node: 'store', cause: 'MISSING_FROM_STORE', fromMs: 0, toMs: 0, devices: [] };
+
+/** Throws UNREACHABLE. */
+export async function listGaps({ data, json }: Options): Promise<number> {
+  const gaps = gapsOf(await fullStatus(resolve(data)));
+  const time = (ms: number): string => (ms > 0 ? new Date(ms).toISOString() : 'unknown');
+  const rows = gaps.map((gap) => [
+    gap.id,
+    gap.acknowledged ? 'acknowledged' : 'OPEN',
+    gap.cause,
+    gap.count === null ? 'unknown' : count(gap.count),
+    time(gap.fromMs),
+    time(gap.toMs),
+    oneLine(gap.devices.join(', '), 60),
+  ]);
+  if (json) printJson({ gaps });
+  else if (rows.length === 0) process.stdout.write('No gaps.\n');
+  else process.stdout.write(`${table(['ID', 'STATE', 'CAUSE', 'READINGS', 'FROM', 'TO', 'DEVICES'], rows)}\n`);
+  return EXIT.ok;
+}
+
+/** Throws USAGE, UNREACHABLE. */
+export async function acknowledgeGaps(
+  options: Options & { ids: string[]; all: boolean; reason?: string | undefined },
+): Promise<number> {
+  const { ids, all, reason } = options;
+  if (all === ids.length > 0) throw new LatticeError('USAGE', 'Specify either gap ids or --all.');
+  const dataDir = resolve(options.data);
+  const mesh = await fullStatus(dataDir);
+  const gaps = gapsOf(mesh);
+  const unknown = ids.find((id) => !gaps.some((gap) => gap.id === id));
+  if (unknown !== undefined) throw new LatticeError('USAGE', `There is no gap ${unknown}; see \`lattice gap list\`.`);
+  const chosen = gaps.filter(({ id, acknowledged }) => !acknowledged && (all || ids.includes(id)));
+  const acknowledged = chosen.map(({ id }) => id);
+  const details = {
+    gaps: chosen.map((gap) => ({ id: gap.id, cause: gap.cause, count: gap.count })),
+    missing: mesh.account.missing,
+    ...(reason === undefined ? {} : { reason }),
+  };
+  await enteredIfHeard(dataDir, { act: 'gap.ack', details }, async () => {
+    const endpoints = loadEndpoints(dataDir);
+    for (const gateway of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
+      await askGateways({ ...endpoints, gateways: [gateway] }, '/gaps/acknowledge', { ids: all ? 'all' : ids });
+    }
+    if (acknowledged.includes(STORE_GAP.id)) await acknowledgeStoreGap(dataDir, mesh.storeLacks ?? 0);
+  });
+  if (options.json) printJson({ acknowledged });
+  else process.stdout.write(`Acknowledged ${count(chosen.length)} ${chosen.length === 1 ? 'gap' : 'gaps'}.\n`);
+  return EXIT.ok;
+}
+
+function gapsOf({
+  gateways,
+  gatewaysDown,
+  delivery,
+  storeLacks = 0,
+  storeLacksAcknowledged = 0,
+}: MeshStatus): DeliveryGap[] {
+  if (gateways.length === 0) throw new LatticeError('UNREACHABLE', 'No gateway responded.');
+  for (const { id } of gatewaysDown) process.stderr.write(`Warning: ${id} is unreachable and may know of more gaps.\n`);
+  const ofStore = { ...STORE_GAP, count: storeLacks, acknowledged: storeLacks <= storeLacksAcknowledged };
+  return [...(delivery?.gaps ?? []), ...(storeLacks > 0 ? [ofStore] : [])];
+}

@@ -1,0 +1,32 @@
+import { count } from '../../../core/command/output.ts';
+import type { MeshStatus } from './status.ts';
+
+/** Faults that fail `status` although every process responds, each with the next step for the operator. */
+export function findingsOf({
+  brokers,
+  gateways,
+  delivery,
+}: Pick<MeshStatus, 'brokers' | 'gateways' | 'delivery'>): string[] {
+  const findings = [
+    ...brokers.flatMap(({ id, journalFault }) =>
+      journalFault === undefined ? [] : [`${id} cannot write its journal (${journalFault}); check its disk.`],
+    ),
+    ...gateways.flatMap(({ id, problems = [] }) =>
+      problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),
+    ),
+  ];
+  if (delivery === undefined) return findings;
+  const { origins, gaps, counts } = delivery;
+  for (const { id } of brokers) {
+    if (origins.some(({ broker, state }) => broker === id && state === 'up')) continue;
+    findings.push(`No gateway can read the journal of ${id}; check its links.`);
+  }
+  if (gaps.some(({ acknowledged }) => !acknowledged)) {
+    findings.push('A loss is not acknowledged: see `lattice gap list`, then run `lattice gap ack --all`.');
+  }
+  const letters = gateways.reduce((sum, { deadLetters = 0 }) => sum + deadLetters, 0);
+  if (counts.rejected > 0 && letters > 0) {
+    findings.push(`Rejected readings await replay or discard: \`lattice dead-letter list\` has ${count(letters)}.`);
+  }
+  return findings;
+}

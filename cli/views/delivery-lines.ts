@@ -1,0 +1,47 @@
+import { count, oneLine, table } from '../../core/command/output.ts';
+import { gapText, type MeshDelivery } from '../../core/protocol/index.ts';
+
+const TERMS = ['stored', 'queued', 'duplicates', 'rejected', 'dropped'] as const;
+const DEVICE_ROWS_MAX = 10;
+
+/** received = stored + queued + duplicates + rejected + dropped */
+export function deliveryLine(delivery: MeshDelivery | undefined): string {
+  if (delivery === undefined) return "unknown: no gateway has reported the brokers' counts";
+  const { counts, unknown } = delivery;
+  return [
+    `${count(counts.received)} received = ${TERMS.map((term) => `${count(counts[term])} ${term}`).join(' + ')}`,
+    ...(counts.overwritten > 0 ? [`${count(counts.overwritten)} overwritten`] : []),
+    ...(unknown ? ['more unknown'] : []),
+  ].join(' · ');
+}
+
+/** The brokers whose counts are unknown, and the gaps that await an operator. */
+export function lossLines({ origins, gaps }: MeshDelivery): string[] {
+  const unknown = origins
+    .filter(({ state }) => state !== 'up')
+    .map(({ broker, state }) => `${broker} ${state === 'lost' ? 'lost a journal' : 'is unreachable'}`);
+  return [
+    ...[...new Set(unknown)].map((what) => `Unknown  ${what}; the totals have its last known counts`),
+    ...gaps.filter(({ acknowledged }) => !acknowledged).map((gap) => `Gap      ${oneLine(gapText(gap), 400)}`),
+  ];
+}
+
+/** The devices with readings that are not in the store. Harmless retries come last. */
+export function deviceLines({ devices }: MeshDelivery): string[] {
+  if (devices.length === 0) return [];
+  const rows = devices
+    .toSorted((one, other) => Number(one.outcome === 'duplicates') - Number(other.outcome === 'duplicates'))
+    .slice(0, DEVICE_ROWS_MAX)
+    .map((row) => [
+      oneLine(`${row.site}/${row.device}`),
+      row.outcome,
+      count(row.count),
+      oneLine(`${row.code}: ${row.reason}`),
+    ]);
+  const more = devices.length - rows.length;
+  return [
+    table(['DEVICE', 'OUTCOME', 'READINGS', 'REASON'], rows),
+    ...(more > 0 ? [`… and ${count(more)} more; --json lists them.`] : []),
+    '',
+  ];
+}

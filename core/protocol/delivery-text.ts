@@ -1,0 +1,10 @@
+import type { DeliveryGap } from './delivery.ts';
+
+const DEVICES_SHOWN = 5;
+
+/** A gap in one sentence, the same in `status` and the console. */
+export function gapText({ node, cause, count, devices }: DeliveryGap): string {
+  const amount = count === null ? 'an unknown number of' : count.toLocaleString('en');
+  const among = devices.length === 0 ? '' : `; devices include ${devices.slice(0, DEVICES_SHOWN).join(', ')}`;
+  return `${node} lost ${amount} ${count === 1 ? 'reading' : 'readings'} (${cause})${among}`;
+}
