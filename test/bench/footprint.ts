@@ -15,7 +15,7 @@ const FULL = { warmUpMs: 15_000, measureMs: 60_000 };
 const QUICK = { warmUpMs: 3_000, measureMs: 10_000 };
 const SMALL = { brokers: 1, gateways: 1 };
 const DEMO = { brokers: 2, gateways: 3 };
-const LOW_WEAR = { gateway: { buffer: { wear: 'low' } } };
+const LOW_WEAR = { broker: { wear: 'low' }, gateway: { buffer: { wear: 'low' } } };
 
 interface Case {
   start: (folder: string) => Promise<Side>;

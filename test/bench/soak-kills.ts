@@ -1,51 +1,46 @@
-import { spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { stringify } from 'yaml';
-import { gatewayShards } from '../../cli/clients/gateway-api.ts';
-import { queryStore } from '../../cli/clients/store-query.ts';
-import type { MeshStatus } from '../../cli/commands/status/status.ts';
-import type { ShardsView } from '../../core/protocol/index.ts';
+import { gatewayStatus } from '../../cli/clients/gateway-api.ts';
+import { statusText } from '../../cli/commands/status/status.ts';
+import { meshDelivery } from '../../core/protocol/index.ts';
 import { seededRandom } from '../../core/random/index.ts';
 import { delay, systemClock } from '../../core/time/index.ts';
+import { CountingDevices, type Publication } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
-import { ENTRY, isRunning, lattice, TestMesh } from '../support/mesh.ts';
-import { processOf } from '../support/process-of.ts';
-import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
-import { figureOf, tellFigures } from './tell.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { assertShardsBalanced, kill, readmitGateway, statusOf } from '../support/mesh-faults.ts';
+import { endWithParent } from './processes.ts';
+import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
+import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
-/*
- * A whole mesh of which one process after the other is killed while devices publish: what was acknowledged to them is in the store, once. See --help.
- */
-const KILLS = 200;
-const DEVICES = 40;
-const INTERVAL_MS = 200;
-/** A tenth of the readings is published twice. */
-const TENTH_TWICE = { kind: 'duplicate', everyS: 9, durationS: 1 };
-/** Between two kills, at most. */
+/* Kills the processes of a mesh at random while devices publish, then looks up every reading in the store. See --help. */
+const FAULTS = 100;
+const LOSE_FOLDER_EVERY = 15;
 const PAUSE_MS_MAX = 2_500;
-const TELL_EVERY = 10;
-const PREFIX = 'soak';
+const REPORT_EVERY = 10;
+const TIMEOUT_MS = 90_000;
 const BROKERS = ['broker-1', 'broker-2'];
 const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
-const NAMES = [...BROKERS, ...GATEWAYS, 'store', 'store'];
-/** A process that is killed again and again is started again ever later, up to 5 s. */
-const BACK_MS_MAX = 60_000;
-const SETTLED_MS_MAX = 120_000;
+const NAMES = [...BROKERS, ...GATEWAYS, 'store'];
+const LOGS = join('.artifacts', 'soak-kills');
 
 const HELP = `npm run soak:kills [-- OPTIONS]
 
-Starts a mesh of two brokers, three gateways and a store, has ${DEVICES} devices publish ${(DEVICES * 1_000) / INTERVAL_MS} readings a second, a tenth of them twice, and kills a process (SIGKILL) at random times. Of two
-gateways that are away at once nobody promises anything, so one waits until the others have their devices again; everything else may be killed while another
-recovers. Ends with code 1 when a reading that was acknowledged is not in the store, or is there twice; with 2 when it cannot run.
+Runs two brokers, three gateways and a store while 60 devices publish 180 readings a second at QoS 1: numbered (a tenth of them sent
+twice), plain and retained. A random process gets SIGKILL at random times, also while others recover. Every ${LOSE_FOLDER_EVERY}th fault deletes
+the data folder too, of a broker and a gateway in turn.
 
-  --kills N     how many (default: ${KILLS}, about 15 minutes)
-  --seed TEXT   of who is killed, and when; printed (default: by the time of day)
-  --data DIR    where the mesh keeps its data (default: ${tmpdir()})
-  --json        ends in one line of figures
-  --help        this text
+Every acknowledged reading must be stored once, timestamped within a second of its publication. Exempt are only those that a
+broker accepted between the last complete check of the store and the loss of its folder. \`lattice status\` must report each lost
+broker folder, and agree with the store. Exits with 1 otherwise, and with 2 if it cannot run. Logs are left in ${LOGS}.
+
+  --kills N        number of faults (default: ${FAULTS}, about 8 minutes)
+  --keep-folders   delete no folder; the totals of status must then be exact
+  --seed TEXT      decides the victims and the pauses (default: the time)
+  --data DIR       where the mesh keeps its data (default: ${tmpdir()})
+  --json           end with one line of JSON
+  --help           show this text
 
 Examples:
   $ npm run soak:kills -- --kills 20
@@ -53,118 +48,146 @@ Examples:
 
 const options = readOptions(HELP, {
   kills: TEXT,
+  'keep-folders': FLAG,
   seed: { ...TEXT, default: String(Date.now()) },
   data: { ...TEXT, default: tmpdir() },
 });
-const kills = wholeNumber('kills', options.kills, KILLS);
+const faults = wholeNumber('kills', options.kills, FAULTS);
+/** Readings that may have been on a lost disk only. */
+const exempt = new Set<Publication>();
+let lostJournals = 0;
 await runIn(options.data, 'soak-kills', soak);
 
 async function soak(folder: string): Promise<void> {
-  process.stdout.write(`seed ${options.seed}\n`);
+  say(`seed ${options.seed}`);
   const mesh = await TestMesh.prepare(folder);
-  // Its processes end when it does.
-  process.once('exit', () => {
-    if (mesh.pid > 0 && isRunning(mesh.pid)) process.kill(mesh.pid, 'SIGKILL');
-  });
-  await mesh.up('--devices', '2');
-  const endFleet = startFleet(mesh);
-  await eventually(() => settled(mesh, 1), BACK_MS_MAX, 100);
-  const random = seededRandom(options.seed);
-  const startMs = performance.now();
-  const counts = new Map<string, number>();
-  for (let kill = 1; kill <= kills; kill++) {
-    await delay(systemClock, random.below(PAUSE_MS_MAX));
-    let name = NAMES[random.below(NAMES.length)] as string;
-    // On a machine with too much to do a gateway may be without devices for a while.
-    if (GATEWAYS.includes(name) && !(await areShardsBack(mesh))) name = 'store';
-    const pid = await eventually(() => runningProcess(mesh, name), BACK_MS_MAX, 100);
-    process.kill(pid, 'SIGKILL');
-    counts.set(name, (counts.get(name) ?? 0) + 1);
-    if (kill % TELL_EVERY > 0 && kill < kills) continue;
-    const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
-    process.stdout.write(`${minutes} min: ${kill} of ${kills} killed; ${await storedNow(mesh)} readings stored\n`);
-  }
-  await areShardsBack(mesh);
-  const { sent, acknowledged, dropped } = await endFleet();
-  // What is still on its way gets there; one more than was sent never goes away.
-  const stored = await eventually(() => settled(mesh, acknowledged), SETTLED_MS_MAX, 500).catch(() => countOf(mesh));
-  const isClosed = await eventually(() => assertClosed(mesh), SETTLED_MS_MAX, 1_000).catch(() => false);
-  await mesh.interrupt();
-  const killed = [...counts].sort().map(([name, count]) => `${name} ${count}`);
-  process.stdout.write(`killed: ${killed.join(', ')}\n`);
-  const lost = Math.max(0, acknowledged - stored);
-  const tooMany = Math.max(0, stored - sent);
-  const figures = [
-    figureOf('readings sent', sent, 'readings'),
-    figureOf('given up by devices', dropped, 'readings'),
-    figureOf('acknowledged and not stored', lost, 'readings', '= 0', lost === 0),
-    figureOf('stored more often than sent', tooMany, 'readings', '= 0', tooMany === 0),
-    figureOf('the account of the mesh is closed', Number(isClosed), '', '= 1', isClosed),
+  await mesh.up('--no-demo');
+  endWithParent(mesh.pid);
+  rmSync(LOGS, { recursive: true, force: true });
+  process.prependListener('exit', () => cpSync(join(mesh.dataDir, 'logs'), LOGS, { recursive: true }));
+  const fleets = [
+    new CountingDevices(mesh, 'numbered', { isNumbered: true }),
+    new CountingDevices(mesh, 'plain'),
+    new CountingDevices(mesh, 'retained', { retain: true }),
   ];
-  tellFigures('soak-kills', figures, options.json, { seed: options.seed });
+  const stops = fleets.map((fleet) => fleet.flow(100, 3));
+  await injectFaults(mesh, fleets);
+  await Promise.all(stops.map((stop) => stop()));
+  await untilStored(fleets);
+  const ofStatus = await statusFigures(mesh);
+  const ofFleets = await Promise.all(fleets.map(fleetFigures));
+  await mesh.interrupt();
+  tellFigures('soak-kills', [...ofFleets.flat(), ...ofStatus], options.json, { seed: options.seed });
 }
 
-/** Returns what ends it: it publishes no more, waits for what is under way, and tells what it has counted. */
-function startFleet(mesh: TestMesh): () => Promise<{ sent: number; acknowledged: number; dropped: number }> {
-  const scenario = join(mesh.dataDir, `${PREFIX}.yaml`);
-  const fleet = { kind: 'simulated', prefix: PREFIX, count: DEVICES, intervalMs: INTERVAL_MS, faults: [TENTH_TWICE] };
-  writeFileSync(scenario, stringify({ brokers: ['mqtt://127.0.0.1:1'], fleets: [fleet] }));
-  const child = spawn(process.execPath, [ENTRY, 'sim', scenario, '--data', mesh.dataDir, '--json'], {
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  process.once('exit', () => child.kill('SIGKILL'));
-  const summary = text(child.stdout);
-  return async () => {
-    child.kill('SIGINT');
-    return JSON.parse(await summary);
-  };
-}
-
-async function runningProcess(mesh: TestMesh, name: string): Promise<number> {
-  const pid = await processOf(mesh, name);
-  if (pid === 0) throw new Error(`${name} does not run`);
-  return pid;
-}
-
-function areShardsBack(mesh: TestMesh): Promise<boolean> {
-  return eventually(() => assertShardsAreBack(mesh), BACK_MS_MAX, 200).then(
-    () => true,
-    () => false,
-  );
-}
-
-/** Each gateway has its part of the devices, and goes by the same map. */
-async function assertShardsAreBack(mesh: TestMesh): Promise<void> {
-  const { gateways } = mesh.endpoints;
-  for (const gateway of gateways) {
-    const { shards } = (await gatewayShards(mesh.endpoints, gateway)) as ShardsView;
-    const owners = new Set(shards.map(({ owner }) => owner)).size;
-    const moving = shards.filter(({ next }) => next !== undefined).length;
-    if (owners !== gateways.length || moving > 0) throw new Error(`${owners} gateways have shards, ${moving} move`);
+async function injectFaults(mesh: TestMesh, fleets: readonly CountingDevices[]): Promise<void> {
+  const random = seededRandom(options.seed);
+  const pick = (names: readonly string[]): string => names[random.below(names.length)] as string;
+  const startMs = performance.now();
+  const victims: string[] = [];
+  for (let fault = 1; fault <= faults; fault++) {
+    await delay(systemClock, random.below(PAUSE_MS_MAX));
+    if (options['keep-folders'] || fault % LOSE_FOLDER_EVERY > 0) {
+      const name = pick(NAMES);
+      await untilServing(mesh, name);
+      await kill(mesh, name);
+      victims.push(name);
+    } else {
+      const name = pick((fault / LOSE_FOLDER_EVERY) % 2 === 1 ? BROKERS : GATEWAYS);
+      await (BROKERS.includes(name) ? loseBroker(mesh, name, fleets) : loseGateway(mesh, name));
+      victims.push(`${name} (folder)`);
+    }
+    if (fault % REPORT_EVERY > 0 && fault < faults) continue;
+    say(
+      `${((performance.now() - startMs) / 60_000).toFixed(1)} min, ${fault} of ${faults}: ${victims.splice(0).join(', ')}`,
+    );
   }
 }
 
-async function countOf(mesh: TestMesh): Promise<number> {
-  const query = `SELECT count("seq") FROM "reading" WHERE "device" =~ /^${PREFIX}-/`;
-  const [series] = await queryStore(mesh.endpoints, query);
-  return Number(series?.values[0]?.[1] ?? 0);
+/** A process that is killed while it loads its code has nothing to lose. */
+async function untilServing({ endpoints }: TestMesh, name: string): Promise<void> {
+  const url = [...endpoints.brokers, ...endpoints.gateways].find(({ id }) => id === name)?.http ?? endpoints.store.url;
+  await eventually(async () => (await fetch(`${url}/health`)).text(), TIMEOUT_MS, 200);
 }
 
-/** For the line of progress: the store may just have been killed. */
-function storedNow(mesh: TestMesh): Promise<string> {
-  return eventually(() => countOf(mesh), BACK_MS_MAX, 500).then(String, () => '?');
+async function loseBroker(mesh: TestMesh, name: string, fleets: readonly CountingDevices[]): Promise<void> {
+  await untilServing(mesh, name);
+  // The exemption must not cover a loss from an earlier fault.
+  const checkedMs = Date.now();
+  await untilStored(fleets);
+  await kill(mesh, name, { loseFolder: true });
+  lostJournals++;
+  for (const sent of fleets.flatMap((fleet) => fleet.sent)) {
+    if (BROKERS[sent.broker] === name && (sent.acknowledgedMs ?? checkedMs) >= checkedMs) exempt.add(sent);
+  }
 }
 
-async function settled(mesh: TestMesh, acknowledged: number): Promise<number> {
-  const stored = await countOf(mesh);
-  if (stored < acknowledged) throw new Error(`${stored} of ${acknowledged} are stored`);
-  return stored;
+async function loseGateway(mesh: TestMesh, name: string): Promise<void> {
+  // Readmission needs a quorum of the others.
+  await eventually(() => assertShardsBalanced(mesh), TIMEOUT_MS, 500);
+  await kill(mesh, name, { loseFolder: true });
+  await untilServing(mesh, name);
+  await readmitGateway(mesh, name);
 }
 
-async function assertClosed(mesh: TestMesh): Promise<true> {
-  const { stdout, stderr } = await lattice('status', '--json', '--data', mesh.dataDir);
-  if (stdout === '') throw new Error(stderr);
-  const { account, storeLacks, closed } = JSON.parse(stdout) as MeshStatus;
-  if (!closed || storeLacks !== 0 || account.lost > 0) throw new Error('the account is open');
-  return true;
+/** Waits for the readings acknowledged so far. Any that never arrive show in the final figures. */
+async function untilStored(fleets: readonly CountingDevices[]): Promise<void> {
+  const nowMs = Date.now();
+  const check = async (fleet: CountingDevices): Promise<void> => {
+    const due = (await fleet.compare()).missing.filter(
+      (sent) => Number(sent.acknowledgedMs) <= nowMs && !exempt.has(sent),
+    );
+    if (due.length > 0)
+      throw new Error(`${due.length} ${fleet.prefix} readings are missing, first ${JSON.stringify(due[0])}`);
+  };
+  await Promise.all(fleets.map((fleet) => eventually(() => check(fleet), TIMEOUT_MS, 1_000).catch(say)));
+}
+
+async function fleetFigures(fleet: CountingDevices): Promise<OwnFigure[]> {
+  const { missing, twice, mistimed } = await fleet.compare();
+  const lost = missing.filter((sent) => !exempt.has(sent)).length;
+  return [
+    figureOf(`${fleet.prefix}: sent`, fleet.sent.length, 'readings'),
+    figureOf(`${fleet.prefix}: lost with a broker's folder`, missing.length - lost, 'readings'),
+    exactly(`${fleet.prefix}: acknowledged and not stored`, lost, 0),
+    exactly(`${fleet.prefix}: stored twice`, twice.length, 0),
+    exactly(`${fleet.prefix}: timestamp off by over 1 s`, mistimed.length, 0),
+  ];
+}
+
+async function statusFigures(mesh: TestMesh): Promise<OwnFigure[]> {
+  await eventually(() => assertDrained(mesh), TIMEOUT_MS, 1_000).catch(say);
+  const status = await statusOf(mesh);
+  say(`\n${statusText(status)}\n`);
+  if (status.delivery === undefined) throw new Error('No gateway responds.');
+  const { counts, gaps } = status.delivery;
+  if (lostJournals > 0) await lattice('gap', 'ack', '--all', '--data', mesh.dataDir);
+  // A lost journal takes its latest counts with it.
+  const uncounted = Number(status.storePoints) - counts.stored;
+  const isCounted = uncounted === 0 || (uncounted > 0 && lostJournals > 0);
+  return [
+    figureOf('status: stored and not counted', uncounted, 'readings', lostJournals > 0 ? '>= 0' : '= 0', isCounted),
+    exactly('status: queued, rejected or overwritten', counts.queued + counts.rejected + counts.overwritten, 0),
+    exactly('status: gaps', gaps.length, lostJournals, ''),
+    exactly('status: exit code', Number(status.code), Math.min(lostJournals, 1), ''),
+    exactly('status: exit code after gap ack', Number((await statusOf(mesh)).code), 0, ''),
+  ];
+}
+
+async function assertDrained(mesh: TestMesh): Promise<void> {
+  await assertShardsBalanced(mesh);
+  for (const gateway of mesh.endpoints.gateways) {
+    const delivery = meshDelivery([await gatewayStatus(mesh.endpoints, gateway)]);
+    const drained = delivery?.origins.filter(({ state, counts }) => state === 'up' && counts.queued === 0);
+    if (drained?.length !== BROKERS.length)
+      throw new Error(`${gateway.id} sees queued readings or an unreachable broker`);
+  }
+}
+
+function exactly(name: string, value: number, goal: number, unit = 'readings'): OwnFigure {
+  return figureOf(name, value, unit, `= ${goal}`, value === goal);
+}
+
+function say(line: unknown): void {
+  process.stdout.write(`${line}\n`);
 }

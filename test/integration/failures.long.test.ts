@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { gatewayShards } from '../../cli/clients/gateway-api.ts';
 import { queryStore } from '../../cli/clients/store-query.ts';
-import type { ReadingAccount, ShardsView } from '../../core/protocol/index.ts';
+import type { ReadingAccount } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, isRunning, lattice, TestMesh } from '../support/mesh.ts';
+import { assertShardsBalanced } from '../support/mesh-faults.ts';
 import { processOf } from '../support/process-of.ts';
 
 /*
@@ -44,7 +44,7 @@ describe('SIGKILL while readings flow', () => {
       process.kill(pid, 'SIGKILL');
       await eventually(async () => expect([0, pid]).not.toContain(await pidOf(name)));
       // Of two gateways that are away at once nobody promises anything.
-      await eventually(allShardsAreBack);
+      await eventually(() => assertShardsBalanced(mesh));
       await flows(await eventually(countOf));
     },
   );
@@ -159,15 +159,6 @@ function startFleet(): Fleet {
 /** Resolves when a second's readings more than so many are stored. */
 async function flows(stored: number): Promise<void> {
   await eventually(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S));
-}
-
-/** Each gateway has its part again, and goes by the same map. */
-async function allShardsAreBack(): Promise<void> {
-  for (const gateway of mesh.endpoints.gateways) {
-    const { shards } = (await gatewayShards(mesh.endpoints, gateway)) as ShardsView;
-    expect(new Set(shards.map(({ owner }) => owner)).size).toBe(mesh.endpoints.gateways.length);
-    expect(shards.filter(({ next }) => next !== undefined)).toEqual([]);
-  }
 }
 
 /** Readings of the fleet that the store has. */
