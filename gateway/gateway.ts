@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator, derivedPassword } from '../core/auth/index.ts';
-import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
+import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import {
+  FEED_REQUEST_TOPIC,
+  FEED_RESPONSE_TOPIC,
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
   HOME_ASSISTANT_STATUS_TOPIC,
@@ -28,6 +30,7 @@ import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outpu
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from './pipeline/dead-letters/index.ts';
+import { FeedClient } from './pipeline/feed/index.ts';
 import { MeshClient } from './pipeline/ingest/index.ts';
 import {
   bufferDirectoryOf,
@@ -41,6 +44,8 @@ import {
 } from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
+/** These come through the feed. Only those that a broker journalled in format 1 come through the session. */
+const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
 
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
 export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<Service> {
@@ -76,6 +81,9 @@ class Gateway {
   readonly #fleet: FleetParts;
   readonly #readings: Readings;
   readonly #client: MeshClient;
+  readonly #feedClient: FeedClient;
+  /** The shards of this gateway where shards never move. */
+  readonly #fixedShards: number[];
   readonly #authenticator: Authenticator;
   readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #timeTopic: string;
@@ -116,20 +124,31 @@ class Gateway {
       ...{ buffer, takenPosition: () => this.#readings.intake.takenPosition },
       owns: (shard) => this.#shards === undefined || this.#shards.service.roles.of(shard) === 'owner',
     });
+    this.#fixedShards = shardsOwnedBy(config.id, config.members);
+    this.#feedClient = new FeedClient(clock, (payload) =>
+      this.#client.publish(FEED_REQUEST_TOPIC, payload, { qos: 0, retain: false }),
+    );
     this.#readings = new Readings({
       ...{ config, deps, buffer, recovered, letters, meshClock: this.#site.meshClock },
       ...{ stores: this.#copies, asked: asked.length, group: asGroup(this.#store) },
       knowsTime: () => this.#site.knowsTime,
       publish: (topic, payload, retain) => this.#client.publish(topic, payload, { qos: 1, retain }),
       devices: this.#fleet,
+      feedClient: this.#feedClient,
+      owns: (shard) => this.#owns(shard),
+      beforeCommit: () => this.#shards?.watermarks.publish(),
     });
     this.#client = new MeshClient({
       ...{ clock, log, random: random.fork('brokers') },
       brokers: brokersOf(config.broker),
       gatewayId: config.id,
       password: derivedPassword(config.siteKey, 'gateway', config.id),
-      shards: shardsOwnedBy(config.id, config.members),
-      onSubscribed: (shards) => this.#shards?.service.subscribed(shards),
+      shards: this.#fixedShards,
+      onSubscribed: (shards) => {
+        this.#shards?.service.subscribed(shards);
+        this.#readings.feed.restart();
+      },
+      onClosed: () => this.#feedClient.disconnected(),
       filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, ...this.#fleet.topics],
       take: (topic, payload) => this.#take(topic, payload),
     });
@@ -152,6 +171,7 @@ class Gateway {
     this.#client.start();
     this.#readings.start();
     this.#shards?.start();
+    this.#readings.feed.start();
     this.#health = repeat(clock, HEALTH_INTERVAL_MS, () => this.#publishHealth());
     // Whoever waits for `ready` may then send readings; but a broker that is away must not keep a gateway from its buffer.
     await Promise.race([this.#client.subscribed, delay(clock, SUBSCRIBE_TIMEOUT_MS)]);
@@ -168,6 +188,7 @@ class Gateway {
   async #stop(api: FastifyInstance): Promise<void> {
     this.#health?.cancel();
     const stops = [
+      () => this.#readings.feed.stop(),
       () => this.#client.stop(),
       () => this.#accounts.stop(),
       () => this.#shards?.stop(),
@@ -190,12 +211,11 @@ class Gateway {
   }
 
   async #openShards(): Promise<void> {
-    const { meshClock } = this.#site;
     this.#shards = await ShardParts.open({
-      ...{ config: this.#config, deps: this.#deps, site: this.#site, meshClock },
+      ...{ config: this.#config, deps: this.#deps, site: this.#site },
       ...{ readings: this.#readings, client: this.#client },
     });
-    if (this.#shards !== undefined) this.#client.setShards(this.#shards.service.roles.with());
+    if (this.#shards !== undefined) this.#client.setShards(this.#shards.service.wanted);
   }
 
   async #listen(): Promise<{ api: FastifyInstance; url: string }> {
@@ -204,7 +224,12 @@ class Gateway {
     const api = createApi({
       authenticator: this.#authenticator,
       status: () => this.#wholeStatus(),
-      health: () => ({ id: this.#config.id, brokerUp: this.#client.isUp, storeUp: replicator.isStoreUp }),
+      health: () => ({
+        id: this.#config.id,
+        brokerUp: this.#client.isUp,
+        storeUp: replicator.isStoreUp,
+        problems: this.#problems(),
+      }),
       devices: () => this.#fleet.devices(registry.entries()),
       device: (site, device) => registry.get(site, device) ?? this.#fleet.device(site, device),
       shared: this.#fleet.shared,
@@ -223,6 +248,7 @@ class Gateway {
       time: this.#site.timeService(),
       shards: this.#shards?.service,
       deadLetters: this.#readings,
+      gaps: this.#readings,
       jobs: this.#site.duties,
       artifacts: this.#site.artifacts,
       rollouts: this.#fleet.rollouts,
@@ -235,6 +261,10 @@ class Gateway {
   }
 
   #take(topic: string, payload: Uint8Array): Promise<void> | undefined {
+    if (topic === FEED_RESPONSE_TOPIC) {
+      this.#feedClient.deliver(payload);
+      return undefined;
+    }
     if (topic === this.#timeTopic) {
       this.#topics.deliver(this.#timeTopic, payload);
       return undefined;
@@ -243,24 +273,42 @@ class Gateway {
       if (Buffer.from(payload).toString('utf8') === 'online') this.#readings.discovery.announceAll();
       return undefined;
     }
+    return this.#fleet.take(topic, payload) ?? this.#takeOfShard(topic, payload);
+  }
+
+  #takeOfShard(topic: string, payload: Uint8Array): Promise<void> | undefined {
+    const { intake } = this.#readings;
     const of = parseShardTopic(topic);
-    // Of a thousand messages all but a few are readings.
-    const isReading = of !== undefined && parseMeshTopic(of.topic)?.kind === 'state';
-    const taken = isReading ? undefined : this.#fleet.take(topic, payload);
-    if (taken !== undefined) return taken;
-    const shards = this.#shards?.service;
-    if (of !== undefined && shards?.isKeptOnly(of.shard)) return shards.keep(of.shard, of.topic, payload);
-    if (isReading) return this.#readings.intake.take(of.topic, payload);
+    if (of === undefined) return undefined;
+    if (FED_KINDS.has(parseMeshTopic(of.topic)?.kind ?? '')) {
+      return this.#shards?.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
+    }
+    if (!this.#owns(of.shard)) return undefined;
     const answer = this.#site.time?.answer(topic, payload);
     // Who hears nothing asks again.
     if (answer !== undefined) this.#topics.publish(answer.topic, Buffer.from(answer.payload));
-    return this.#readings.intake.take(topic, payload);
+    // A health report that a full buffer refuses is not worth the connection; the next one follows in seconds.
+    return intake.take(topic, payload).catch((error: unknown) => {
+      this.#deps.log.debug({ code: codeOf(error), topic }, 'failed to buffer a report');
+    });
+  }
+
+  #owns(shard: number): boolean {
+    return this.#shards === undefined
+      ? this.#fixedShards.includes(shard)
+      : this.#shards.service.roles.of(shard) === 'owner';
+  }
+
+  #problems(): NonNullable<GatewayStatus['problems']> {
+    const errors = [this.#readings.fault, this.#site.agreement?.failure].filter((error) => error !== undefined);
+    return errors.map((error) => ({ code: codeOf(error), reason: messageOf(error) }));
   }
 
   async #wholeStatus(): Promise<GatewayStatus> {
-    const agreement = await this.#site.agreement?.status();
-    if (agreement === undefined) return this.#status();
-    return { ...this.#status(), agreement: withMembership(agreement, this.#site.membership?.status()) };
+    const [agreement] = await Promise.all([this.#site.agreement?.status(), this.#readings.feed.refresh()]);
+    const status = { ...this.#status(), delivery: this.#readings.delivery(), problems: this.#problems() };
+    if (agreement === undefined) return status;
+    return { ...status, agreement: withMembership(agreement, this.#site.membership?.status()) };
   }
 
   #status(): GatewayStatus {
@@ -274,7 +322,7 @@ class Gateway {
     const { refusal } = this.#readings;
     const account =
       sharding === undefined
-        ? this.#readings.account()
+        ? this.#readings.account(this.#fixedShards)
         : sumAccounts([sharding.own, ...sharding.owned.map((owned) => owned.account)]);
     return {
       id,
@@ -286,7 +334,7 @@ class Gateway {
       stores: this.#readings.stores(),
       ...(repairs.length === 0 ? {} : { repairs }),
       deadLetters: this.#readings.letters.size,
-      shards: sharding?.owned.map(({ shard }) => shard) ?? shardsOwnedBy(id, this.#config.members),
+      shards: sharding?.owned.map(({ shard }) => shard) ?? this.#fixedShards,
       devices: registry.size,
       account,
       written: { ...this.#readings.recovered.tally.written },

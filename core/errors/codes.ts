@@ -102,6 +102,14 @@ export const ERROR_CODES = {
     what: 'The buffer reached its size or age limit (buffer.atBound, buffer.ageMsMax); readings were dropped and recorded as gaps.',
     remedy: 'Bring the store back online, or raise buffer.bytesMax or buffer.ageMsMax.',
   },
+  FEED_MESSAGES_LOST: {
+    what: "Messages left a broker's journal, at its disk limit or through corruption, before a gateway read them.",
+    remedy: "Keep the gateways running or raise the journal's limit, then acknowledge the gap.",
+  },
+  FEED_JOURNAL_LOST: {
+    what: "A broker's journal was lost or replaced. How many unread readings it held is unknown.",
+    remedy: "Check the broker's disk, then acknowledge the gap.",
+  },
   BUFFER_UNREADABLE: {
     what: 'The buffer contains a record that this version of Lattice cannot decode.',
     remedy: 'Find it in the dead letters; another version may have written it.',

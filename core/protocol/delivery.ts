@@ -26,6 +26,8 @@ const originSchema = z.object({
   incarnation: z.string(),
   state: z.enum(['up', 'unreachable', 'lost']),
   counts: deliveryCountsSchema,
+  /** The same by shard, since each owner knows more of its shards than it has committed. */
+  shards: z.array(z.object({ shard: z.int(), counts: deliveryCountsSchema })).optional(),
 });
 export type OriginDelivery = z.infer<typeof originSchema>;
 
@@ -84,7 +86,7 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
     views.flatMap((view) => view.origins),
     ({ broker, incarnation }) => `${broker}/${incarnation}`,
     mergeOrigins,
-  );
+  ).map(({ shards: _shards, ...origin }) => origin);
   const devices = merged(
     views.flatMap((view) => view.devices),
     ({ site, device, outcome, code }) => `${site}/${device}/${outcome}/${code}`,
@@ -95,10 +97,7 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
     ({ id }) => id,
     mergeGaps,
   );
-  const counts = { received: 0, stored: 0, queued: 0, duplicates: 0, rejected: 0, dropped: 0, overwritten: 0 };
-  for (const origin of origins) {
-    for (const key of Object.keys(counts) as (keyof DeliveryCounts)[]) counts[key] += origin.counts[key];
-  }
+  const counts = sumDelivery(origins);
   for (const view of views) {
     const replayed = Math.min(view.replayed, counts.rejected);
     counts.rejected -= replayed;
@@ -107,15 +106,27 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
   return { counts, unknown: origins.some(({ state }) => state !== 'up'), origins, devices, gaps };
 }
 
+export function sumDelivery(parts: readonly { counts: DeliveryCounts }[]): DeliveryCounts {
+  const sum = { received: 0, stored: 0, queued: 0, duplicates: 0, rejected: 0, dropped: 0, overwritten: 0 };
+  for (const key of Object.keys(sum) as (keyof DeliveryCounts)[])
+    for (const { counts } of parts) sum[key] += counts[key];
+  return sum;
+}
+
 function merged<T>(items: readonly T[], keyOf: (item: T) => string, merge: (one: T, other: T) => T): T[] {
   return [...Map.groupBy(items, keyOf).values()].map((group) => group.reduce(merge));
 }
 
 function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDelivery {
-  const progress = ({ counts }: OriginDelivery): number =>
-    counts.received + counts.stored + counts.duplicates + counts.rejected;
   const state = (['lost', 'up'] as const).find((each) => each === one.state || each === other.state) ?? 'unreachable';
-  return { ...(progress(other) > progress(one) ? other : one), state };
+  // In a lost journal, a gateway counts as dropped whatever it has not seen read.
+  const progress = ({ received, stored, duplicates, rejected, dropped }: DeliveryCounts): number =>
+    received + stored + duplicates + rejected + (state === 'lost' ? -dropped / 2 : dropped / 2);
+  const furthest = <T extends { counts: DeliveryCounts }>(a: T, b: T): T =>
+    progress(b.counts) > progress(a.counts) ? b : a;
+  if (one.shards === undefined || other.shards === undefined) return { ...furthest(one, other), state };
+  const shards = merged([...one.shards, ...other.shards], ({ shard }) => String(shard), furthest);
+  return { ...one, state, shards, counts: sumDelivery(shards) };
 }
 
 function mergeGaps(one: DeliveryGap, other: DeliveryGap): DeliveryGap {

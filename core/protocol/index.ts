@@ -37,6 +37,7 @@ export {
   type MeshDelivery,
   meshDelivery,
   type OriginDelivery,
+  sumDelivery,
 } from './delivery.ts';
 export { gapText } from './delivery-text.ts';
 export { type DeviceAccess, deviceAccessSchema } from './device-access.ts';
@@ -184,6 +185,7 @@ export {
   meshTopic,
   PROBE_DEVICE_PREFIX,
   parseMeshTopic,
+  sourceOfTopic,
   TOPIC_KINDS,
   type TopicKind,
 } from './topics.ts';

@@ -39,8 +39,10 @@ export interface StampedReading {
   seq: number | undefined;
   tsMs: number;
   timeQuality: TimeQuality;
-  /** Tells readings of one millisecond apart that have no number, 0 to 999,999. */
+  /** The sub-millisecond digits of a reading without its own timestamp, 0 to 999,999, from the message's identity. */
   tieBreak?: number | undefined;
+  /** Counted by the feed's cursors alone, since it has no usable sequence number. */
+  isPlain?: true | undefined;
   metrics: Record<string, MetricValue>;
 }
 
@@ -87,6 +89,6 @@ export class ReadingPoint implements Point {
 
   /** What the stamp has below the millisecond, in ns. */
   get tieBreak(): number {
-    return (this.reading.seq ?? this.reading.tieBreak ?? 0) % NS_PER_MS;
+    return (this.reading.tieBreak ?? this.reading.seq ?? 0) % NS_PER_MS;
   }
 }

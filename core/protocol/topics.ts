@@ -65,6 +65,7 @@ export function isProbe(device: string): boolean {
   return device.startsWith(PROBE_DEVICE_PREFIX);
 }
 
+const SOURCE_LENGTH_MAX = 200;
 const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 
 /** Whether a text may stand as a site or a device in a topic. */
@@ -108,6 +109,13 @@ function takeApart(topic: string): MeshTopic | undefined {
   const kind = parts.length === 5 ? (parts[4] as string) : parts.slice(4).join('/');
   if (!isMeshName(site) || !isMeshName(device) || !isTopicKind(kind)) return undefined;
   return { site, device, kind };
+}
+
+/** Names the sender of any topic, even a malformed one. Outside the mesh's topics the device is the topic itself. */
+export function sourceOfTopic(topic: string): { site: string; device: string } {
+  const name = topic.slice(0, SOURCE_LENGTH_MAX);
+  const [, , site = '', device = name] = name.startsWith(`${MESH_ROOT}/`) ? name.split('/') : [];
+  return { site, device };
 }
 
 function isTopicKind(text: string): text is TopicKind {

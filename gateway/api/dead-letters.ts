@@ -1,5 +1,6 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
+import { MEASUREMENTS, sourceOfTopic } from '../../core/protocol/index.ts';
 import { recordPoint, recordText } from '../pipeline/buffer/index.ts';
 import type { Choice, ReplayResult, StoredDeadLetter } from '../pipeline/dead-letters/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
@@ -43,7 +44,16 @@ export function deadLetterRoutes(dead: DeadLettersApi): FastifyPluginAsync {
   };
 }
 
-function shown({ id, atMs, store, reason, record }: StoredDeadLetter) {
+function shown(letter: StoredDeadLetter) {
+  const { id, atMs, reason } = letter;
+  if ('message' in letter) {
+    const { code, topic, payloadBase64, payloadBytes } = letter.message;
+    return {
+      ...{ id, atMs, store: '', reason, measurement: MEASUREMENTS.reading, tags: sourceOfTopic(topic) },
+      ...{ record: Buffer.from(payloadBase64, 'base64').toString(), code, topic, payloadBase64, payloadBytes },
+    };
+  }
+  const { store, record } = letter;
   const { measurement, tags } = recordPoint(record);
   const payload: unknown = JSON.parse(recordText(record));
   return { id, atMs, store, reason, measurement, tags, record: payload };

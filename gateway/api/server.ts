@@ -14,6 +14,7 @@ import { artifactRoutes } from './artifacts.ts';
 import { coordinationRoutes } from './coordination/index.ts';
 import { type DeadLettersApi, deadLetterRoutes } from './dead-letters.ts';
 import { type Fleet, fleetRoutes } from './fleet.ts';
+import { type GapsApi, gapRoutes } from './gaps.ts';
 import { type JobsApi, jobsRoutes } from './jobs.ts';
 import { fillMetrics } from './metrics.ts';
 import { type QueryAnswerer, queryRoutes } from './query.ts';
@@ -27,7 +28,7 @@ export interface ApiOptions {
   authenticator: Authenticator;
   status: () => Promise<GatewayStatus>;
   /** What anybody may ask at any rate, so it must cost next to nothing. */
-  health: () => { id: string; brokerUp: boolean; storeUp: boolean };
+  health: () => Pick<GatewayStatus, 'id' | 'brokerUp' | 'storeUp' | 'problems'>;
   devices: () => Iterable<DeviceEntry>;
   device: (site: string, device: string) => DeviceEntry | undefined;
   /** The state that the gateways share, whose versions clients get and hand back. */
@@ -52,6 +53,7 @@ export interface ApiOptions {
   /** Left out where shards never move. */
   shards?: ShardsApi | undefined;
   deadLetters?: DeadLettersApi;
+  gaps?: GapsApi;
   /** Left out where this gateway takes part in no agreement. */
   jobs?: JobsApi | undefined;
   /** Left out where the gateways have no connections of their own. */
@@ -77,8 +79,8 @@ export function createApi(options: ApiOptions): FastifyInstance {
 
   letReadersIn(app, options.authenticator, '/health');
   app.get('/health', () => {
-    const { id, brokerUp, storeUp } = options.health();
-    return { id, ok: brokerUp && storeUp, brokerUp, storeUp };
+    const { id, brokerUp, storeUp, problems } = options.health();
+    return { id, ok: brokerUp && storeUp && !problems?.length, brokerUp, storeUp, problems };
   });
   if (options.shared !== undefined) keepSessions(app, options.shared);
   app.get('/status', () => options.status());
@@ -101,6 +103,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (options.deadLetters !== undefined) {
     void app.register(deadLetterRoutes(options.deadLetters), { prefix: '/dead-letters' });
   }
+  if (options.gaps !== undefined) void app.register(gapRoutes(options.gaps), { prefix: '/gaps' });
   if (options.artifacts !== undefined) {
     void app.register(artifactRoutes(options.artifacts, options.rollouts), { prefix: '/artifacts' });
   }

@@ -1,6 +1,13 @@
 import { join } from 'node:path';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
-import { type GatewayStatus, type ReadingAccount, shardOf, valuesOf } from '../../core/protocol/index.ts';
+import {
+  type DeliveryGap,
+  type DeliveryStatus,
+  type GatewayStatus,
+  type ReadingAccount,
+  sumAccounts,
+  valuesOf,
+} from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
@@ -11,32 +18,46 @@ import type { FleetState } from '../devices/live-state/index.ts';
 import { DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { wholeAccount } from '../pipeline/accounting/index.ts';
-import { type BufferRecord, isCounted, type Readable, RecentRecords } from '../pipeline/buffer/index.ts';
+import {
+  type BufferRecord,
+  isCounted,
+  type Readable,
+  RecentRecords,
+  segmentBytesOf,
+} from '../pipeline/buffer/index.ts';
 import { type GatewayProgress, ProgressSaver, type Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type Choice,
   type DeadLetterStore,
   DeadLetters,
   discard,
+  type MessageLetter,
   type ReplayResult,
   replay,
 } from '../pipeline/dead-letters/index.ts';
+import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
 import { Intake, type IntakeOptions, keyOf } from '../pipeline/ingest/index.ts';
 import {
   BehindNotices,
   type BehindNoticesOptions,
   placedOwners,
   RecentLatency,
-  type RejectedRecord,
   Replicator,
   RewriteProbes,
 } from '../pipeline/replication/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
+import { Unstored } from './unstored.ts';
 
-const PROGRESS_INTERVAL_MS = 2_000;
-/** The file tells of every device, and is written anew each time. */
-const PROGRESS_INTERVAL_LOW_WEAR_MS = 60_000;
+const PROGRESS_CHECK_MS = 1_000;
+/**
+ * By `buffer.wear`. A checkpoint lists every device, and recovery reads the buffer from it on. It is due sooner (`promptMs`) when
+ * it frees a segment or has accounting that the brokers lack.
+ */
+const PACES = {
+  normal: { fetchMs: 200, promptMs: 1_000, checkpointMs: 15_000 },
+  low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000 },
+};
 const LATENCY_PERIOD_MS = 60_000;
 const BEHIND_INTERVAL_MS = 5_000;
 
@@ -62,6 +83,10 @@ export interface ReadingsOptions {
   publish: (topic: string, payload: string, retain: boolean) => Promise<void>;
   /** Told what devices say that this gateway owns. */
   devices: DeviceNotes;
+  feedClient: FeedClient;
+  owns: (shard: number) => boolean;
+  /** See FeedConsumerOptions. */
+  beforeCommit: () => void;
 }
 
 export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
@@ -73,29 +98,32 @@ export class Readings {
   readonly registry: DeviceRegistry;
   readonly discovery: Discovery;
   readonly intake: Intake;
+  readonly feed: FeedConsumer;
   readonly replicator: Replicator;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
   readonly #options: ReadingsOptions;
-  readonly #deadLetters: DeadLetters;
+  readonly #unstored: Unstored;
   readonly #progress: ProgressSaver;
   readonly #care: BufferCare;
   readonly #rewrites: RewriteProbes;
   readonly #timers: Timer[] = [];
+  #checkpoint = { atMs: 0, version: 0 };
 
   constructor(options: ReadingsOptions) {
     const { config, deps, meshClock, knowsTime, buffer, recovered, stores, asked = 1, publish, devices } = options;
     const { group } = config.store;
     const { clock, random, log } = deps;
-    const { dedupIndex, tally } = recovered;
+    const { dedupIndex, tally, delivery, hasUncheckedTail } = recovered;
     const recent = new RecentRecords();
     this.#options = options;
     this.#rewrites = new RewriteProbes(clock);
-    this.#deadLetters = new DeadLetters({
+    const notices = new DeadLetters({
       ...{ site: config.site, gatewayId: config.id, clock: meshClock, log },
       publish: (topic, payload) => publish(topic, payload, false),
       onLetter: (site) => devices.gatherer?.add(site, 'deadletters'),
     });
+    this.#unstored = new Unstored({ ...options, notices });
     this.registry = new DeviceRegistry((entry) => this.discovery.noteChanged(entry));
     this.discovery = new Discovery({
       ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
@@ -109,12 +137,16 @@ export class Readings {
       {
         ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally, registry: this.#notes() },
         assertRoom: () => this.#care.bounds.assertRoom(),
-        onRefused: (refused) => this.#deadLetters.refused(refused),
+        chunkBytes: segmentBytesOf(config.buffer) / 4,
+        onRefused: (refusal) => this.#unstored.invalid(refusal),
         onTaken: (reading, keptMs) => {
           devices.gatherer?.note(reading, keptMs);
           this.alerts.note(reading);
         },
-        onDuplicate: (site) => devices.gatherer?.add(site, 'duplicates'),
+        onRepeated: (reading, verdict) => {
+          if (verdict === 'duplicate') devices.gatherer?.add(reading.site, 'duplicates');
+          this.#unstored.repeated(reading, verdict);
+        },
       },
       recovered.takenPosition,
     );
@@ -124,13 +156,13 @@ export class Readings {
       owners: group && placedOwners(new Placement(group), asked, stores.length),
       handOffBytesMax: config.buffer.bytesMax / 2,
       ...config.replication,
-      onSettled: (record, fate) => this.#settle(record, fate),
+      onSettled: (record, fate, position) => this.#settle(record, fate, position),
       onCopied: (store, records) => {
         // Rollups are computed where questions are asked.
         if (stores.indexOf(store) < asked) for (const { record } of records) this.#noteTouched(record);
       },
-      keepRejected: (rejected, store) => this.#keepRejected(rejected, store),
-      onUnreadable: (bytes) => this.#deadLetters.unreadable(bytes),
+      keepRejected: (rejected, store) => this.#unstored.rejectedByStore(rejected, store.name),
+      onUnreadable: (bytes) => notices.unreadable(bytes),
       onStoreState: (store, isUp, error) => this.#logStoreState(store, isUp, error),
       onMissed: (store, records) => {
         const { code, what } = { code: 'STORE_MISSES_READINGS' as const, ...ERROR_CODES.STORE_MISSES_READINGS };
@@ -144,6 +176,17 @@ export class Readings {
     this.#care = new BufferCare({
       ...{ config, log: buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
       ...{ intake: this.intake, replicator: this.replicator, save: () => this.#progress.save() },
+      onDropped: (reading) => this.#unstored.dropped(reading),
+      onMoved: (below) => {
+        for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.durablePosition);
+      },
+    });
+    this.feed = new FeedConsumer({
+      ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer, hasUncheckedTail },
+      ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
+      intervalMs: PACES[config.buffer.wear].fetchMs,
+      settledPosition: () => this.replicator.position,
+      save: () => this.#progress.save(),
     });
   }
 
@@ -153,7 +196,7 @@ export class Readings {
   }
 
   start(): void {
-    const { config, deps, group, asked: members = 1 } = this.#options;
+    const { deps, group, asked: members = 1 } = this.#options;
     const { clock } = deps;
     this.replicator.start();
     if (group !== undefined) {
@@ -164,9 +207,7 @@ export class Readings {
     this.#care.start();
     this.discovery.start();
     this.#timers.push(
-      repeat(clock, config.buffer.wear === 'low' ? PROGRESS_INTERVAL_LOW_WEAR_MS : PROGRESS_INTERVAL_MS, () =>
-        this.#progress.saveNowAndThen(),
-      ),
+      repeat(clock, PROGRESS_CHECK_MS, () => this.#saveIfDue()),
       repeat(clock, LATENCY_PERIOD_MS, () => this.latency.rotate()),
     );
   }
@@ -184,6 +225,7 @@ export class Readings {
 
   /** The shards have other owners. */
   forget(shards: ReadonlySet<number>): void {
+    this.intake.forget(shards);
     this.registry.forget(shards);
     this.alerts.forget(shards);
     this.#options.devices.gatherer?.forget(shards);
@@ -196,7 +238,28 @@ export class Readings {
 
   /** Why nothing can be taken in now, if that is so. */
   get refusal(): string | undefined {
-    return this.#care.bounds.refusal;
+    return this.fault === undefined ? undefined : messageOf(this.fault);
+  }
+
+  /** The error behind `refusal`. */
+  get fault(): unknown {
+    return this.#care.bounds.fault ?? this.intake.fault;
+  }
+
+  delivery(): DeliveryStatus {
+    return this.recovered.delivery.status(this.#options.owns);
+  }
+
+  async gaps(): Promise<DeliveryGap[]> {
+    await this.feed.refresh();
+    return this.delivery().gaps;
+  }
+
+  async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
+    await this.feed.refresh();
+    const acknowledged = this.recovered.delivery.acknowledge(ids);
+    await this.#progress.save();
+    return acknowledged;
   }
 
   get buffer(): DurableLog {
@@ -236,10 +299,13 @@ export class Readings {
       if (!isCounted(record)) return;
       this.#noteTouched(record);
       const key = keyOf(record.reading);
+      recovered.delivery.noteReplayed('store');
       recovered.tally.storeRejected(key !== undefined);
       if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };
-    return replay({ letters, stores, onStored }, choice);
+    const ingest = (letter: MessageLetter): Promise<string | undefined> =>
+      this.#unstored.replay(letter, this.intake, this.replicator.isStoreUp);
+    return replay({ letters, stores, onStored, ingest }, choice).finally(() => this.#progress.save());
   }
 
   /** Lets them go; says how many. */
@@ -248,9 +314,10 @@ export class Readings {
   }
 
   /** Of all that this gateway has ever taken. */
-  account(): ReadingAccount {
-    const { dedupIndex, tally } = this.recovered;
-    return wholeAccount(dedupIndex, tally, this.intake.counters);
+  account(shards: readonly number[]): ReadingAccount {
+    const { dedupIndex, tally, delivery } = this.recovered;
+    const plain = shards.map((shard) => delivery.plainAccount(shard));
+    return sumAccounts([wholeAccount(dedupIndex, tally, this.intake.counters), ...plain]);
   }
 
   /** What devices say goes to those who announce them, and to the state that all gateways share. */
@@ -280,13 +347,25 @@ export class Readings {
     };
   }
 
-  #settle(record: Readable, fate: 'stored' | 'rejected'): void {
+  #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {
+    if (!isCounted(record)) return;
     const { dedupIndex, tally } = this.recovered;
-    if (record.type === 'health') return;
-    const key = isCounted(record) ? keyOf(record.reading) : undefined;
-    if (isCounted(record)) tally.settle(fate, key !== undefined);
-    if (key === undefined) dedupIndex.touch(shardOfRecord(record));
-    else dedupIndex.settle(key, fate);
+    const { reading } = record;
+    const key = keyOf(reading);
+    if (reading.isPlain) tally.written[fate]++;
+    else tally.settle(fate, key !== undefined);
+    if (key !== undefined) dedupIndex.settle(key, fate);
+    else if (reading.boot !== undefined) dedupIndex.touch(reading);
+    if (fate === 'rejected') this.#unstored.recount(reading, position, fate);
+  }
+
+  async #saveIfDue(): Promise<void> {
+    const { config, deps, buffer, recovered } = this.#options;
+    const { promptMs, checkpointMs } = PACES[config.buffer.wear];
+    const freesSegment = buffer.segmentEnd(buffer.firstPosition) < this.replicator.position;
+    const isPrompt = freesSegment || recovered.delivery.version !== this.#checkpoint.version;
+    const ageMs = deps.clock.monotonicMs() - this.#checkpoint.atMs;
+    if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#progress.saveNowAndThen();
   }
 
   #noteTouched(record: BufferRecord): void {
@@ -294,7 +373,9 @@ export class Readings {
   }
 
   #currentProgress(): GatewayProgress {
-    const { dedupIndex, tally, touched } = this.recovered;
+    const { dedupIndex, tally, touched, delivery } = this.recovered;
+    this.feed.settle();
+    this.#checkpoint = { atMs: this.#options.deps.clock.monotonicMs(), version: delivery.version };
     return {
       version: 3,
       takenPosition: this.intake.takenPosition,
@@ -303,20 +384,8 @@ export class Readings {
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),
+      delivery: delivery.snapshot(),
     };
-  }
-
-  /** On the disk first: then they can be written again when the cause is gone. */
-  async #keepRejected(rejected: readonly RejectedRecord[], store: TimeSeriesStore): Promise<void> {
-    const { meshClock, letters, deps } = this.#options;
-    const atMs = Math.round(meshClock.wallMs());
-    try {
-      await letters.add(rejected.map((one) => ({ ...one, atMs, store: store.name })));
-    } catch (error) {
-      const reason = messageOf(error);
-      deps.log.error({ code: codeOf(error), reason }, 'failed to store dead letters; they are only published');
-    }
-    for (const { record, reason } of rejected) this.#deadLetters.rejected(record, reason);
   }
 
   #logStoreState(target: TimeSeriesStore, isUp: boolean, error: unknown): void {
@@ -326,16 +395,5 @@ export class Readings {
       log.info({ store }, 'store accepts writes again');
       this.#rewrites.look(target);
     } else log.warn({ store, code: codeOf(error), reason: messageOf(error) }, 'store write failed; buffering readings');
-  }
-}
-
-function shardOfRecord(record: Exclude<Readable, { type: 'health' }>): number {
-  switch (record.type) {
-    case 'reading':
-      return shardOf(record.reading.site, record.reading.device);
-    case 'gap':
-      return shardOf(record.site, record.device);
-    case 'linkgap':
-      return shardOf(record.site, record.gap.node);
   }
 }

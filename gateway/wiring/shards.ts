@@ -1,18 +1,10 @@
 import { join } from 'node:path';
-import type { ShardsStatus } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { gatheringOf } from '../pipeline/buffer/index.ts';
+import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
 import type { MeshClient } from '../pipeline/ingest/index.ts';
-import {
-  LoadMeter,
-  loadMap,
-  ShardService,
-  StandByLog,
-  TakenOver,
-  TransportWatermarks,
-} from '../pipeline/shards/index.ts';
+import { LoadMeter, loadMap, migrateStandbyLog, ShardService, Watermarks } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
@@ -21,7 +13,6 @@ export interface ShardPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
   site: SiteParts;
-  meshClock: Clock;
   readings: Readings;
   client: Pick<MeshClient, 'setShards'>;
 }
@@ -29,75 +20,56 @@ export interface ShardPartsOptions {
 /** Shards that move: what a gateway that takes part in an agreement needs to own some, and to stand by for others. */
 export class ShardParts {
   readonly service: ShardService;
-  readonly #standBy: StandByLog;
+  readonly watermarks: Watermarks;
+  /** Shards in which this gateway was a standby at startup. Their owners got the same messages into their sessions. */
+  readonly mirrored: ReadonlySet<number>;
+  readonly #readings: Readings;
   readonly #load: LoadMeter;
-  readonly #watermarks: TransportWatermarks | undefined;
   readonly #stopListening: () => void;
 
   /** The agreement has to be open; undefined where there is none. */
   static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
-    const { config, deps, site } = options;
-    const { agreement } = site;
+    const { agreement } = options.site;
     if (agreement === undefined) return undefined;
-    const log = await openLog(
-      {
-        directory: join(config.dataDir, 'standby'),
-        atBound: 'drop-oldest',
-        ...config.standBy,
-        ...gatheringOf(config.buffer),
-      },
-      { clock: deps.clock },
-    );
-    try {
-      const mapFile = join(config.dataDir, 'shards.json');
-      const takenOver = await TakenOver.load(join(config.dataDir, 'taken-over.json'), log.nextPosition);
-      return new ShardParts(
-        options,
-        agreement,
-        new StandByLog(log, await log.cursor('open'), takenOver),
-        mapFile,
-        await loadMap(mapFile),
-      );
-    } catch (error) {
-      await log.close();
-      throw error;
-    }
+    const mapFile = join(options.config.dataDir, 'shards.json');
+    const parts = new ShardParts(options, agreement, mapFile, await loadMap(mapFile));
+    await parts.#migrate(options);
+    return parts;
   }
 
   private constructor(
-    { config, deps, meshClock, readings, client }: ShardPartsOptions,
+    { config, deps, readings, client }: ShardPartsOptions,
     agreement: NonNullable<SiteParts['agreement']>,
-    standBy: StandByLog,
     mapFile: string,
-    savedMap: Awaited<ReturnType<typeof loadMap>>,
+    savedMap: ShardMap | undefined,
   ) {
-    const { clock } = deps;
     const { coordinator, transport } = agreement;
-    const { intake, replicator, recovered, buffer } = readings;
-    this.#standBy = standBy;
+    const { intake, recovered, buffer } = readings;
+    this.#readings = readings;
     this.#load = new LoadMeter({
-      messages: () => intake.counters.received + standBy.counters.mirrored,
+      messages: () => intake.counters.received,
       bufferBytes: () => buffer.bytes,
       bufferBytesMax: config.buffer.bytesMax,
-      monotonicMs: () => clock.monotonicMs(),
+      monotonicMs: () => deps.clock.monotonicMs(),
     });
-    let watermarks: TransportWatermarks | undefined;
     this.service = new ShardService({
-      ...{ ...deps, random: deps.random.fork('shards'), meshClock, mapFile, savedMap, standBy },
-      ...{ dedupIndex: recovered.dedupIndex, tally: recovered.tally, gateway: config.id, members: config.members },
-      group: coordinator,
-      watermarks: (recipients) => {
-        watermarks = new TransportWatermarks({ transport, clock, recipients });
-        return watermarks;
-      },
-      take: (topic, payload, receivedMs) => intake.take(topic, payload, receivedMs),
-      buffer: () => ({ nextPosition: buffer.nextPosition, storedPosition: replicator.position }),
-      counters: () => intake.counters,
+      ...{ ...deps, random: deps.random.fork('shards'), mapFile, savedMap },
+      ...{ gateway: config.id, members: config.members, group: coordinator },
       load: () => this.#load.report(),
-      subscribe: (shards, again) => client.setShards(shards, again),
+      subscribe: (shards, gained) => {
+        client.setShards(shards, gained);
+        this.watermarks.reset();
+        this.watermarks.publish();
+        readings.feed.restart(gained);
+      },
       onLost: (shards) => readings.forget(shards),
     });
-    this.#watermarks = watermarks;
+    const { roles } = this.service;
+    this.mirrored = new Set([...roles.with('standBy'), ...roles.with('next')]);
+    this.watermarks = new Watermarks({
+      ...{ transport, dedupIndex: recovered.dedupIndex, journals: recovered.delivery.journals },
+      recipients: (shard) => roles.othersOf(shard),
+    });
     let isMember = false;
     this.#stopListening = agreement.onMembers((names) => {
       const wasMember = isMember;
@@ -110,19 +82,41 @@ export class ShardParts {
   start(): void {
     this.#load.start();
     this.service.start();
-    this.#watermarks?.start();
+    this.watermarks.start();
   }
 
   /** The connection to the broker has to be closed before, and the buffer and the agreement afterwards. */
   async stop(): Promise<void> {
     this.#stopListening();
-    this.#watermarks?.stop();
+    this.watermarks.stop();
     await this.service.stop();
     this.#load.stop();
-    await this.#standBy.close();
   }
 
   status(): ShardsStatus {
-    return this.service.status();
+    const { recovered, intake, feed } = this.#readings;
+    const { dedupIndex, tally, delivery } = recovered;
+    return {
+      ...this.service.status(),
+      owned: shardAccounts(dedupIndex, this.service.roles.with('owner'), delivery),
+      own: ownAccount(dedupIndex, tally, intake.counters),
+      standByLog: { bytes: 0, records: 0, dropped: 0 },
+      takeovers: { shards: this.service.takenOver, ...feed.takeovers, healed: 0 },
+      watermarksRefused: this.watermarks.refused,
+    };
+  }
+
+  async #migrate({ config, deps, readings }: ShardPartsOptions): Promise<void> {
+    try {
+      await migrateStandbyLog({
+        ...{ dataDir: config.dataDir, clock: deps.clock, dedupIndex: readings.recovered.dedupIndex },
+        owns: (shard) => this.service.roles.of(shard) === 'owner',
+        take: ({ topic, payload, receivedMs, position }) => readings.intake.take(topic, payload, receivedMs, position),
+      });
+    } catch (error) {
+      const why = { code: codeOf(error), reason: messageOf(error) };
+      deps.log.error(why, 'failed to migrate the standby log; the next start tries again');
+    }
+    readings.forget(this.mirrored);
   }
 }

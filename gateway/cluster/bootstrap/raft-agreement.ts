@@ -84,6 +84,10 @@ export class RaftAgreement implements Agreement {
     return this.#transport.address;
   }
 
+  get failure(): unknown {
+    return this.#failure;
+  }
+
   get transport(): Transport {
     return this.#transport;
   }

@@ -30,6 +30,8 @@ export interface Agreement {
   readonly transport: Transport;
   /** Where it listens for them. */
   readonly listen: { host: string; port: number };
+  /** The error that keeps this gateway out of the group, if any. */
+  readonly failure?: unknown;
   status(): Promise<AgreementStatus>;
   /**
    * Told when this gateway becomes the leader of its site, with a token that grows with each leader (the term), and, by undefined, when it is

@@ -1,5 +1,6 @@
 import { type ReadingAccount, SHARD_COUNT, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
 import type { DedupIndex } from './dedup-index.ts';
+import type { Delivery } from './delivery.ts';
 import type { Tally } from './tally.ts';
 import { type DedupTotals, lostIn, missingIn } from './totals.ts';
 
@@ -11,12 +12,12 @@ function accountOf(totals: DedupTotals): ReadingAccount {
   return { ...NOTHING, sent, stored, rejected, buffered, dropped, missing: missingIn(totals), lost: lostIn(totals) };
 }
 
-/** The account of the numbered readings of each of these shards. */
-export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>): ShardAccount[] {
+/** The account of each of these shards. */
+export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>, delivery?: Delivery): ShardAccount[] {
   return [...shards].map((shard) => ({
     shard,
     devices: dedupIndex.devicesIn(shard),
-    account: accountOf(dedupIndex.shardTotals(shard)),
+    account: sumAccounts([accountOf(dedupIndex.shardTotals(shard)), delivery?.plainAccount(shard) ?? NOTHING]),
   }));
 }
 

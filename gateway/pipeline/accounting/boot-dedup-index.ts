@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { IntervalSet } from './interval-set.ts';
+import { runMarksSchema, SequenceRun } from './sequence-run.ts';
 
 /** Ranges kept of one life of a device. A device that skips numbers all the time must not fill the ledger. */
 const RANGES_MAX = 64;
@@ -23,6 +24,7 @@ export const bootFatesSchema = z.object({
   floor: z.int().min(0),
   skipped: z.int().min(0),
   below: belowSchema,
+  run: runMarksSchema.optional(),
   stored: ranges.max(4 * RANGES_MAX),
   rejected: ranges.max(4 * RANGES_MAX),
   dropped: ranges.max(4 * RANGES_MAX),
@@ -44,6 +46,7 @@ export const bootSnapshotSchema = z.object({
   storedBelow: z.int().default(0),
   rejectedBelow: z.int().default(0),
   bufferedBelow: z.int().default(0),
+  run: runMarksSchema.optional(),
 });
 export type BootSnapshot = z.infer<typeof bootSnapshotSchema>;
 
@@ -65,6 +68,7 @@ export interface BootCount {
  * another gateway has stored is united with what this one has.
  */
 export class BootDedupIndex {
+  readonly run = new SequenceRun();
   #taken = new IntervalSet();
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
@@ -171,13 +175,14 @@ export class BootDedupIndex {
     // What is still to be settled here is told once it is.
     const below = { taken: stored + rejected, dropped, stored, rejected };
     return {
-      ...{ boot, floor: this.#floor, skipped: this.#skipped, below },
+      ...{ boot, floor: this.#floor, skipped: this.#skipped, below, run: this.run.marks },
       ...{ stored: copy(this.#stored), rejected: copy(this.#rejected), dropped: copy(this.#dropped) },
     };
   }
 
   /** Takes over what another gateway knows. What it has stored counts as taken, whoever took it. */
   merge(fates: BootFates): void {
+    this.run.merge(fates.run);
     if (fates.floor >= this.#floor) this.#raiseFloor(fates.floor, fates);
     const above = ([from, to]: readonly [number, number]): boolean => to > this.#floor && from <= to;
     for (const fate of ['stored', 'rejected'] as const) {
@@ -196,7 +201,7 @@ export class BootDedupIndex {
     const { taken, dropped, stored, rejected } = this.#below;
     return {
       ...{ boot, taken: copy(this.#taken), dropped: copy(this.#dropped), floor: this.#floor },
-      ...{ takenBelow: taken, droppedBelow: dropped, skipped: this.#skipped },
+      ...{ takenBelow: taken, droppedBelow: dropped, skipped: this.#skipped, run: this.run.marks },
       ...{ stored: copy(this.#stored), rejected: copy(this.#rejected), buffered: copy(this.#buffered) },
       ...{ storedBelow: stored, rejectedBelow: rejected, bufferedBelow: this.#bufferedBelow },
     };
@@ -219,6 +224,7 @@ export class BootDedupIndex {
       rejected: snapshot.rejectedBelow,
     };
     dedupIndex.#bufferedBelow = snapshot.bufferedBelow;
+    dedupIndex.run.merge(snapshot.run);
     dedupIndex.#skipped = snapshot.skipped;
     return dedupIndex;
   }

@@ -46,19 +46,19 @@ export class DedupIndex {
 
   /** Notes a reading as taken, and in the buffer; false when it had been. */
   take(key: ReadingKey): boolean {
-    return this.#boot(key)?.take(key.seq) ?? false;
+    return this.bootOf(key)?.take(key.seq) ?? false;
   }
 
   settle(key: ReadingKey, fate: 'stored' | 'rejected'): void {
     const device = this.#devices.get(deviceKey(key.site, key.device));
     device?.boots.get(key.boot)?.settle(key.seq, fate);
-    this.touch(device?.shard ?? shardOf(key.site, key.device));
+    this.#touch(device);
   }
 
   /** A reading that was taken is given up at a bound of the buffer, and counts as dropped; false when it had been settled. */
   giveUp(key: ReadingKey): boolean {
     const isGivenUp = this.#find(key)?.giveUp(key.seq) ?? false;
-    if (isGivenUp) this.touch(shardOf(key.site, key.device));
+    if (isGivenUp) this.touch(key);
     return isGivenUp;
   }
 
@@ -85,13 +85,24 @@ export class DedupIndex {
 
   /** Notes numbers as dropped on purpose by whoever declared it. */
   declareDropped(device: Omit<ReadingKey, 'seq'>, fromSeq: number, toSeq: number): void {
-    this.#boot(device)?.declareDropped(fromSeq, toSeq);
-    this.touch(shardOf(device.site, device.device));
+    this.bootOf(device)?.declareDropped(fromSeq, toSeq);
+    this.touch(device);
   }
 
-  /** Something of the shard was settled here; see `version`. */
-  touch(shard: number): void {
-    (this.#shards[shard] as ShardEntry).version++;
+  /** Marks a device as changed; see `version`. */
+  touch({ site, device }: Pick<ReadingKey, 'site' | 'device'>): void {
+    this.#touch(this.#devices.get(deviceKey(site, device)));
+  }
+
+  #touch(device: DeviceEntry | undefined): void {
+    if (device !== undefined) device.version = ++(this.#shards[device.shard] as ShardEntry).version;
+  }
+
+  /** See `SequenceRun.seen`. */
+  forgetSeen(shard: number): void {
+    for (const { boots } of (this.#shards[shard] as ShardEntry).devices.values()) {
+      for (const { run } of boots.values()) run.seen.cut(Number.POSITIVE_INFINITY);
+    }
   }
 
   /** Changes whenever something of the shard was settled here, which other gateways may not know. */
@@ -124,10 +135,11 @@ export class DedupIndex {
     return { ...totals, missing: missingIn(totals) };
   }
 
-  /** What has become of the numbers of the shard's devices, as far as it is settled. */
-  fates(shard: number): DeviceFates[] {
+  /** The settled numbers of the shard's devices: all, or those that changed after a version. */
+  fates(shard: number, sinceVersion = -1): DeviceFates[] {
     const { devices } = this.#shards[shard] as ShardEntry;
-    return [...devices].map(([key, { boots }]) => {
+    const changed = [...devices].filter(([, { version }]) => version > sinceVersion);
+    return changed.map(([key, { boots }]) => {
       const told = [...boots].filter(([, boot]) => !boot.isOpenBelow);
       return { key, boots: told.map(([name, boot]) => boot.fates(name)) };
     });
@@ -138,7 +150,7 @@ export class DedupIndex {
     for (const { key, boots } of fates) {
       const [site, device] = key.split('/');
       if (site === undefined || device === undefined || shardOf(site, device) !== shard) continue;
-      for (const of of boots) this.#boot({ site, device, boot: of.boot })?.merge(of);
+      for (const of of boots) this.bootOf({ site, device, boot: of.boot })?.merge(of);
     }
   }
 
@@ -179,7 +191,7 @@ export class DedupIndex {
   }
 
   /** The life of a device, made when it is new; undefined when it is one whose numbers were given up. */
-  #boot(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
+  bootOf(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
     const name = deviceKey(key.site, key.device);
     const device = this.#devices.get(name) ?? this.#addDevice(name);
     const known = device.boots.get(key.boot);
@@ -192,7 +204,7 @@ export class DedupIndex {
 
   #addDevice(name: string): DeviceEntry {
     const [site = '', id = ''] = name.split('/');
-    const device: DeviceEntry = { boots: new Map(), closed: new Set(), shard: shardOf(site, id) };
+    const device: DeviceEntry = { boots: new Map(), closed: new Set(), shard: shardOf(site, id), version: 0 };
     this.#devices.set(name, device);
     (this.#shards[device.shard] as ShardEntry).devices.set(name, device);
     if (this.#devices.size > DEVICES_MAX) this.#foldOldestDevice();
@@ -232,6 +244,8 @@ export interface ReadingKey {
 interface DeviceEntry {
   boots: Map<string, BootDedupIndex>;
   closed: Set<string>;
+  /** The shard's version at this device's last change. */
+  version: number;
   shard: number;
 }
 

@@ -31,6 +31,12 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
+  /** Takes over a plain reading from the cursors' counts, which cover only those that are stored. */
+  addUnstored(outcome: 'rejected' | 'dropped'): void {
+    this.unnumbered.taken++;
+    this.unnumbered[outcome]++;
+  }
+
   giveUpUnnumbered(): void {
     this.unnumbered.dropped++;
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);

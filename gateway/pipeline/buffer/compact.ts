@@ -5,7 +5,7 @@ import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from 
  * Readings and gaps in half the bytes of their JSON, and in less time. Numbers are varints; `text` is UTF-8 behind its length.
  *
  *   reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   number of metrics   (name   value)…
- *            flags: 1 boot, 2 seq, 4 tie break, then the time quality, times 8
+ *            flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain
  *            name: its place in NAMES from 1 on, or 0 and a text
  *            value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
  *   gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
@@ -35,6 +35,7 @@ const NAMES = [
 const PLACES = new Map(NAMES.map((name, at) => [name, at + 1]));
 
 const VALUE = { text: 0, false: 1, true: 2, double: 3, decimal: 4 } as const;
+const PLAIN = 32;
 const DECIMALS_MAX = 4;
 const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
 /** Beyond it a varint is no shorter than a double. */
@@ -50,7 +51,7 @@ export function encodeReading(reading: StampedReading): Uint8Array | undefined {
   const has = Number(boot !== undefined) + 2 * Number(seq !== undefined) + 4 * Number(tieBreak !== undefined);
   writer.reset();
   writer.byte(READING_MARK);
-  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality));
+  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality) + (reading.isPlain ? PLAIN : 0));
   writer.text(site);
   writer.text(device);
   if (boot !== undefined) writer.text(boot);
@@ -72,7 +73,7 @@ export function encodeReading(reading: StampedReading): Uint8Array | undefined {
 export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
-  const timeQuality = TIME_QUALITIES[flags >> 3];
+  const timeQuality = TIME_QUALITIES[(flags & ~PLAIN) >> 3];
   if (timeQuality === undefined) throw fault('Unknown time quality.');
   const site = reader.text(TEXT_BYTES_MAX);
   const device = reader.text(TEXT_BYTES_MAX);
@@ -88,7 +89,17 @@ export function decodeReading(bytes: Buffer): StampedReading {
     metrics[name] = readValue(reader);
   }
   reader.expectEnd();
-  return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics };
+  return {
+    site,
+    device,
+    boot,
+    seq,
+    tsMs,
+    timeQuality,
+    tieBreak,
+    metrics,
+    isPlain: (flags & PLAIN) === 0 ? undefined : true,
+  };
 }
 
 export interface DeclaredGap {

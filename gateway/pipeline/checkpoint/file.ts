@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { writeFileAtomic } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
-import { dedupSnapshotSchema } from '../accounting/index.ts';
+import { dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
 
 export const PROGRESS_VERSIONS = [1, 2, 3];
@@ -29,6 +29,7 @@ const progressSchema = z.object({
   unnumbered: z.object({ taken: count, stored: count, rejected: count, buffered: count, dropped: count.default(0) }),
   /** Minutes of which readings were stored, and the site does not know yet. */
   touched: spansSchema.default([]),
+  delivery: deliverySnapshotSchema.optional(),
 });
 export type GatewayProgress = z.output<typeof progressSchema>;
 

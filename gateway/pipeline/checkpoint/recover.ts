@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { TouchedMinutes } from '../../jobs/rollups/index.ts';
-import { DedupIndex, Tally } from '../accounting/index.ts';
+import { DedupIndex, Delivery, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, isCounted } from '../buffer/index.ts';
 import { keyOf, noteRecord } from '../ingest/index.ts';
 import { Coverage, cutProgress, progressBelow, type ReplicationProgress } from '../replication/index.ts';
@@ -10,7 +10,7 @@ import { type FirstProgress, type GatewayProgress, loadProgress } from './file.t
 
 const READ_BYTES = 1024 * 1024;
 
-export interface Recovered {
+interface Folded {
   dedupIndex: DedupIndex;
   tally: Tally;
   /** Every record of the log below this position is in the ledger. */
@@ -20,6 +20,12 @@ export interface Recovered {
   touched: TouchedMinutes;
 }
 
+export interface Recovered extends Folded {
+  delivery: Delivery;
+  /** Whether the buffer had numbered readings beyond the checkpoint. */
+  hasUncheckedTail: boolean;
+}
+
 /** What a gateway knew when it stopped or was killed: the saved progress, and the log's records since then. */
 export async function recover(progressFile: string, buffer: DurableLog, log: Logger): Promise<Recovered> {
   const progress = await loadProgress(progressFile).catch((error: unknown) => {
@@ -27,7 +33,13 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
     log.error({ code: error.code, reason: error.message }, error.remedy);
     return undefined;
   });
-  const start = startOf(progress);
+  const delivery = new Delivery(progress?.version === 3 ? progress.delivery : undefined);
+  // The brokers still have what a truncated buffer has lost.
+  for (const partition of delivery.journals.partitions()) partition.rewind(({ to }) => to > buffer.durablePosition);
+  return { ...(await fold(startOf(progress), buffer, log)), delivery };
+}
+
+function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Omit<Recovered, 'delivery'>> {
   const { takenPosition, replication } = start;
   if (takenPosition <= buffer.durablePosition) {
     const { floor } = replication.settled;
@@ -50,7 +62,7 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   });
 }
 
-interface Start extends Recovered {
+interface Start extends Folded {
   /** What is in the buffer has to be counted again; `stored`: and was held for stored until it is found there. */
   recount: 'buffered' | 'stored' | undefined;
   /** To be called behind it. */
@@ -94,30 +106,43 @@ function firstStart(
   return { dedupIndex, tally, recount: 'stored', finish };
 }
 
-async function replay(buffer: DurableLog, start: Start): Promise<Recovered> {
+async function replay(buffer: DurableLog, start: Start): Promise<Omit<Recovered, 'delivery'>> {
   const { dedupIndex, tally, takenPosition, replication, touched, recount } = start;
   const settled = new Coverage(replication.settled);
   if (recount !== undefined) {
     dedupIndex.noteDrained();
     tally.noteDrained();
   }
+  let hasUncheckedTail = false;
   let position = recount === undefined ? takenPosition : Math.min(takenPosition, settled.floor);
   while (position < buffer.durablePosition) {
     const end = buffer.durablePosition;
     const records = await buffer.read(position, READ_BYTES);
     for (const { position: at, payload } of records) {
       const record = decodeRecord(payload);
-      if (at >= takenPosition) noteRecord(start, record);
+      if (at >= takenPosition) hasUncheckedTail = noteTail(start, record) || hasUncheckedTail;
       else if (!settled.has(at)) countAgain(start, record);
     }
     position = (records.at(-1)?.position ?? end - 1) + 1;
   }
   start.finish();
-  return { dedupIndex, tally, takenPosition: buffer.durablePosition, replication, touched };
+  return { dedupIndex, tally, takenPosition: buffer.durablePosition, replication, touched, hasUncheckedTail };
+}
+
+/** Returns whether the record is a numbered reading. */
+function noteTail(start: Start, record: BufferRecord): boolean {
+  noteRecord(start, record);
+  if (!isCounted(record)) return false;
+  const { site, device, boot, seq, isPlain } = record.reading;
+  if (boot === undefined || seq === undefined) return false;
+  const run = start.dedupIndex.bootOf({ site, device, boot })?.run;
+  if (isPlain) run?.noteRestart(record.reading, seq);
+  else run?.note(record.reading, seq);
+  return true;
 }
 
 function countAgain({ dedupIndex, tally, recount }: Start, record: BufferRecord): void {
-  if (!isCounted(record)) return;
+  if (!isCounted(record) || record.reading.isPlain) return;
   const key = keyOf(record.reading);
   const unsettle = recount === 'stored';
   if (key !== undefined) {

@@ -54,9 +54,9 @@ export class ProgressSaver {
   async #saveNow(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     const progress = this.#current();
-    const { takenPosition, replication, written } = progress;
+    const { takenPosition, replication, written, delivery } = progress;
     // Dead letters that were written again change what is written alone.
-    const state = JSON.stringify([takenPosition, replication, written]);
+    const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {
       const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));

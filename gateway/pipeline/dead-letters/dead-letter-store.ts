@@ -7,7 +7,7 @@ import { IntervalSet } from '../accounting/index.ts';
 import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
 
 /** A record that a store refused for good, until somebody has it written again or lets it go. */
-export interface StoredDeadLetter {
+export interface RecordLetter {
   /** Greater with each letter of this gateway. */
   id: number;
   atMs: number;
@@ -18,9 +18,28 @@ export interface StoredDeadLetter {
   record: Readable;
 }
 
+const messageSchema = z.object({
+  code: z.string(),
+  topic: z.string(),
+  /** Cut to MESSAGE_BYTES_MAX. */
+  payloadBase64: z.string(),
+  payloadBytes: z.int(),
+  tieBreak: z.int(),
+  /** Whether it counts as a rejected reading. */
+  isCounted: z.boolean(),
+});
+export const MESSAGE_BYTES_MAX = 128 * 1024;
+
+/** A message that the gateway rejected. `atMs` is its receive time. */
+export interface MessageLetter extends Pick<RecordLetter, 'id' | 'atMs' | 'reason'> {
+  message: z.infer<typeof messageSchema>;
+}
+export type StoredDeadLetter = RecordLetter | MessageLetter;
+
+const messageLetterSchema = z.object({ a: z.number(), w: z.string(), message: messageSchema });
 const letterSchema = z.object({ a: z.number(), s: z.string(), w: z.string(), r: z.string() });
 const goneSchema = z.object({ gone: z.array(z.tuple([z.int(), z.int()])) });
-const entrySchema = z.union([letterSchema, goneSchema]);
+const entrySchema = z.union([letterSchema, messageLetterSchema, goneSchema]);
 
 const BYTES_MAX = 64 * 1024 * 1024;
 const SEGMENT_BYTES = 1024 * 1024;
@@ -37,45 +56,40 @@ export interface DeadLetterStoreOptions {
 export class DeadLetterStore {
   readonly #log: DurableLog;
   readonly #gone: IntervalSet;
-  #letters: number;
 
-  private constructor(log: DurableLog, gone: IntervalSet, letters: number) {
+  private constructor(log: DurableLog, gone: IntervalSet) {
     this.#log = log;
     this.#gone = gone;
-    this.#letters = letters;
   }
 
   static async open({ directory, clock, bytesMax = BYTES_MAX }: DeadLetterStoreOptions): Promise<DeadLetterStore> {
     const bounds = { bytesMax, segmentBytes: Math.min(SEGMENT_BYTES, bytesMax / 4), atBound: 'drop-oldest' as const };
     const log = await openLog({ directory, ...bounds }, { clock });
     const gone = new IntervalSet();
-    let letters = 0;
     for await (const { id, entry } of entriesOf(log, log.firstPosition)) {
       if (entry === undefined || 'gone' in entry) gone.add(id);
-      else letters++;
       for (const [from, to] of entry !== undefined && 'gone' in entry ? entry.gone : []) {
-        // What was let go and has been dropped since is counted by nobody.
-        letters -= Math.max(0, gone.missingIn(Math.max(from, log.firstPosition), to));
         gone.addRange(from, to);
       }
     }
-    return new DeadLetterStore(log, gone, Math.max(0, letters));
+    return new DeadLetterStore(log, gone);
   }
 
-  /** How many there are, about: those that went at the bound are counted until the next start. */
   get size(): number {
-    return this.#letters;
+    const { firstPosition, durablePosition } = this.#log;
+    return durablePosition > firstPosition ? this.#gone.missingIn(firstPosition, durablePosition - 1) : 0;
   }
 
   /** Resolves when they are on the disk. */
-  async add(letters: readonly Omit<StoredDeadLetter, 'id'>[]): Promise<void> {
+  async add(letters: readonly (Omit<RecordLetter, 'id'> | Omit<MessageLetter, 'id'>)[]): Promise<void> {
     await Promise.all(
-      letters.map(({ atMs, store, reason, record }) => {
-        const entry = { a: atMs, s: store, w: reason, r: recordText(record) };
+      letters.map((letter) => {
+        const content =
+          'message' in letter ? { message: letter.message } : { s: letter.store, r: recordText(letter.record) };
+        const entry = { a: letter.atMs, w: letter.reason, ...content };
         return this.#log.append(Buffer.from(JSON.stringify(entry)));
       }),
     );
-    this.#letters += letters.length;
   }
 
   /** The oldest from an id on. */
@@ -84,9 +98,8 @@ export class DeadLetterStore {
     if (most <= 0) return letters;
     for await (const { id, entry } of entriesOf(this.#log, Math.max(fromId, this.#log.firstPosition))) {
       if (entry === undefined || 'gone' in entry || this.#gone.has(id)) continue;
-      const record = decodeRecord(Buffer.from(entry.r));
-      if (record.type === 'unreadable') continue;
-      letters.push({ id, atMs: entry.a, store: entry.s, reason: entry.w, record });
+      const letter = letterOf(id, entry);
+      if (letter !== undefined) letters.push(letter);
       if (letters.length >= most) break;
     }
     return letters;
@@ -101,12 +114,21 @@ export class DeadLetterStore {
     const id = await this.#log.append(Buffer.from(JSON.stringify({ gone: gone.ranges })));
     for (const [from, to] of gone.ranges) this.#gone.addRange(from, to);
     this.#gone.add(id);
-    this.#letters = Math.max(0, this.#letters - gone.size);
   }
 
   close(): Promise<void> {
     return this.#log.close();
   }
+}
+
+function letterOf(
+  id: number,
+  entry: z.output<typeof letterSchema | typeof messageLetterSchema>,
+): StoredDeadLetter | undefined {
+  const common = { id, atMs: entry.a, reason: entry.w };
+  if ('message' in entry) return { ...common, message: entry.message };
+  const record = decodeRecord(Buffer.from(entry.r));
+  return record.type === 'unreadable' ? undefined : { ...common, store: entry.s, record };
 }
 
 interface Entry {
@@ -129,5 +151,7 @@ async function* entriesOf(log: DurableLog, from: number): AsyncGenerator<Entry> 
 /** The FormatCheck of the log, including the buffer record in a letter. */
 export function unknownLetterFormat(entry: Buffer): string | undefined {
   const { r: record } = jsonFields(entry);
-  return typeof record === 'string' ? unknownRecordFormat(Buffer.from(record)) : unknownJsonKind(entry, ['gone']);
+  return typeof record === 'string'
+    ? unknownRecordFormat(Buffer.from(record))
+    : unknownJsonKind(entry, ['gone', 'message']);
 }

@@ -1,12 +1,14 @@
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type Readable, recordPoint } from '../buffer/index.ts';
-import type { DeadLetterStore, StoredDeadLetter } from './dead-letter-store.ts';
+import type { DeadLetterStore, MessageLetter, StoredDeadLetter } from './dead-letter-store.ts';
 
 export interface ReplayOptions {
   letters: Pick<DeadLetterStore, 'list' | 'letGo'>;
   stores: readonly TimeSeriesStore[];
   /** Told of each record that a store has taken after all. */
   onStored: (record: Readable) => void;
+  /** Decodes a rejected message again. Resolves with the reason if it is still rejected. */
+  ingest?: (letter: MessageLetter) => Promise<string | undefined>;
 }
 
 /** Which letters are meant: these, or all that there are. */
@@ -23,10 +25,17 @@ export interface ReplayResult {
 const PAGE = 1_000;
 
 /** Writes letters again to the stores that refused them, and forgets those that are taken. Rejects with STORE_UNREACHABLE. */
-export async function replay({ letters, stores, onStored }: ReplayOptions, choice: Choice): Promise<ReplayResult> {
+export async function replay(options: ReplayOptions, choice: Choice): Promise<ReplayResult> {
+  const { letters, stores, onStored } = options;
   const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
   for await (const page of pagesOf(letters, choice)) {
-    for (const [name, own] of Map.groupBy(page, ({ store }) => store)) {
+    await replayMessages(
+      options,
+      page.filter((letter) => 'message' in letter),
+      result,
+    );
+    const records = page.filter((letter) => 'record' in letter);
+    for (const [name, own] of Map.groupBy(records, ({ store }) => store)) {
       const store = stores.find((one) => one.name === name);
       if (store === undefined) {
         result.withoutStore += own.length;
@@ -42,6 +51,22 @@ export async function replay({ letters, stores, onStored }: ReplayOptions, choic
     }
   }
   return result;
+}
+
+async function replayMessages(
+  { letters, ingest }: ReplayOptions,
+  page: MessageLetter[],
+  result: ReplayResult,
+): Promise<void> {
+  const reasons = await Promise.all(page.map((letter) => (ingest === undefined ? letter.reason : ingest(letter))));
+  const taken: number[] = [];
+  for (const [index, { id }] of page.entries()) {
+    const reason = reasons[index];
+    if (reason === undefined) taken.push(id);
+    else result.refused.push({ id, reason });
+  }
+  await letters.letGo(taken);
+  result.stored += taken.length;
 }
 
 /** Lets letters go without writing them; says how many. */

@@ -1,2 +1,4 @@
-export { Intake, type IntakeOptions, keyOf, noteRecord } from './intake.ts';
+export { keyOf } from './classifier.ts';
+export type { Arrival, Refusal } from './decoder.ts';
+export { Intake, type IntakeOptions, noteRecord } from './intake.ts';
 export { MeshClient } from './mesh-client.ts';

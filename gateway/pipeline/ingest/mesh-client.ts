@@ -34,6 +34,7 @@ export interface MeshClientOptions {
   shards: readonly number[];
   /** Told when the broker keeps a session over exactly these shards: from then on no reading of theirs passes by. */
   onSubscribed?: (shards: readonly number[]) => void;
+  onClosed?: () => void;
   /** Filters beside those of the shards. */
   filters: readonly string[];
   /** Resolves when the message may be acknowledged (undefined: at once); rejects when the disk does not take it. */
@@ -170,6 +171,7 @@ export class MeshClient {
         this.#isLeaving = false;
         const lost = new LatticeError('UNREACHABLE', 'The broker connection closed.');
         for (const reject of this.#unacknowledged) reject(lost);
+        this.#options.onClosed?.();
         resolve(end);
       });
       client.connect();

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog, LogRecord } from '../../../core/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
@@ -47,6 +47,10 @@ export interface BufferLimitsOptions {
   save: () => Promise<void>;
   /** Of the disk that the log is on. */
   freeBytes: () => Promise<number>;
+  /** Called for each dropped reading, in the turn in which it is settled. */
+  onDropped?: (reading: DroppedReading) => void;
+  /** Called when thinning has copied records below a position to the end of the buffer. */
+  onMoved?: (below: number) => void;
   /** Told after each pass. */
   onGivenUp: (what: { readings: number; others: number; why: 'bytes' | 'disk' | 'age' }) => void;
 }
@@ -76,12 +80,12 @@ export class BufferLimits {
   }
 
   /** Why nothing may be taken from outside now, if that is so. */
-  get refusal(): string | undefined {
+  get fault(): unknown {
     try {
       this.assertRoom();
       return undefined;
     } catch (error) {
-      return messageOf(error);
+      return error;
     }
   }
 
@@ -167,6 +171,7 @@ export class BufferLimits {
     // Gaps alone are not worth writing again for their age.
     if (why === 'age' && givenUp.readings.length + givenUp.others === 0) return;
     await this.#append(givenUp.gaps().map(encodeRecord));
+    if (isThinned) this.#options.onMoved?.(to);
     const readings = await this.#release(givenUp.readings, to);
     this.givenUp += readings;
     if (readings + givenUp.others > 0) onGivenUp({ readings, others: givenUp.others, why });
@@ -180,22 +185,27 @@ export class BufferLimits {
 
   /** Some thousands in a turn: the account and what counts as settled may be saved between two, and agree. */
   async #release(readings: readonly DroppedReading[], end: number): Promise<number> {
-    const { dedupIndex, tally, replicator, clock } = this.#options;
+    const { replicator, clock } = this.#options;
     let count = 0;
     for (let from = 0; from < readings.length; from += TURN_READINGS) {
       const turn = readings.slice(from, from + TURN_READINGS);
-      for (const { position, life, seq } of turn) {
-        // Stored in the meantime.
-        if (replicator.isSettled(position)) continue;
-        if (life === undefined) tally.giveUpUnnumbered();
-        else if (!dedupIndex.giveUp({ site: life.site, device: life.device, boot: life.boot, seq })) continue;
-        count++;
-      }
+      // Some may have been stored in the meantime.
+      for (const reading of turn) if (!replicator.isSettled(reading.position) && this.#drop(reading)) count++;
       replicator.giveUpBelow((turn.at(-1)?.position ?? 0) + 1);
       await delay(clock, 1);
     }
     replicator.giveUpBelow(end);
     return count;
+  }
+
+  /** Returns false if another copy of the reading is settled. */
+  #drop(reading: DroppedReading): boolean {
+    const { dedupIndex, tally, onDropped } = this.#options;
+    const { site, device, life, seq, isPlain } = reading;
+    const isDropped = life === undefined || dedupIndex.giveUp({ site, device, boot: life.boot, seq });
+    if (life === undefined && !isPlain) tally.giveUpUnnumbered();
+    if (isDropped) onDropped?.(reading);
+    return isDropped;
   }
 }
 

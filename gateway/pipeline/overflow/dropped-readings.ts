@@ -1,4 +1,4 @@
-import type { LinkGap } from '../../../core/protocol/index.ts';
+import type { LinkGap, StampedReading } from '../../../core/protocol/index.ts';
 import { type BufferRecord, isCounted, type Readable } from '../buffer/index.ts';
 
 /** Why, in the gap records; an error's code. */
@@ -6,7 +6,7 @@ const CAUSE = 'BUFFER_BOUND';
 /** Who did not get them, in the gaps of what has no number. */
 const TO = 'store';
 
-export interface DroppedReading {
+export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain'> {
   position: number;
   /** Undefined for a reading without a number. */
   life: Life | undefined;
@@ -79,13 +79,13 @@ export class DroppedReadings {
   }
 
   #addReading(position: number, record: Extract<BufferRecord, { type: 'reading' }>): void {
-    const { site, device, boot, seq, tsMs } = record.reading;
-    const isNumbered = boot !== undefined && seq !== undefined;
+    const { site, device, boot, seq, tsMs, isPlain } = record.reading;
+    const isNumbered = boot !== undefined && seq !== undefined && !isPlain;
     const life = isNumbered
       ? this.#unite({ site, device, boot, cause: CAUSE, atMs: tsMs, fromSeq: seq, toSeq: seq, count: 1 })
       : undefined;
     if (life === undefined) this.#addUnnumbered(site, tsMs);
-    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0 });
+    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0, site, device, isPlain });
     else this.others++;
   }
 

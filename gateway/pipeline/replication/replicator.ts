@@ -21,7 +21,7 @@ export interface ReplicatorOptions extends QueueOptions {
   /** Bytes of the log beyond which nothing more is kept for a store that is away while enough others have it. */
   handOffBytesMax: number;
   /** Told of each record that enough stores have, or have refused for good. All of a batch in the turn in which `position` moves on. */
-  onSettled: (record: Readable, fate: 'stored' | 'rejected') => void;
+  onSettled: (record: Readable, fate: 'stored' | 'rejected', position: number) => void;
   /** Told of what a store has got, in the turn in which its progress says so. */
   onCopied?: (store: TimeSeriesStore, records: readonly LocatedRecord[]) => void;
   /** Keeps what a store refused for good; the replicator moves on once it resolves. Never rejects. */
@@ -173,7 +173,7 @@ export class Replicator {
         this.#settled.add({ from, to: position });
         from = position + 1;
       } else if (record.type === 'unreadable') this.#options.onUnreadable(record.bytes);
-      else this.#settle(record, this.#fateOf(position, record));
+      else this.#settle(record, this.#fateOf(position, record), position);
     }
     this.#settled.add({ from, to: span.to });
   }
@@ -199,9 +199,9 @@ export class Replicator {
     return refusals >= decided ? 'rejected' : 'stored';
   }
 
-  #settle(record: Readable, fate: 'stored' | 'rejected'): void {
+  #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {
     const { clock, latency, onSettled } = this.#options;
-    onSettled(record, fate);
+    onSettled(record, fate, position);
     // A stamp made on receipt says nothing of the way from the device.
     if (fate === 'stored' && isCounted(record) && record.reading.timeQuality !== 'none') {
       latency.record(clock.wallMs() - record.reading.tsMs);

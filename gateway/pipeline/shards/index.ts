@@ -5,6 +5,6 @@ export { loadMap } from './map-file.ts';
 export { MapReconciler } from './map-reconciler.ts';
 export { ShardService } from './shard-service.ts';
 export { currentMap } from './shared-state.ts';
-export { StandByLog, TakenOver, unknownMirroredFormat } from './standby/index.ts';
+export { migrateStandbyLog, unknownMirroredFormat } from './standby-migration.ts';
 export type { Suspicions } from './suspicions.ts';
-export { TransportWatermarks } from './watermarks/index.ts';
+export { Watermarks } from './watermarks.ts';

@@ -9,6 +9,7 @@ import { createStore } from '../../../gateway/outputs/index.ts';
 import { encodeRecord, logOptionsOf } from '../../../gateway/pipeline/buffer/index.ts';
 import { recover } from '../../../gateway/pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts';
+import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
 import { Readings } from '../../../gateway/wiring/index.ts';
 
 /* The part of a gateway that copies its buffer to the store, with a buffer that is full of readings. A process of its own for its memory's sake. */
@@ -70,6 +71,7 @@ const readings = new Readings({
   recovered: await recover(join(setUp.directory, 'progress.json'), buffer, deps.log),
   letters: await DeadLetterStore.open({ directory: join(setUp.directory, 'dead-letters'), clock: systemClock }),
   publish: async () => {},
+  ...{ feedClient: new FeedClient(systemClock, async () => {}), owns: () => true, beforeCommit: () => {} },
   devices: {
     noteReading: () => {},
     noteAvailability: () => {},

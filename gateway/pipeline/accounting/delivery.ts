@@ -1,0 +1,161 @@
+import { z } from 'zod';
+import {
+  type DeliveryGap,
+  type DeliveryStatus,
+  type DeviceOutcome,
+  deliveryGapSchema,
+  deviceOutcomeSchema,
+  type OriginDelivery,
+  type ReadingAccount,
+  type StampedReading,
+  shardOf,
+  sumAccounts,
+  sumDelivery,
+} from '../../../core/protocol/index.ts';
+import { type Journal, Journals, journalId, journalsSchema } from './journals.ts';
+
+export const deliverySnapshotSchema = z.object({
+  journals: journalsSchema,
+  devices: z.array(deviceOutcomeSchema),
+  gaps: z.array(deliveryGapSchema),
+  storeRejected: z.int(),
+  replayed: z.int(),
+});
+type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
+
+/** At these limits the least recent entry goes; of gaps, an acknowledged one if there is any. Counts are not affected. */
+const DEVICE_OUTCOMES_MAX = 200;
+const GAPS_MAX = 256;
+const GAP_DEVICES_MAX = 20;
+const REASON_LENGTH_MAX = 200;
+
+/** Accounting from the brokers on: the counts of each journal, the devices behind them, and the losses. */
+export class Delivery {
+  readonly journals: Journals;
+  /** Grows with each change that only this gateway knows of, and that therefore needs a checkpoint soon. */
+  version = 0;
+  readonly #devices: Map<string, DeviceOutcome>;
+  readonly #gaps: Map<string, DeliveryGap>;
+  /** Counted as rejected by the store, and not replayed. */
+  #storeRejected: number;
+  #replayed: number;
+
+  constructor(saved?: DeliverySnapshot) {
+    this.journals = new Journals(saved?.journals);
+    this.#devices = new Map(saved?.devices.map((entry) => [keyOf(entry), entry]));
+    this.#gaps = new Map(saved?.gaps.map((gap) => [gap.id, gap]));
+    this.#storeRejected = saved?.storeRejected ?? 0;
+    this.#replayed = saved?.replayed ?? 0;
+  }
+
+  noteDevice(entry: Omit<DeviceOutcome, 'count'>): void {
+    const key = keyOf(entry);
+    const count = (this.#devices.get(key)?.count ?? 0) + 1;
+    this.#devices.delete(key);
+    this.#devices.set(key, { ...entry, reason: entry.reason.slice(0, REASON_LENGTH_MAX), count });
+    if (this.#devices.size > DEVICE_OUTCOMES_MAX) this.#devices.delete(this.#devices.keys().next().value as string);
+    this.version++;
+  }
+
+  /** Corrects the counts for a buffered reading that will not be stored. Returns false if no uncommitted batch has it. */
+  noteUnstored(
+    { site, device, isPlain }: Pick<StampedReading, 'site' | 'device' | 'isPlain'>,
+    position: number,
+    outcome: 'rejected' | 'dropped',
+  ): boolean {
+    for (const partition of this.journals.partitions(shardOf(site, device))) {
+      const counts = partition.stretchAt(position)?.counts;
+      if (counts === undefined || (isPlain ? counts.plain : counts.stored - counts.plain) === 0) continue;
+      counts.stored--;
+      counts[outcome]++;
+      counts.overwritten = Math.min(counts.overwritten, counts.stored);
+      if (isPlain) counts.plain--;
+      if (outcome === 'rejected') this.#storeRejected++;
+      return true;
+    }
+    return false;
+  }
+
+  /** A dead letter was stored. One that only some of the stores rejected was never counted as rejected. */
+  noteReplayed(rejectedBy: 'store' | 'gateway'): void {
+    if (rejectedBy === 'store' && this.#storeRejected === 0) return;
+    if (rejectedBy === 'store') this.#storeRejected--;
+    this.#replayed++;
+    this.version++;
+  }
+
+  /** Records a loss, or `count` more readings of a known one. */
+  addLoss(loss: Pick<DeliveryGap, 'id' | 'node' | 'cause' | 'count' | 'devices'>, atMs: number): void {
+    const known = this.#gaps.get(loss.id);
+    this.#gaps.set(loss.id, {
+      ...loss,
+      count: loss.count === null ? null : loss.count + (known?.count ?? 0),
+      ...{ fromMs: known?.fromMs ?? atMs, toMs: atMs, acknowledged: false },
+      devices: [...new Set([...(known?.devices ?? []), ...loss.devices])].slice(0, GAP_DEVICES_MAX),
+    });
+    this.version++;
+    if (this.#gaps.size <= GAPS_MAX) return;
+    const gaps = [...this.#gaps.values()];
+    this.#gaps.delete(((gaps.find(({ acknowledged }) => acknowledged) ?? gaps[0]) as DeliveryGap).id);
+  }
+
+  /** Brings a journal's gap up to the count in its cursors. */
+  noteJournalDrops(journal: Journal, owns: (shard: number) => boolean, atMs: number, devices: string[] = []): void {
+    const id = `${journalId(journal)}/dropped`;
+    const lost = journal.partitions.reduce((sum, each) => sum + each.totals(owns(each.shard)).lost, 0);
+    const known = this.#gaps.get(id);
+    const count = lost - (known?.count ?? 0);
+    if (count > 0) this.addLoss({ id, node: journal.broker, cause: 'FEED_MESSAGES_LOST', count, devices }, atMs);
+    else if (known?.devices.length === 0) known.devices = devices.slice(0, GAP_DEVICES_MAX);
+  }
+
+  /** Returns the ids of the gaps that were open. */
+  acknowledge(ids: readonly string[] | 'all'): string[] {
+    const open = [...this.#gaps.values()].filter((gap) => !gap.acknowledged && (ids === 'all' || ids.includes(gap.id)));
+    for (const gap of open) gap.acknowledged = true;
+    this.version++;
+    return open.map(({ id }) => id);
+  }
+
+  /** A shard's share of `account` for readings that are not tracked by sequence number. */
+  plainAccount(shard: number): ReadingAccount {
+    const account = sumAccounts([]);
+    for (const partition of this.journals.partitions(shard)) {
+      const { plain, plainQueued } = partition.totals(false);
+      account.sent += plain;
+      account.unnumbered += plain;
+      account.stored += plain - plainQueued;
+      account.buffered += plainQueued;
+    }
+    return account;
+  }
+
+  status(owns: (shard: number) => boolean): DeliveryStatus {
+    return { ...this.#lists(), origins: this.journals.all.map((journal) => originOf(journal, owns)) };
+  }
+
+  snapshot(): DeliverySnapshot {
+    return { ...this.#lists(), journals: this.journals.snapshot(), storeRejected: this.#storeRejected };
+  }
+
+  #lists(): Omit<DeliveryStatus, 'origins'> {
+    return { devices: [...this.#devices.values()], gaps: [...this.#gaps.values()], replayed: this.#replayed };
+  }
+}
+
+function keyOf({ site, device, outcome, code }: Omit<DeviceOutcome, 'count'>): string {
+  return `${site}/${device}/${outcome}/${code}`;
+}
+
+function originOf({ broker, epoch, state, partitions }: Journal, owns: (shard: number) => boolean): OriginDelivery {
+  const shards = partitions.flatMap((partition) => {
+    const { shard } = partition;
+    const { counts, unread } = partition.totals(owns(shard));
+    if (state === 'lost') {
+      counts.queued -= unread;
+      counts.dropped += unread;
+    }
+    return counts.received === 0 ? [] : [{ shard, counts }];
+  });
+  return { broker, incarnation: epoch, state, counts: sumDelivery(shards), shards };
+}

@@ -1,0 +1,84 @@
+import { z } from 'zod';
+import { type OriginDelivery, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { Partition, partitionSchema } from './partition.ts';
+
+export const journalsSchema = z.array(
+  z.object({ broker: z.string(), epoch: z.string(), isLost: z.boolean(), partitions: z.array(partitionSchema) }),
+);
+type JournalsSnapshot = z.infer<typeof journalsSchema>;
+
+/** One epoch of one broker's journal. */
+export interface Journal {
+  readonly broker: string;
+  epoch: string;
+  state: OriginDelivery['state'];
+  readonly partitions: readonly Partition[];
+}
+
+/** Beyond this the oldest lost journal is forgotten, with its counts. */
+const LOST_MAX = 64;
+
+/** The brokers' journals that this gateway has seen. It remembers them, so that it notices when one is replaced. */
+export class Journals {
+  readonly all: Journal[];
+
+  constructor(saved: JournalsSnapshot = []) {
+    this.all = saved.map(journalOf);
+  }
+
+  current(broker: string): Journal | undefined {
+    return this.all.find((journal) => journal.broker === broker && journal.state !== 'lost');
+  }
+
+  /** Adds a journal. The broker's previous one is lost. */
+  open(broker: string, epoch: string): Journal {
+    const previous = this.current(broker);
+    if (previous !== undefined) previous.state = 'lost';
+    const lost = this.all.filter(({ state }) => state === 'lost');
+    // A restored backup has the epoch of the journal that it replaces.
+    if (lost.some((each) => each.broker === broker && each.epoch === epoch)) {
+      for (const each of lost) if (each.broker === broker && each.epoch.startsWith(epoch)) each.epoch += '-';
+    }
+    if (lost.length > LOST_MAX) this.all.splice(this.all.indexOf(lost[0] as Journal), 1);
+    const journal = journalOf({ broker, epoch, isLost: false, partitions: [] });
+    this.all.push(journal);
+    return journal;
+  }
+
+  /** All partitions, or those of one shard. */
+  partitions(shard?: number): Partition[] {
+    return this.all.flatMap(({ partitions }) => (shard === undefined ? partitions : (partitions[shard] as Partition)));
+  }
+
+  /** How far the dedup index covers a shard, by broker and epoch. */
+  replayEnds(shard: number): Record<string, number> {
+    const live = this.all.filter(({ state }) => state !== 'lost');
+    return Object.fromEntries(live.map((each) => [journalId(each), (each.partitions[shard] as Partition).replayEnd]));
+  }
+
+  mergeReplayEnds(shard: number, ends: Record<string, number>): void {
+    for (const journal of this.all) {
+      const partition = journal.partitions[shard] as Partition;
+      partition.replayEnd = Math.max(partition.replayEnd, ends[journalId(journal)] ?? 0);
+    }
+  }
+
+  snapshot(): JournalsSnapshot {
+    return this.all.map(({ broker, epoch, state, partitions }) => ({
+      ...{ broker, epoch, isLost: state === 'lost' },
+      partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot()),
+    }));
+  }
+}
+
+export function journalId({ broker, epoch }: Journal): string {
+  return `${broker}/${epoch}`;
+}
+
+function journalOf({ broker, epoch, isLost, partitions }: JournalsSnapshot[number]): Journal {
+  const saved = new Map(partitions.map((partition) => [partition.shard, partition]));
+  return {
+    ...{ broker, epoch, state: isLost ? 'lost' : 'unreachable' },
+    partitions: Array.from({ length: SHARD_COUNT }, (_, shard) => new Partition(shard, saved.get(shard))),
+  };
+}

@@ -1,0 +1,193 @@
+import { z } from 'zod';
+import type { DeliveryCounts, FeedShardState } from '../../../core/protocol/index.ts';
+
+const OUTCOMES = [
+  'stored',
+  'duplicates',
+  'rejected',
+  /** At the buffer's limit. */
+  'dropped',
+  /** Gone from the broker's journal before a gateway read them. */
+  'lost',
+  /** Parts of `stored`. */
+  'overwritten',
+  'plain',
+] as const;
+export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
+
+export function noOutcomes(): Outcomes {
+  return { stored: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, plain: 0 };
+}
+
+function sum(...parts: Record<string, number>[]): Outcomes {
+  const total = noOutcomes();
+  for (const part of parts) for (const name of OUTCOMES) total[name] += part[name] ?? 0;
+  return total;
+}
+
+function withoutZeros(counts: Outcomes): Record<string, number> {
+  return Object.fromEntries(Object.entries(counts).filter(([, value]) => value > 0));
+}
+
+interface Cursor {
+  /** The next offset. */
+  offset: number;
+  counts: Outcomes;
+}
+
+/** Messages whose records lie between two buffer positions. `counts` assumes that the store accepts them. */
+export interface Stretch extends Cursor {
+  from: number;
+  /** Infinite until all records are durable. */
+  to: number;
+}
+
+const count = z.int().min(0);
+const cursorSchema = z.object({ offset: count, counts: z.record(z.string(), count) });
+export const partitionSchema = cursorSchema.extend({
+  shard: count.max(63),
+  received: count,
+  replayEnd: count,
+  pending: z.array(cursorSchema.extend({ from: count, to: count })),
+});
+type PartitionSnapshot = z.infer<typeof partitionSchema>;
+
+/** Beyond this, as in a store outage, the newest stretches are merged. */
+const STRETCHES_MAX = 8;
+
+/**
+ * One shard of one broker's journal, as this gateway knows it.
+ *
+ *     0 ... committed at the broker ... settled in the store ... read into the buffer ... received by the broker
+ */
+export class Partition {
+  readonly shard: number;
+  received = 0;
+  /** The dedup index may already know the readings below this offset. */
+  replayEnd = 0;
+  /** Messages below this offset arrived under another owner. */
+  inheritedEnd = 0;
+  #oldest = 0;
+  #committed: Cursor = { offset: 0, counts: noOutcomes() };
+  #settled = this.#committed;
+  #pending: Stretch[] = [];
+
+  constructor(shard: number, saved?: PartitionSnapshot) {
+    this.shard = shard;
+    if (saved === undefined) return;
+    this.received = saved.received;
+    this.replayEnd = saved.replayEnd;
+    this.#settled = { offset: saved.offset, counts: sum(saved.counts) };
+    this.#pending = saved.pending.map((stretch) => ({ ...stretch, counts: sum(stretch.counts) }));
+  }
+
+  /** The next offset to fetch. */
+  get offset(): number {
+    return (this.#pending.at(-1) ?? this.#settled).offset;
+  }
+
+  /** Whether another gateway has committed beyond `offset`. */
+  get isOvertaken(): boolean {
+    return this.#committed.offset > this.offset;
+  }
+
+  noteState({ received, oldest, offset, counts }: FeedShardState): void {
+    this.received = Math.max(this.received, received);
+    this.#oldest = oldest;
+    this.#committed = { offset, counts: sum(counts) };
+  }
+
+  /** Skips what other gateways have committed. Not for use while a batch is being fetched or appended. */
+  catchUp(): void {
+    if (this.#committed.offset < this.offset) return;
+    this.#settled = this.#committed;
+    this.#pending = [];
+  }
+
+  /** Starts a stretch that ends before `offset`. The caller fills in `counts`, and then `to`. */
+  begin(offset: number, from: number): Stretch {
+    if (this.#pending.length >= STRETCHES_MAX) {
+      const [one, other] = this.#pending.splice(-2) as [Stretch, Stretch];
+      this.#pending.push({
+        ...other,
+        from: one.from,
+        to: Math.max(one.to, other.to),
+        counts: sum(one.counts, other.counts),
+      });
+    }
+    const stretch = { offset, from, to: Number.POSITIVE_INFINITY, counts: noOutcomes() };
+    this.#pending.push(stretch);
+    this.received = Math.max(this.received, offset);
+    this.replayEnd = Math.max(this.replayEnd, offset);
+    return stretch;
+  }
+
+  stretchAt(position: number): Stretch | undefined {
+    return this.#pending.find(({ from, to, counts }) => from <= position && position < to && counts.stored > 0);
+  }
+
+  /** Records below a position have moved to the end of the buffer, so their stretches settle only with `end`. */
+  extend(below: number, end: number): void {
+    for (const stretch of this.#pending) if (stretch.from < below) stretch.to = Math.max(stretch.to, end);
+  }
+
+  /** Goes back to the first damaged stretch, so that it is fetched again. Returns whether there was one. */
+  rewind(isDamaged: (stretch: Stretch) => boolean): boolean {
+    const first = this.#pending.findIndex(isDamaged);
+    if (first >= 0) this.#pending.length = first;
+    return first >= 0;
+  }
+
+  /** Every buffer record below the position is settled. */
+  settle(position: number): void {
+    while (this.#pending[0] !== undefined && this.#pending[0].to <= position) {
+      const { offset, counts } = this.#pending.shift() as Stretch;
+      this.#settled = { offset, counts: sum(this.#settled.counts, counts) };
+    }
+  }
+
+  /** The cursor to commit, if the broker's is behind. A commit that is lost shows in the next state, and is due again. */
+  takeCommit(): { shard: number; offset: number; counts: Record<string, number> } | undefined {
+    if (this.#settled.offset <= this.#committed.offset) return undefined;
+    this.#committed = this.#settled;
+    return { shard: this.shard, offset: this.#settled.offset, counts: withoutZeros(this.#settled.counts) };
+  }
+
+  /** The best known outcomes. `lost` includes what the journal has dropped ahead of this gateway, if it `isOwner`. */
+  totals(isOwner: boolean): {
+    counts: DeliveryCounts;
+    lost: number;
+    unread: number;
+    plain: number;
+    plainQueued: number;
+  } {
+    const { cursor, pending } = this.#best();
+    const waiting = sum(...pending.map(({ counts }) => counts));
+    const all = sum(cursor.counts, waiting);
+    const { offset } = pending.at(-1) ?? cursor;
+    const skipped = isOwner ? Math.max(0, this.#oldest - offset) : 0;
+    const unread = Math.max(0, this.received - offset - skipped);
+    const { stored, overwritten } = cursor.counts;
+    const { duplicates, rejected } = all;
+    const [lost, queued] = [all.lost + skipped, waiting.stored + unread];
+    const dropped = all.dropped + lost;
+    const received = stored + queued + duplicates + rejected + dropped;
+    const counts = { received, stored, queued, duplicates, rejected, dropped, overwritten };
+    return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain };
+  }
+
+  snapshot(): PartitionSnapshot {
+    const { cursor, pending } = this.#best();
+    const { shard, received, replayEnd } = this;
+    const durable = pending.filter(({ to }) => Number.isFinite(to));
+    return {
+      ...{ shard, received, replayEnd, offset: cursor.offset, counts: withoutZeros(cursor.counts) },
+      pending: durable.map((stretch) => ({ ...stretch, counts: withoutZeros(stretch.counts) })),
+    };
+  }
+
+  #best(): { cursor: Cursor; pending: readonly Stretch[] } {
+    if (this.#committed.offset >= this.offset) return { cursor: this.#committed, pending: [] };
+    return { cursor: this.#settled, pending: this.#pending };
+  }
+}

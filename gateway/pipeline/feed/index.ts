@@ -1,0 +1,2 @@
+export { FeedClient } from './client.ts';
+export { FeedConsumer } from './consumer.ts';

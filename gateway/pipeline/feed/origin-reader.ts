@@ -1,0 +1,205 @@
+import type { Logger } from 'pino';
+import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
+import { deviceKey, type FeedResult, fnv1a, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import type { DurableLog } from '../../../core/wal/index.ts';
+import { type Delivery, type Journal, journalId, type Partition, type Stretch } from '../accounting/index.ts';
+import type { Readable } from '../buffer/index.ts';
+import type { Arrival, Intake } from '../ingest/index.ts';
+import { type FeedClient, TIMED_OUT } from './client.ts';
+
+type Batch = Extract<FeedResult, { type: 'batch' }>;
+
+export interface OriginReaderOptions {
+  site: string;
+  gateway: string;
+  client: Pick<FeedClient, 'request' | 'send'>;
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  log: Logger;
+  delivery: Delivery;
+  intake: Pick<Intake, 'takeBatch' | 'forget'>;
+  buffer: Pick<DurableLog, 'durablePosition'>;
+  /** Between two fetches once the reader has caught up. Each batch costs a sync of the buffer and of the store. */
+  intervalMs: number;
+  /** Whether recovery found numbered readings that the checkpointed cursors do not cover. */
+  hasUncheckedTail: boolean;
+  owns: (shard: number) => boolean;
+  /** Saves the checkpoint. Never rejects. */
+  save: () => Promise<void>;
+  /** Called with the messages that waited in shards taken over from another gateway. */
+  onInherited: (messages: number) => void;
+}
+
+const WAIT_MS = 5_000;
+/** Doubles with each timeout, so that a batch gets through a slow link. */
+const TIMEOUT_MS = { min: 5_000, max: 160_000 };
+const RETRY_MS = { min: 50, max: 1_000 };
+/** A message older than this comes from a backlog. */
+const LIVE_MS = 1_000;
+
+/** Reads this gateway's shards from one broker's journal into the buffer. */
+export class OriginReader {
+  readonly #origin: string;
+  readonly #options: OriginReaderOptions;
+  readonly #gained = new Set<number>();
+  #interrupted = new AbortController();
+  #isUnchecked: boolean;
+  #timeoutMs = TIMEOUT_MS.min;
+  #retryMs = RETRY_MS.min;
+
+  constructor(origin: string, options: OriginReaderOptions) {
+    this.#origin = origin;
+    this.#options = options;
+    this.#isUnchecked = options.hasUncheckedTail;
+  }
+
+  /** Starts over from the cursors, after a change of shards, offsets or connection. */
+  interrupt(gained: Iterable<number> = []): void {
+    for (const shard of gained) this.#gained.add(shard);
+    this.#interrupted.abort();
+  }
+
+  /** Ends after `stopped` has aborted and `interrupt` was called. Never rejects. */
+  async run(stopped: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    while (!stopped.aborted) {
+      this.#interrupted = new AbortController();
+      const { signal } = this.#interrupted;
+      try {
+        const journal = await this.refresh(signal);
+        if (journal !== undefined) await this.#follow(journal, signal, stopped);
+      } catch (error) {
+        const why = { origin: this.#origin, code: codeOf(error), reason: messageOf(error) };
+        if (!stopped.aborted) log.error(why, 'failed to ingest a batch; retrying');
+      }
+      await delay(clock, this.#retryMs, signal);
+      this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
+    }
+  }
+
+  /** Loads the broker's cursors and counts. Resolves with undefined if it is unreachable. */
+  async refresh(signal: AbortSignal): Promise<Journal | undefined> {
+    const { client, delivery, owns, clock } = this.#options;
+    const before = delivery.journals.current(this.#origin);
+    const offsets = before?.partitions.map(({ offset }) => offset) ?? [];
+    const state = await client.request({ type: 'state', origin: this.#origin }, this.#timeoutMs, signal);
+    if (signal.aborted) return undefined;
+    // Another response has replaced the journal meanwhile.
+    if (delivery.journals.current(this.#origin) !== before) return this.refresh(signal);
+    if (state.type !== 'state') {
+      if (before !== undefined) before.state = 'unreachable';
+      return undefined;
+    }
+    const isRolledBack = state.shards.some(({ shard, received }) => received < (offsets[shard] ?? 0));
+    const journal = before?.epoch === state.epoch && !isRolledBack ? before : this.#open(state.epoch, before);
+    journal.state = 'up';
+    for (const shardState of state.shards) {
+      const partition = journal.partitions[shardState.shard] as Partition;
+      partition.noteState(shardState);
+      if (this.#isUnchecked) partition.replayEnd = partition.received;
+    }
+    this.#isUnchecked = false;
+    delivery.noteJournalDrops(journal, owns, Math.round(clock.wallMs()));
+    return journal;
+  }
+
+  #open(epoch: string, lost: Journal | undefined): Journal {
+    const { delivery, clock, log, save } = this.#options;
+    const journal = delivery.journals.open(this.#origin, epoch);
+    if (lost !== undefined) {
+      const cause = 'FEED_JOURNAL_LOST';
+      const loss = { id: `${journalId(lost)}/lost`, node: this.#origin, cause, count: null, devices: [] };
+      delivery.addLoss(loss, Math.round(clock.wallMs()));
+      log.error({ code: cause, origin: this.#origin }, ERROR_CODES[cause].what);
+      this.interrupt();
+    }
+    void save();
+    return journal;
+  }
+
+  async #follow(journal: Journal, signal: AbortSignal, stopped: AbortSignal): Promise<void> {
+    const { client, clock, owns, intervalMs } = this.#options;
+    const owned = journal.partitions.filter(({ shard }) => owns(shard));
+    for (const partition of owned) this.#attach(partition);
+    while (!signal.aborted) {
+      for (const partition of owned) partition.catchUp();
+      const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
+      const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs: WAIT_MS } as const;
+      const batch = await client.request(request, WAIT_MS + this.#timeoutMs, signal);
+      if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
+      if (batch.type !== 'batch' || signal.aborted) return;
+      // The journal also trims what another owner has committed, which is no loss.
+      if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
+      await this.#ingest(journal, batch, stopped);
+      this.#retryMs = RETRY_MS.min;
+      if (batch.hasMore) continue;
+      this.#timeoutMs = TIMEOUT_MS.min;
+      // All readers of all gateways wake together, so that their batches share syncs.
+      await delay(clock, intervalMs - (clock.wallMs() % intervalMs), signal);
+    }
+  }
+
+  #attach(partition: Partition): void {
+    partition.catchUp();
+    if (!this.#gained.delete(partition.shard)) return;
+    partition.inheritedEnd = partition.received;
+    this.#options.onInherited(partition.received - partition.offset);
+  }
+
+  async #isCurrent(journal: Journal, owned: readonly Partition[], signal: AbortSignal): Promise<boolean> {
+    return (await this.refresh(signal)) === journal && !owned.some(({ isOvertaken }) => isOvertaken);
+  }
+
+  async #ingest(journal: Journal, batch: Batch, stopped: AbortSignal): Promise<void> {
+    const { intake, buffer, clock } = this.#options;
+    const shards: { stretch: Stretch; replayEnd: number; inheritedEnd: number }[] = [];
+    for (const { shard, next, lost } of batch.advances) {
+      const partition = journal.partitions[shard] as Partition;
+      const { replayEnd, inheritedEnd } = partition;
+      const stretch = partition.begin(next, buffer.durablePosition);
+      stretch.counts.lost = lost;
+      shards[shard] = { stretch, replayEnd, inheritedEnd };
+    }
+    const nowMs = clock.wallMs();
+    const salt = fnv1a(this.#origin);
+    try {
+      const arrivals = batch.messages.map(({ shard, offset, topic, payload, receivedMs }): Arrival => {
+        const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
+        return {
+          topic,
+          payload,
+          receivedMs,
+          tieBreak: salt + offset,
+          isLive: nowMs - receivedMs < LIVE_MS,
+          isInherited: offset < inheritedEnd,
+          mayBeReplay: offset < replayEnd,
+          counts: stretch.counts,
+        };
+      });
+      await intake.takeBatch(arrivals, stopped, this.#declareLost(journal, batch));
+    } catch (error) {
+      for (const partition of journal.partitions) partition.rewind(({ to }) => !Number.isFinite(to));
+      intake.forget(new Set(batch.advances.map(({ shard }) => shard)));
+      throw error;
+    }
+    for (const { stretch } of Object.values(shards)) stretch.to = buffer.durablePosition;
+  }
+
+  /** Returns the gap record for the store. The gap names the devices that are active in the affected shards. */
+  #declareLost(journal: Journal, { advances, messages }: Batch): Readable[] {
+    const { site, delivery, owns, clock, log } = this.#options;
+    const count = advances.reduce((sum, { lost }) => sum + lost, 0);
+    if (count === 0) return [];
+    const affected = new Set(advances.filter(({ lost }) => lost > 0).map(({ shard }) => shard));
+    const sources = messages.flatMap(({ shard, topic }) => (affected.has(shard) && parseMeshTopic(topic)) || []);
+    const devices = new Set(sources.map((source) => deviceKey(source.site, source.device)));
+    const nowMs = Math.round(clock.wallMs());
+    const cause = 'FEED_MESSAGES_LOST';
+    delivery.noteJournalDrops(journal, owns, nowMs, [...devices]);
+    log.error({ code: cause, origin: this.#origin, count }, ERROR_CODES[cause].what);
+    const toMs = messages[0]?.receivedMs ?? nowMs;
+    const gap = { node: this.#origin, to: this.#options.gateway, cause, count, fromMs: toMs, toMs };
+    return [{ type: 'linkgap', site, gap }];
+  }
+}

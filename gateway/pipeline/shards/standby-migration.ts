@@ -1,0 +1,67 @@
+import { existsSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
+import { unknownVersion } from '../../../core/files/index.ts';
+import { identityOf, parseMeshTopic } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { openLog } from '../../../core/wal/index.ts';
+import type { DedupIndex } from '../accounting/index.ts';
+
+/*
+ * Data folders from before the feed have a standby log: copies of the messages of other gateways' shards. A record is the
+ * version (1), the shard, the receive time (double), the topic's length (16 bits), the topic and the payload.
+ */
+const HEAD_BYTES = 12;
+const READ_BYTES = 256 * 1024;
+/** By shard, the position up to which a failover has already moved the log into the buffer. */
+const takenOverSchema = z.array(z.tuple([z.int(), z.int()]));
+
+export interface StandbyMigrationOptions {
+  dataDir: string;
+  clock: Clock;
+  dedupIndex: Pick<DedupIndex, 'has'>;
+  owns: (shard: number) => boolean;
+  /** Resolves once the message is in the buffer. `position` identifies it, should the migration be repeated. */
+  take: (message: { topic: string; payload: Uint8Array; receivedMs: number; position: number }) => Promise<unknown>;
+}
+
+/** Moves a standby log into the buffer and deletes it. After a failure the log stays for the next start. */
+export async function migrateStandbyLog(options: StandbyMigrationOptions): Promise<void> {
+  const { dataDir, clock, dedupIndex, owns, take } = options;
+  const [directory, takenOverFile] = [join(dataDir, 'standby'), join(dataDir, 'taken-over.json')];
+  if (!existsSync(directory)) return;
+  const takenOver = new Map(tryParseJson(await readFile(takenOverFile, 'utf8').catch(() => '[]'), takenOverSchema));
+  const takeRecord = async (position: number, bytes: Buffer): Promise<void> => {
+    const shard = bytes[1] as number;
+    if (bytes.length < HEAD_BYTES || position < (takenOver.get(shard) ?? 0)) return;
+    const payloadAt = HEAD_BYTES + bytes.readUInt16BE(10);
+    const [topic, payload] = [bytes.toString('utf8', HEAD_BYTES, payloadAt), bytes.subarray(payloadAt)];
+    const source = parseMeshTopic(topic);
+    const identity = source?.kind === 'state' ? identityOf(payload) : undefined;
+    if (source !== undefined && identity !== undefined && dedupIndex.has({ ...source, ...identity })) return;
+    // The owner has its own copy. A second one is harmless only if it gives the same point and counts once.
+    const isIdempotent = identity !== undefined && /"ts"\s*:/.test(payload.toString());
+    if (owns(shard) || isIdempotent)
+      await take({ topic, payload, receivedMs: Math.round(bytes.readDoubleBE(2)), position });
+  };
+  const log = await openLog({ directory }, { clock });
+  try {
+    let next = Math.max(log.firstPosition, (await log.cursor('open')).position);
+    while (next < log.durablePosition) {
+      const records = await log.read(next, READ_BYTES);
+      await Promise.all(records.map(({ position, payload }) => takeRecord(position, asBuffer(payload))));
+      next = (records.at(-1)?.position ?? log.durablePosition) + 1;
+    }
+  } finally {
+    await log.close();
+  }
+  await rm(directory, { recursive: true });
+  await rm(takenOverFile, { force: true });
+}
+
+/** The FormatCheck of the standby log. */
+export function unknownMirroredFormat(record: Buffer): string | undefined {
+  return unknownVersion(record[0], [1]);
+}

@@ -1,0 +1,98 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { SHARD_COUNT } from '../../../core/protocol/index.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+import { type DedupIndex, deviceFatesSchema, type Journals } from '../accounting/index.ts';
+
+const CHANNEL = 'watermarks';
+/** Asks for everything, since the connections are up before a starting gateway listens. */
+const HELLO_CHANNEL = 'watermarks-hello';
+const DEVICES_PER_FRAME_MAX = 100;
+
+/** A frame is the shard's number in one byte, then this as JSON. */
+const watermarkSchema = z.object({
+  v: z.literal(1),
+  devices: z.array(deviceFatesSchema),
+  /** The offsets up to which the sender has read. */
+  replayEnds: z.record(z.string(), z.int().min(0)).default({}),
+});
+
+export interface WatermarksOptions {
+  transport: Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'isUp'>;
+  dedupIndex: DedupIndex;
+  journals: Pick<Journals, 'replayEnds' | 'mergeReplayEnds'>;
+  /** The other gateways that have a role in a shard. */
+  recipients: (shard: number) => readonly string[];
+}
+
+/** Shares settled sequence numbers, so that a shard's next owner detects retries and gaps. Only changed devices are sent. */
+export class Watermarks {
+  /** Invalid frames. */
+  refused = 0;
+  readonly #options: WatermarksOptions;
+  /** The version of each shard that each peer has. */
+  readonly #sent = new Map<string, number[]>();
+  readonly #stops: (() => void)[] = [];
+
+  constructor(options: WatermarksOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { transport, recipients } = this.#options;
+    this.#stops.push(
+      transport.onFrame(CHANNEL, (_peer, bytes) => this.#receive(bytes)),
+      transport.onFrame(HELLO_CHANNEL, (peer) => this.#sent.delete(peer)),
+      // The peer may have restarted, or frames were lost with the connection.
+      transport.onPeerUp((peer) => this.#sent.delete(peer)),
+    );
+    const peers = new Set(Array.from({ length: SHARD_COUNT }, (_, shard) => recipients(shard)).flat());
+    for (const peer of peers) transport.send(peer, HELLO_CHANNEL, Buffer.of(1));
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** Makes the next `publish` send everything, including what other gateways sent. */
+  reset(): void {
+    this.#sent.clear();
+  }
+
+  /** Whatever a connection does not accept is sent by a later call. */
+  publish(): void {
+    const { transport, recipients, dedupIndex } = this.#options;
+    for (let shard = 0; shard < SHARD_COUNT; shard++) {
+      if (dedupIndex.devicesIn(shard) === 0) continue;
+      const version = dedupIndex.version(shard);
+      for (const peer of recipients(shard)) {
+        const sent = this.#sent.get(peer) ?? [];
+        this.#sent.set(peer, sent);
+        if (sent[shard] !== version && transport.isUp(peer) && this.#send(peer, shard, sent[shard]))
+          sent[shard] = version;
+      }
+    }
+  }
+
+  #send(peer: string, shard: number, sinceVersion: number | undefined): boolean {
+    const { transport, dedupIndex, journals } = this.#options;
+    const changed = dedupIndex.fates(shard, sinceVersion);
+    const replayEnds = journals.replayEnds(shard);
+    while (changed.length > 0) {
+      const json = JSON.stringify({ v: 1, devices: changed.splice(0, DEVICES_PER_FRAME_MAX), replayEnds });
+      if (!transport.send(peer, CHANNEL, Buffer.concat([Buffer.of(shard), Buffer.from(json)]))) return false;
+    }
+    return true;
+  }
+
+  #receive(bytes: Buffer): void {
+    const shard = bytes[0] ?? SHARD_COUNT;
+    const watermark = shard < SHARD_COUNT ? tryParseJson(bytes.subarray(1), watermarkSchema) : undefined;
+    if (watermark === undefined) {
+      this.refused++;
+      return;
+    }
+    this.#options.dedupIndex.merge(shard, watermark.devices);
+    this.#options.journals.mergeReplayEnds(shard, watermark.replayEnds);
+  }
+}

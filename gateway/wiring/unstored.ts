@@ -1,0 +1,120 @@
+import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { type DeviceOutcome, deviceKey, type StampedReading, sourceOfTopic } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import { isCounted } from '../pipeline/buffer/index.ts';
+import type { Recovered } from '../pipeline/checkpoint/index.ts';
+import {
+  type DeadLetterStore,
+  type DeadLetters,
+  MESSAGE_BYTES_MAX,
+  type MessageLetter,
+} from '../pipeline/dead-letters/index.ts';
+import type { Intake, Refusal } from '../pipeline/ingest/index.ts';
+import type { RejectedRecord } from '../pipeline/replication/index.ts';
+import type { GatewayDeps } from './deps.ts';
+
+type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain'>;
+type Cause = Pick<DeviceOutcome, 'outcome' | 'code' | 'reason'>;
+
+const CAUSES = {
+  duplicate: { outcome: 'duplicates', code: 'RETRY', reason: 'The device repeated a boot and seq.' },
+  overwrite: { outcome: 'overwritten', code: 'SAME_TIMESTAMP', reason: 'An earlier reading has the same ts.' },
+  dropped: { outcome: 'dropped', code: 'BUFFER_BOUND', reason: ERROR_CODES.BUFFER_BOUND.what },
+} satisfies Record<string, Cause>;
+
+export interface UnstoredOptions {
+  config: Pick<GatewayConfig, 'id'>;
+  deps: GatewayDeps;
+  meshClock: Clock;
+  recovered: Recovered;
+  letters: DeadLetterStore;
+  notices: DeadLetters;
+}
+
+/** Records each reading that gives no new point: in the counts, under its device, and as a dead letter or a gap. */
+export class Unstored {
+  readonly #options: UnstoredOptions;
+
+  constructor(options: UnstoredOptions) {
+    this.#options = options;
+  }
+
+  repeated(reading: Source, verdict: 'duplicate' | 'overwrite'): void {
+    this.#noteDevice(reading, CAUSES[verdict]);
+  }
+
+  dropped(reading: Source & { position: number }): void {
+    const { config, recovered } = this.#options;
+    this.recount(reading, reading.position, 'dropped');
+    this.#noteDevice(reading, CAUSES.dropped);
+    const loss = { id: `${config.id}/dropped`, node: config.id, cause: CAUSES.dropped.code, count: 1 };
+    recovered.delivery.addLoss({ ...loss, devices: [deviceKey(reading.site, reading.device)] }, this.#nowMs());
+  }
+
+  /** The reading at a buffer position was settled without being stored. */
+  recount(reading: Source, position: number, outcome: 'rejected' | 'dropped'): void {
+    const { delivery, tally } = this.#options.recovered;
+    if (delivery.noteUnstored(reading, position, outcome) && reading.isPlain) tally.addUnstored(outcome);
+  }
+
+  async invalid(refusal: Refusal): Promise<void> {
+    const { topic, payload, receivedMs, tieBreak, error } = refusal;
+    const { code, message: reason } = error;
+    const payloadBase64 = Buffer.from(payload.subarray(0, MESSAGE_BYTES_MAX)).toString('base64');
+    const message = {
+      code,
+      topic,
+      payloadBase64,
+      payloadBytes: payload.length,
+      tieBreak,
+      isCounted: refusal.isCounted,
+    };
+    if (refusal.isCounted) this.#noteDevice(sourceOfTopic(topic), { outcome: 'rejected', code, reason });
+    await this.#keep([{ atMs: receivedMs, reason, message }]);
+    this.#options.notices.refused(refusal);
+  }
+
+  async rejectedByStore(rejected: readonly RejectedRecord[], store: string): Promise<void> {
+    const atMs = this.#nowMs();
+    await this.#keep(rejected.map((one) => ({ ...one, atMs, store })));
+    for (const { record, reason } of rejected) {
+      if (isCounted(record)) this.#noteDevice(record.reading, { outcome: 'rejected', code: 'STORE_REJECTED', reason });
+      this.#options.notices.rejected(record, reason);
+    }
+  }
+
+  /** Decodes a rejected message again, into the buffer. Resolves with the reason if it is still rejected. */
+  async replay(
+    { atMs, reason, message }: MessageLetter,
+    intake: Intake,
+    isStoreUp: boolean,
+  ): Promise<string | undefined> {
+    if (!isStoreUp) throw new LatticeError('STORE_UNREACHABLE', 'The store does not accept writes.');
+    const { topic, tieBreak, payloadBase64, payloadBytes } = message;
+    if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
+    const [refusal] = await intake.takeOne({
+      ...{ topic, tieBreak, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
+      ...{ isLive: false, isInherited: false, mayBeReplay: false, counts: undefined },
+    });
+    if (refusal === undefined && message.isCounted) this.#options.recovered.delivery.noteReplayed('gateway');
+    return refusal?.error.message;
+  }
+
+  async #keep(letters: Parameters<DeadLetterStore['add']>[0]): Promise<void> {
+    try {
+      await this.#options.letters.add(letters);
+    } catch (error) {
+      const why = { code: codeOf(error), reason: messageOf(error) };
+      this.#options.deps.log.error(why, 'failed to store dead letters; they are only published');
+    }
+  }
+
+  #noteDevice({ site, device }: Source, cause: Cause): void {
+    this.#options.recovered.delivery.noteDevice({ site, device, ...cause, lastMs: this.#nowMs() });
+  }
+
+  #nowMs(): number {
+    return Math.round(this.#options.meshClock.wallMs());
+  }
+}
