@@ -255,9 +255,16 @@ export class Readings {
     return this.delivery().gaps;
   }
 
+  /** `all` also accepts the sequence numbers that are missing. */
   async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
     await this.feed.refresh();
     const acknowledged = this.recovered.delivery.acknowledge(ids);
+    if (ids === 'all') {
+      this.noteDrained();
+      this.recovered.dedupIndex.writeOff();
+      this.recovered.tally.writeOff();
+    }
+    this.#progress.invalidate();
     await this.#progress.save();
     return acknowledged;
   }

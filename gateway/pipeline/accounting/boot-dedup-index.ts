@@ -150,6 +150,15 @@ export class BootDedupIndex {
     this.#keepBounds();
   }
 
+  /** Declares every missing or lost number dropped. One that still arrives counts as taken. */
+  writeOff(): void {
+    this.declareDropped(1, this.#max());
+    this.#taken = new IntervalSet(this.#stored.ranges);
+    for (const [from, to] of [...this.#rejected.ranges, ...this.#buffered.ranges]) this.#taken.addRange(from, to);
+    this.#below.taken = this.#below.stored + this.#below.rejected + this.#bufferedBelow;
+    this.#below.dropped = this.#floor - this.#skipped - this.#below.taken;
+  }
+
   count(): BootCount {
     const sent = this.#max() - this.#skipped;
     const taken = this.#below.taken + this.#taken.size;

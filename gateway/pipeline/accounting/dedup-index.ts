@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
 import { BootDedupIndex, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
-import { addTo, type DedupTotals, missingIn, noTotals, totalsSchema } from './totals.ts';
+import { addTo, type DedupTotals, lostIn, missingIn, noTotals, totalsSchema } from './totals.ts';
 
 /** A device that restarts all the time must not fill the ledger; only its newest lives can still send duplicates. */
 const BOOTS_PER_DEVICE_MAX = 16;
@@ -87,6 +87,22 @@ export class DedupIndex {
   declareDropped(device: Omit<ReadingKey, 'seq'>, fromSeq: number, toSeq: number): void {
     this.bootOf(device)?.declareDropped(fromSeq, toSeq);
     this.touch(device);
+  }
+
+  /** Declares every missing or lost reading dropped, once an operator has accepted the loss. */
+  writeOff(): void {
+    for (const device of this.#devices.values()) {
+      for (const boot of device.boots.values()) {
+        const count = boot.count();
+        if (count.missing + lostIn(count) === 0) continue;
+        boot.writeOff();
+        this.#touch(device);
+      }
+    }
+    for (const totals of [this.#earlier, ...this.#shards.map(({ folded }) => folded)]) {
+      totals.taken -= lostIn(totals);
+      totals.dropped += missingIn(totals);
+    }
   }
 
   /** Marks a device as changed; see `version`. */

@@ -37,6 +37,12 @@ export class Tally {
     this.unnumbered[outcome]++;
   }
 
+  /** Declares lost readings dropped. */
+  writeOff(): void {
+    const { taken, stored, rejected, buffered, dropped } = this.unnumbered;
+    this.unnumbered.dropped = Math.max(dropped, taken - stored - rejected - buffered);
+  }
+
   giveUpUnnumbered(): void {
     this.unnumbered.dropped++;
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);

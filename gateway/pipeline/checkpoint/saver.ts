@@ -45,6 +45,11 @@ export class ProgressSaver {
     return this.#clock.monotonicMs() < this.#nextMs ? this.#saving : this.save();
   }
 
+  /** Makes the next save write, for a change of the dedup index alone. */
+  invalidate(): void {
+    this.#saved = undefined;
+  }
+
   /** Saves, if anything has changed. A failure is logged, and the next call tries again. */
   save(): Promise<void> {
     this.#saving = this.#saving.then(() => this.#saveNow());

@@ -1,0 +1,134 @@
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { onTestFinished } from 'vitest';
+import {
+  decodeFeedRequest,
+  encodeFeedResponse,
+  type FeedCursor,
+  type FeedMessage,
+  type FeedRequest,
+  type FeedResult,
+  meshDelivery,
+  SHARD_COUNT,
+  shardOf,
+} from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock as clock } from '../../../../core/time/index.ts';
+import { openLog } from '../../../../core/wal/index.ts';
+import { gatewayConfigSchema } from '../../../../gateway/config.ts';
+import { logOptionsOf } from '../../../../gateway/pipeline/buffer/index.ts';
+import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
+import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index.ts';
+import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
+import { Readings } from '../../../../gateway/wiring/index.ts';
+import { scratchFolder } from '../../../core/wal/support.ts';
+import { PointStore } from '../overflow/buffered-gateway.ts';
+
+export const SHARD = shardOf('home', 'd1');
+const BATCH_MAX = 1_000;
+
+/** A broker's feed with the messages of one device, and faults that a real one cannot be made to show on cue. */
+export class TestOrigin {
+  epoch = 'e1';
+  messages: FeedMessage[] = [];
+  oldest = 0;
+  cursor: FeedCursor = { shard: SHARD, offset: 0, counts: {} };
+  losesCommits = false;
+
+  publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state' } = {}): void {
+    for (const payload of payloads) {
+      const offset = this.messages.length;
+      this.messages.push({
+        ...{ shard: SHARD, offset, sequence: offset, receivedMs, isClockSynced: true, account: 'd1' },
+        ...{ topic: `mesh/v1/home/d1/${kind}`, payload: Buffer.from(JSON.stringify(payload)) },
+      });
+    }
+  }
+
+  answer(request: FeedRequest): FeedResult {
+    if (request.type === 'origins') return { type: 'origins', origins: [{ id: 'b1', isReachable: true }] };
+    if (request.type === 'state') {
+      const shards = Array.from({ length: SHARD_COUNT }, (_, shard) => ({
+        shard,
+        offset: 0,
+        counts: {},
+        received: 0,
+        oldest: 0,
+      }));
+      shards[SHARD] = { ...this.cursor, received: this.messages.length, oldest: this.oldest };
+      return { type: 'state', epoch: this.epoch, site: 'home', shards, hasLegacyBacklog: false };
+    }
+    if (request.epoch !== this.epoch) return { type: 'error', reason: 'epoch', detail: '' };
+    if (request.type === 'fetch') return this.#fetch(new Map(request.from).get(SHARD)!);
+    for (const cursor of request.cursors)
+      if (!this.losesCommits && cursor.offset > this.cursor.offset) this.cursor = cursor;
+    return { type: 'committed' };
+  }
+
+  #fetch(from: number): FeedResult {
+    const first = Math.max(from, this.oldest);
+    const messages = this.messages.slice(first, first + BATCH_MAX);
+    const next = first + messages.length;
+    const advances = next > from ? [{ shard: SHARD, next, lost: first - from, filtered: 0 }] : [];
+    return { type: 'batch', messages, advances, hasMore: next < this.messages.length };
+  }
+}
+
+/** An origin, a store, and gateway pipelines between them with real folders. */
+export function testSite() {
+  const [origin, store] = [new TestOrigin(), new PointStore()];
+  store.isUp = true;
+  return {
+    ...{ origin, store },
+    points: (name = 'reading') => [...store.points.values()].filter(({ measurement }) => measurement === name),
+    start: (options: GatewayOptions = {}) => startPipeline(origin, store, options),
+  };
+}
+
+interface GatewayOptions {
+  dataDir?: string;
+  buffer?: object;
+  prepare?: (readings: Readings) => void;
+}
+
+async function startPipeline(origin: TestOrigin, store: PointStore, options: GatewayOptions) {
+  const dataDir = options.dataDir ?? (await scratchFolder());
+  const config = gatewayConfigSchema.parse({
+    ...{ id: 'g1', site: 'home', dataDir, members: ['g1'], siteKey: 'k'.repeat(16), http: { port: 0 } },
+    ...{ broker: { url: 'mqtt://127.0.0.1:1' }, store: { url: 'http://127.0.0.1:1' }, buffer: options.buffer },
+    replication: { lingerMs: 0, backoffMsMin: 5, backoffMsMax: 20, backfillRateMin: 100_000 },
+  });
+  const deps = { clock, random: seededRandom(1), log: pino({ level: 'silent' }) };
+  const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock });
+  const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
+    const request = decodeFeedRequest(payload);
+    feedClient.deliver(encodeFeedResponse({ ...origin.answer(request), id: request.id }));
+  });
+  const ignore = (): void => {};
+  const readings = new Readings({
+    ...{ config, deps, buffer, feedClient, stores: [store], meshClock: clock },
+    ...{ owns: () => true, beforeCommit: ignore, publish: async () => {} },
+    recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
+    letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
+    devices: { noteReading: ignore, noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
+  });
+  options.prepare?.(readings);
+  readings.start();
+  readings.feed.start();
+  readings.feed.restart();
+  let stopped: Promise<void> | undefined;
+  const stop = (): Promise<void> => {
+    stopped ??= readings.feed
+      .stop()
+      .then(() => readings.stop())
+      .then(() => buffer.close());
+    return stopped;
+  };
+  onTestFinished(stop);
+  const status = async () => {
+    await readings.feed.refresh();
+    return meshDelivery([{ delivery: readings.delivery() }])!;
+  };
+  return { dataDir, readings, buffer, stop, status };
+}
+export type TestPipeline = Awaited<ReturnType<typeof startPipeline>>;
