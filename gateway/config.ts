@@ -45,15 +45,15 @@ export const gatewayConfigSchema = z.strictObject({
         .int()
         .min(1024 * 1024)
         .default(512 * 1024 * 1024)
-        .describe('Disk limit. The oldest records are dropped; the shard owner still has them.'),
+        .describe('Ignored.'),
       segmentBytes: z
         .int()
         .min(64 * 1024)
         .default(4 * 1024 * 1024)
-        .describe('Size of a segment file.'),
+        .describe('Ignored.'),
     })
     .prefault({})
-    .describe("Standby log of other gateways' shards, for failover. Needs `agreement`."),
+    .describe("Accepted for compatibility. A standby reads from the brokers' journals and keeps no log."),
   replication: z
     .strictObject({
       consistency: z.enum(['one', 'majority', 'all']).default('majority').describe('Write quorum among the stores.'),

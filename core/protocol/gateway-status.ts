@@ -59,11 +59,11 @@ export const shardsStatusSchema = z.object({
   next: z.array(z.int()),
   /** Shards that have nobody to stand by. */
   withoutStandBy: count,
-  /** Its log of readings that others own. `dropped`: records that went at the bound before the owner had stored them. */
+  /** Always zero; kept for compatibility. */
   standByLog: z.object({ bytes: count, records: count, dropped: count }),
   /**
-   * Since the start: shards that came from an owner that died, messages that were here and that it had not stored, and how long
-   * the last of it took from the map to the buffer. `healed`: messages that an owner had passed over, and this gateway stored.
+   * Since startup: shards taken over from failed owners, uncommitted messages in all shards taken over, and the time from the last
+   * such map to the first fetch. `healed` is always zero.
    */
   takeovers: z.object({ shards: count, readings: count, lastMs: count, healed: count }),
   /** What other gateways told of their progress that was not understood. */

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import { addGauge } from '../../core/net/http/index.ts';
-import type { GatewayStatus, ShardsStatus } from '../../core/protocol/index.ts';
+import { type GatewayStatus, type MeshDelivery, meshDelivery, type ShardsStatus } from '../../core/protocol/index.ts';
 import { fillMembershipMetrics } from './membership-metrics.ts';
 import { fillStateMetrics } from './state-metrics.ts';
 import { fillRepairMetrics, fillStoreMetrics } from './store-metrics.ts';
@@ -30,6 +30,8 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   gauge('stored_latency_p50_ms', 'Latency from device timestamp to storage, p50', ({ latencyMs }) => latencyMs.p50);
   gauge('stored_latency_p99_ms', 'Latency from device timestamp to storage, p99', ({ latencyMs }) => latencyMs.p99);
   const { agreement, time, sharding, membership, state, stores } = status;
+  const delivery = meshDelivery([status]);
+  if (delivery !== undefined) fillDeliveryMetrics(gauge, delivery);
   if (stores !== undefined) fillStoreMetrics(registry, stores);
   if (status.repairs !== undefined) fillRepairMetrics(registry, status.repairs);
   if (state !== undefined) fillStateMetrics(registry, state);
@@ -46,18 +48,25 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
 
 type SetGauge = (name: string, help: string, value: () => number) => void;
 
+function fillDeliveryMetrics(gauge: SetGauge, { counts, gaps }: MeshDelivery): void {
+  for (const [name, count] of Object.entries(counts)) {
+    gauge(`delivery_${name}`, `Readings of the whole site, counted from the brokers on: ${name}`, () => count);
+  }
+  gauge('delivery_open_gaps', 'Unacknowledged losses', () => gaps.filter(({ acknowledged }) => !acknowledged).length);
+}
+
 function fillShardMetrics(gauge: SetGauge, sharding: ShardsStatus): void {
   const { epoch, standsBy, next, withoutStandBy, standByLog, takeovers, watermarksRefused } = sharding;
   gauge('shards_epoch', 'Epoch of the shard map in use', () => epoch);
   gauge('shards_stood_by', 'Shards for which this gateway is the standby', () => standsBy.length);
   gauge('shards_next', 'Shards moving to this gateway as owner or standby', () => next.length);
   gauge('shards_without_stand_by', 'Shards of the site without a standby', () => withoutStandBy);
-  gauge('stand_by_log_bytes', 'Size of the standby log on disk', () => standByLog.bytes);
-  gauge('stand_by_log_records', 'Standby records not yet confirmed as stored', () => standByLog.records);
-  gauge('stand_by_log_dropped', 'Standby records dropped at the size limit', () => standByLog.dropped);
+  gauge('stand_by_log_bytes', 'Always 0; kept for compatibility', () => standByLog.bytes);
+  gauge('stand_by_log_records', 'Always 0; kept for compatibility', () => standByLog.records);
+  gauge('stand_by_log_dropped', 'Always 0; kept for compatibility', () => standByLog.dropped);
   gauge('takeover_shards', 'Shards taken over from failed owners', () => takeovers.shards);
-  gauge('takeover_readings', 'Messages recovered from the standby log in failovers', () => takeovers.readings);
-  gauge('takeover_last_ms', 'Duration of the last failover, from map change to buffer', () => takeovers.lastMs);
-  gauge('readings_healed', 'Messages stored by the standby that the owner missed', () => takeovers.healed);
+  gauge('takeover_readings', 'Uncommitted messages in shards that were taken over', () => takeovers.readings);
+  gauge('takeover_last_ms', 'Duration of the last failover, from map change to first fetch', () => takeovers.lastMs);
+  gauge('readings_healed', 'Always 0; kept for compatibility', () => takeovers.healed);
   gauge('watermarks_refused', 'Invalid progress watermarks from peers', () => watermarksRefused);
 }

@@ -20,7 +20,7 @@ export const bufferConfigSchema = z.strictObject({
     .enum(['reject', 'drop-oldest', 'thin'])
     .default('reject')
     .describe(
-      'Policy when the buffer or disk is full: `reject` applies backpressure to the brokers, `drop-oldest` drops and `thin` downsamples the oldest readings. Drops are stored as gaps.',
+      'Policy when the buffer or disk is full: `reject` leaves readings in the broker journals, `drop-oldest` drops and `thin` downsamples the oldest readings. Drops are stored as gaps.',
     ),
   keepEvery: z.int().min(2).max(1_000).default(2).describe('`thin` keeps every nth reading of a series.'),
   freeBytesMin: z
@@ -33,7 +33,7 @@ export const bufferConfigSchema = z.strictObject({
     .enum(['normal', 'low'])
     .default('normal')
     .describe(
-      '`low` spares SD cards by syncing every 500 ms or 32 KiB. It adds that latency and loses nothing acknowledged.',
+      '`low` spares SD cards by fetching readings every 2 s and batching syncs. It adds up to 2.5 s of latency and loses nothing.',
     ),
   scrubBytesPerSecond: z
     .int()
@@ -49,7 +49,7 @@ export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'b
 
 /**
  * How long records gather before they are synced. A page of 4 KiB is what a disk writes at least, and a card erases far more for it, so it is the
- * number of syncs that wears it. 32 KiB are fewer readings than a broker sends without an acknowledgement: it need not wait for the time to pass.
+ * number of syncs that wears it. A backlog fills 32 KiB at once, and does not wait.
  */
 export const gatheringOf = ({
   wear,
@@ -64,4 +64,4 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
 
 /** What low wear costs and risks, for the log. */
 export const LOW_WEAR =
-  'buffer.wear is low: readings are synced and acknowledged every 500 ms, which adds that much latency; a power failure loses only unacknowledged readings';
+  'buffer.wear is low: readings are fetched every 2 s and synced within 500 ms, which adds that much latency; the brokers keep them until they are stored';

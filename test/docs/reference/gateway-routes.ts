@@ -3,6 +3,7 @@ import { pageSchema as deadLetterPage } from '../../../cli/commands/dead-letter/
 import { manifestSchema, releaseSchema } from '../../../core/device/artifacts/manifest.ts';
 import {
   clockStatusSchema,
+  deliveryGapSchema,
   gatewayStatusSchema,
   shardsViewSchema,
   timeTargetSchema,
@@ -13,6 +14,7 @@ import { lackingSchema } from '../../../gateway/api/artifacts.ts';
 import * as requests from '../../../gateway/api/coordination/requests.ts';
 import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
 import { changesSchema } from '../../../gateway/api/fleet.ts';
+import { gapChoiceSchema } from '../../../gateway/api/gaps.ts';
 import { querySchema } from '../../../gateway/api/query.ts';
 import { requestSchema as rolloutRequest } from '../../../gateway/api/rollouts.ts';
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
@@ -65,9 +67,12 @@ export const GATEWAY: Api = {
   error: wire.errorSchema,
   routes: {
     'GET /health': {
-      summary: 'Liveness. `ok` is false while the broker or the store is unreachable.',
+      summary:
+        'Liveness. `ok` is false while the broker or the store is unreachable, and with `problems` such as a full disk.',
       access: 'public',
-      response: z.object({ id: z.string(), ok: z.boolean(), brokerUp: z.boolean(), storeUp: z.boolean() }),
+      response: gatewayStatusSchema
+        .pick({ id: true, brokerUp: true, storeUp: true, problems: true })
+        .extend({ ok: z.boolean() }),
     },
     'GET /status': {
       summary: 'Delivery accounting, buffer, stores and cluster status.',
@@ -116,7 +121,7 @@ export const GATEWAY: Api = {
       response: weightSchema.extend({ gateway: z.string() }),
     },
     'GET /dead-letters': {
-      summary: 'List records that stores rejected, oldest first.',
+      summary: 'List invalid messages and records that stores rejected, oldest first.',
       query: pageSchema,
       response: deadLetterPage,
     },
@@ -129,6 +134,12 @@ export const GATEWAY: Api = {
       summary: 'Delete dead letters.',
       body: choiceSchema,
       response: z.object({ discarded: z.int() }),
+    },
+    'GET /gaps': { summary: 'List losses of readings.', response: z.object({ gaps: z.array(deliveryGapSchema) }) },
+    'POST /gaps/acknowledge': {
+      summary: 'Acknowledge losses on this gateway. `all` also counts missing sequence numbers as dropped.',
+      body: gapChoiceSchema,
+      response: z.object({ acknowledged: z.array(z.string()) }),
     },
     'GET /jobs': { summary: 'List scheduled jobs with their last and next runs.', response: jobsViewSchema },
     'POST /jobs/{name}/run': {

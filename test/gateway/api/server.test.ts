@@ -35,10 +35,12 @@ const status: GatewayStatus = {
 
 let api: ReturnType<typeof createApi>;
 let statusesAsked: number;
+let health: Partial<GatewayStatus>;
 const passwordHash = hashPassword('right');
 beforeEach(async () => {
   const accounts = [{ username: 'operator', passwordHash: await passwordHash, role: 'operator' as const }];
   statusesAsked = 0;
+  health = {};
   api = createApi({
     authenticator: new Authenticator({ accounts, siteKey: SITE_KEY, clock: new VirtualClock() }),
     // Each status differs from the one before, as it does while readings come in.
@@ -46,7 +48,8 @@ beforeEach(async () => {
       statusesAsked += 1;
       return { ...status, devices: statusesAsked, uptimeS: statusesAsked, shards: Array(statusesAsked).fill(1) };
     },
-    health: () => ({ id: status.id, brokerUp: status.brokerUp, storeUp: status.storeUp }),
+    health: () => ({ id: status.id, brokerUp: status.brokerUp, storeUp: status.storeUp, ...health }),
+    gaps: { gaps: async () => [], acknowledgeGaps: async (ids) => [...ids] },
     devices: () => [],
     device: () => undefined,
     agreement: undefined,
@@ -60,7 +63,24 @@ const as = (role: 'console' | 'device', name: string) => ({
 });
 
 describe('the API of a gateway', () => {
-  it.each(['/status', '/devices', '/devices/home/d', '/metrics', '/nothing'])(
+  it.each([[[]], [[{ code: 'DISK_FULL', reason: 'full' }]]])(
+    'is healthy only without problems: %j',
+    async (problems) => {
+      health = { storeUp: true, problems };
+      expect((await api.inject({ url: '/health' })).json()).toMatchObject({ ok: problems.length === 0, problems });
+    },
+  );
+
+  it('lets only an operator acknowledge gaps', async () => {
+    const post = (headers: Record<string, string>, ids: unknown) =>
+      api.inject({ method: 'POST', url: '/gaps/acknowledge', headers, payload: { ids } });
+    const operator = { authorization: basicAuthHeader('operator', 'right') };
+    expect((await post(as('console', 'console'), ['a'])).statusCode).toBe(403);
+    expect((await post(operator, [1])).statusCode).toBe(400);
+    expect((await post(operator, ['a'])).json()).toEqual({ acknowledged: ['a'] });
+  });
+
+  it.each(['/status', '/devices', '/devices/home/d', '/metrics', '/gaps', '/nothing'])(
     'keeps %s from strangers and from devices',
     async (url) => {
       for (const headers of [{}, as('device', 'd1'), { authorization: 'Basic eDp5' }]) {

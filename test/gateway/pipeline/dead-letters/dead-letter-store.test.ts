@@ -38,7 +38,9 @@ const refuse = (from: number, to: number, store = 'a'): Promise<void> =>
   );
 
 const seqsIn = async (): Promise<(number | undefined)[]> =>
-  (await letters.list(0, 1_000)).map(({ record }) => (record.type === 'reading' ? record.reading.seq : undefined));
+  (await letters.list(0, 1_000)).map((letter) =>
+    'record' in letter && letter.record.type === 'reading' ? letter.record.reading.seq : undefined,
+  );
 
 function storeOf(name: string, refuses: (seq: number) => boolean = () => false) {
   const written: number[] = [];
@@ -92,6 +94,6 @@ describe('letters that are kept', () => {
     for (let from = 1; from < 3_000; from += 100) await refuse(from, from + 99);
     const left = await seqsIn();
     expect(left.length).toBeLessThan(3_000);
-    expect((await letters.list(0, 5_000)).at(-1)?.record).toMatchObject({ reading: { seq: 3_000 } });
+    expect((await letters.list(0, 5_000)).at(-1)).toMatchObject({ record: { reading: { seq: 3_000 } } });
   });
 });

@@ -56,7 +56,7 @@ export class TestOrigin {
         oldest: 0,
       }));
       shards[SHARD] = { ...this.cursor, received: this.messages.length, oldest: this.oldest };
-      return { type: 'state', epoch: this.epoch, site: 'home', shards, hasLegacyBacklog: false };
+      return { type: 'state', epoch: this.epoch, site: 'home', shards };
     }
     if (request.epoch !== this.epoch) return { type: 'error', reason: 'epoch', detail: '' };
     if (request.type === 'fetch') return this.#fetch(new Map(request.from).get(SHARD)!);
