@@ -61,6 +61,8 @@ await runIn(options.data, 'soak-kills', soak);
 async function soak(folder: string): Promise<void> {
   say(`seed ${options.seed}`);
   const mesh = await TestMesh.prepare(folder);
+  // The launcher uses the bundle if it is up to date, which halves each restart.
+  mesh.entry = join(import.meta.dirname, '../../bin/lattice.js');
   await mesh.up('--no-demo');
   endWithParent(mesh.pid);
   rmSync(LOGS, { recursive: true, force: true });

@@ -21,7 +21,7 @@ beforeAll(async () => {
   await remote.start();
   mesh = await TestMesh.prepare();
   const routes = [{ direction: 'in', filter: '+/+', localPrefix: 'mesh/v1/home/', remotePrefix: 'remote/' }];
-  mesh.configure({ broker: { bridges: [{ id: 'remote', url: remote.url, routes }] } });
+  mesh.configure({ broker: { bridges: [{ id: 'remote', url: remote.url, protocolVersion: 4, routes }] } });
   await mesh.up(...LAYOUT);
 });
 
