@@ -255,11 +255,12 @@ export class Readings {
     return this.delivery().gaps;
   }
 
-  /** `all` also accepts the sequence numbers that are missing. */
+  /** `all` also accepts missing sequence numbers, and brokers that have left the mesh. */
   async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
     await this.feed.refresh();
     const acknowledged = this.recovered.delivery.acknowledge(ids);
     if (ids === 'all') {
+      await this.feed.retireDeparted();
       this.noteDrained();
       this.recovered.dedupIndex.writeOff();
       this.recovered.tally.writeOff();

@@ -10,7 +10,7 @@ type JournalsSnapshot = z.infer<typeof journalsSchema>;
 /** One epoch of one broker's journal. */
 export interface Journal {
   readonly broker: string;
-  epoch: string;
+  readonly epoch: string;
   state: OriginDelivery['state'];
   readonly partitions: readonly Partition[];
 }
@@ -30,15 +30,13 @@ export class Journals {
     return this.all.find((journal) => journal.broker === broker && journal.state !== 'lost');
   }
 
-  /** Adds a journal. The broker's previous one is lost. */
+  /** Adds a journal, or revives one that has come back. The broker's previous one is lost. */
   open(broker: string, epoch: string): Journal {
     const previous = this.current(broker);
     if (previous !== undefined) previous.state = 'lost';
     const lost = this.all.filter(({ state }) => state === 'lost');
-    // A restored backup has the epoch of the journal that it replaces.
-    if (lost.some((each) => each.broker === broker && each.epoch === epoch)) {
-      for (const each of lost) if (each.broker === broker && each.epoch.startsWith(epoch)) each.epoch += '-';
-    }
+    const known = lost.find((each) => each.broker === broker && each.epoch === epoch);
+    if (known !== undefined) return Object.assign(known, { state: 'unreachable' });
     if (lost.length > LOST_MAX) this.all.splice(this.all.indexOf(lost[0] as Journal), 1);
     const journal = journalOf({ broker, epoch, isLost: false, partitions: [] });
     this.all.push(journal);

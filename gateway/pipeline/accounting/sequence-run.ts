@@ -13,6 +13,7 @@ export const runMarksSchema = z.object({
 export type RunMarks = z.infer<typeof runMarksSchema>;
 
 const SEEN_RANGES_MAX = 64;
+const EARLY_MAX = 64;
 
 /** Detects a `seq` that starts over under the same `boot`, as with firmware whose `boot` is a constant. */
 export class SequenceRun {
@@ -20,6 +21,8 @@ export class SequenceRun {
   marks: RunMarks | undefined;
   /** Numbers that this process has decoded since it took the shard. */
   readonly seen = new IntervalSet();
+  /** Fingerprints of the first readings without a timestamp, in case the very first repeats its values. */
+  #early: Map<number, number> | undefined;
 
   note(reading: StampedReading, seq: number): void {
     const { tsMs, timeQuality } = reading;
@@ -27,6 +30,9 @@ export class SequenceRun {
     const { first, newest } = this.marks;
     if (seq < first[0]) this.marks.first = [seq, fingerprintOf(reading), timeQuality];
     if (tsMs > newest[0]) this.marks.newest = [tsMs, timeQuality];
+    if (timeQuality !== 'none') return;
+    this.#early ??= new Map();
+    if (this.#early.size < EARLY_MAX) this.#early.set(seq, fingerprintOf(reading));
   }
 
   noteSeen(seq: number): void {
@@ -46,8 +52,10 @@ export class SequenceRun {
     const { tsMs, timeQuality } = reading;
     if (hasRestarted) return true;
     if (seq === first[0] && timeQuality === first[2]) return fingerprintOf(reading) !== first[1];
+    if (timeQuality === 'none')
+      return this.#early?.has(seq) === true && this.#early.get(seq) !== fingerprintOf(reading);
     const isCorrected = TIME_QUALITIES.indexOf(timeQuality) < TIME_QUALITIES.indexOf(newest[1]);
-    return timeQuality !== 'none' && tsMs > newest[0] && !isCorrected;
+    return tsMs > newest[0] && !isCorrected;
   }
 
   merge(other: RunMarks | undefined): void {

@@ -12,7 +12,8 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   beforeCommit: () => void;
 }
 
-const ORIGINS_INTERVAL_MS = 1_000;
+/** Links come up in the first seconds of a mesh; later, new brokers are rare. */
+const DISCOVERY = { intervalMs: 1_000, eagerRounds: 30, laterEvery: 3 };
 const REFRESH_INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5_000;
 /** How long a status request waits for the brokers. */
@@ -38,10 +39,13 @@ export class FeedConsumer {
 
   start(): void {
     const { clock, delivery } = this.#options;
-    for (const { broker } of delivery.journals.all) this.#read(broker);
+    for (const { broker, state } of delivery.journals.all) if (state !== 'lost') this.#read(broker);
     this.#running.push(this.#commitRegularly());
+    let round = 0;
     this.#timers.push(
-      repeat(clock, ORIGINS_INTERVAL_MS, () => this.#discover()),
+      repeat(clock, DISCOVERY.intervalMs, async () => {
+        if (++round < DISCOVERY.eagerRounds || round % DISCOVERY.laterEvery === 0) await this.#discover();
+      }),
       repeat(clock, REFRESH_INTERVAL_MS, () => this.refresh()),
     );
   }
@@ -89,9 +93,19 @@ export class FeedConsumer {
     this.restart();
   }
 
-  async #discover(): Promise<void> {
+  /** Writes off the journals of brokers that have left the mesh. One that returns is read again. */
+  async retireDeparted(): Promise<void> {
+    const listed = await this.#discover();
+    for (const journal of this.#options.delivery.journals.all) {
+      if (journal.state === 'unreachable' && listed?.includes(journal.broker) === false) journal.state = 'lost';
+    }
+  }
+
+  async #discover(): Promise<string[] | undefined> {
     const result = await this.#options.client.request({ type: 'origins' }, TIMEOUT_MS, this.#stopped.signal);
-    if (result.type === 'origins') for (const { id } of result.origins) this.#read(id);
+    const ids = result.type === 'origins' ? result.origins.map(({ id }) => id) : undefined;
+    for (const id of ids ?? []) this.#read(id);
+    return ids;
   }
 
   #read(origin: string): void {

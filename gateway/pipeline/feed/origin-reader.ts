@@ -91,8 +91,14 @@ export class OriginReader {
       if (before !== undefined) before.state = 'unreachable';
       return undefined;
     }
-    const isRolledBack = state.shards.some(({ shard, received }) => received < (offsets[shard] ?? 0));
-    const journal = before?.epoch === state.epoch && !isRolledBack ? before : this.#open(state.epoch, before);
+    const journal = before?.epoch === state.epoch ? before : this.#open(state.epoch, before);
+    const behind = state.shards.find(({ shard, received }) => received < (offsets[shard] ?? 0));
+    if (journal === before && behind !== undefined) {
+      // A restored backup. A fetch beyond its end makes the broker start a new epoch.
+      const from: [number, number][] = [[behind.shard, offsets[behind.shard] as number]];
+      client.send({ type: 'fetch', origin: this.#origin, epoch: state.epoch, from, waitMs: 0 });
+      return undefined;
+    }
     journal.state = 'up';
     for (const shardState of state.shards) {
       const partition = journal.partitions[shardState.shard] as Partition;
@@ -164,13 +170,13 @@ export class OriginReader {
     const nowMs = clock.wallMs();
     const salt = fnv1a(this.#origin);
     try {
-      const arrivals = batch.messages.map(({ shard, offset, topic, payload, receivedMs }): Arrival => {
+      const arrivals = batch.messages.map(({ shard, offset, sequence, topic, payload, receivedMs }): Arrival => {
         const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
         return {
           topic,
           payload,
           receivedMs,
-          tieBreak: salt + offset,
+          tieBreak: salt + sequence,
           isLive: nowMs - receivedMs < LIVE_MS,
           isInherited: offset < inheritedEnd,
           mayBeReplay: offset < replayEnd,

@@ -6,7 +6,6 @@ import {
   healthSchema,
   identityOf,
   isProbe,
-  isReadingFault,
   linkGapSchema,
   type MeshTopic,
   meshTopic,
@@ -99,8 +98,10 @@ export class Decoder {
       if (topic.kind === 'state') this.#decodeReading(topic, arrival, isBackfill);
       else this.#decodeOther(topic, arrival);
     } catch (error) {
-      if (!(error instanceof LatticeError) || !isReadingFault(error)) throw error;
-      this.#refuse(topic, arrival, error);
+      // Any failure rejects the message: a retry would fail again and block its broker's feed.
+      const fault =
+        error instanceof LatticeError ? error : new LatticeError('READING_SCHEMA', messageOf(error), { cause: error });
+      this.#refuse(topic, arrival, fault);
     }
   }
 

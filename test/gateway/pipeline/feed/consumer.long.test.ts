@@ -101,6 +101,12 @@ describe('sequence numbers', () => {
     expect(second.readings.account([SHARD])).toMatchObject({ sent: 9, stored: 9 });
   });
 
+  it('may restart with the first value unchanged, which alone looks like a retry', async () => {
+    const { origin, start } = testSite();
+    origin.publish([0, 1, 2, 0, 4, 5].map((v, index) => ({ boot: 'b', seq: (index % 3) + 1, v })));
+    await counted(await start(), { received: 6, stored: 5, duplicates: 1 });
+  });
+
   it('identify retries across a gateway restart, even with a corrected timestamp', async () => {
     const { origin, start } = testSite();
     origin.publish(numbered(1, 2, 3));
@@ -184,6 +190,21 @@ describe('losses', () => {
     origin.publish(plain(2));
     origin.oldest = 11;
     expect(await second.readings.gaps()).toMatchObject([{ count: 5, acknowledged: false }]);
+  });
+
+  it('writes off a departed broker on acknowledgement, and resumes if it returns', async () => {
+    const { origin, start } = testSite();
+    origin.publish(plain(2));
+    const gateway = await start();
+    await counted(gateway, { received: 2, stored: 2 });
+    origin.hasLeft = true;
+    expect((await gateway.status()).origins).toMatchObject([{ state: 'unreachable' }]);
+    await gateway.readings.acknowledgeGaps('all');
+    expect((await gateway.status()).origins).toMatchObject([{ state: 'lost' }]);
+    origin.hasLeft = false;
+    origin.publish(plain(1));
+    await counted(gateway, { received: 3, stored: 3 });
+    expect(await gateway.status()).toMatchObject({ unknown: false, gaps: [] });
   });
 
   it('does not count as dropped what another gateway has committed', async () => {

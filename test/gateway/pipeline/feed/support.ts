@@ -34,6 +34,7 @@ export class TestOrigin {
   oldest = 0;
   cursor: FeedCursor = { shard: SHARD, offset: 0, counts: {} };
   losesCommits = false;
+  hasLeft = false;
 
   publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state' } = {}): void {
     for (const payload of payloads) {
@@ -46,6 +47,10 @@ export class TestOrigin {
   }
 
   answer(request: FeedRequest): FeedResult {
+    if (this.hasLeft)
+      return request.type === 'origins'
+        ? { type: 'origins', origins: [] }
+        : { type: 'error', reason: 'unreachable', detail: '' };
     if (request.type === 'origins') return { type: 'origins', origins: [{ id: 'b1', isReachable: true }] };
     if (request.type === 'state') {
       const shards = Array.from({ length: SHARD_COUNT }, (_, shard) => ({
@@ -66,6 +71,7 @@ export class TestOrigin {
   }
 
   #fetch(from: number): FeedResult {
+    if (from > this.messages.length) this.epoch += '+';
     const first = Math.max(from, this.oldest);
     const messages = this.messages.slice(first, first + BATCH_MAX);
     const next = first + messages.length;
