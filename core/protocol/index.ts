@@ -109,7 +109,6 @@ export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetr
 export {
   encodeReading,
   identityOf,
-  isReadingFault,
   type MetricValue,
   parseReading,
   READING_LIMITS,

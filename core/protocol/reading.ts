@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { codeOf, LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../errors/index.ts';
 import { isMetricName, metricOf } from './metrics.ts';
 
 /**
@@ -200,10 +200,4 @@ function metricValue(name: string, value: unknown): MetricValue {
     'READING_SCHEMA',
     `${name} must be a number, a boolean or a string of at most 256 characters.`,
   );
-}
-
-/** Whether an error is the sender's fault: the message goes to the dead letters and is acknowledged. */
-export function isReadingFault(error: unknown): boolean {
-  const code = codeOf(error);
-  return code.startsWith('READING_') || code === 'TOPIC_INVALID';
 }

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import { addGauge } from '../../core/net/http/index.ts';
-import { type GatewayStatus, type MeshDelivery, meshDelivery, type ShardsStatus } from '../../core/protocol/index.ts';
+import { type DeliveryStatus, type GatewayStatus, type ShardsStatus, sumDelivery } from '../../core/protocol/index.ts';
 import { fillMembershipMetrics } from './membership-metrics.ts';
 import { fillStateMetrics } from './state-metrics.ts';
 import { fillRepairMetrics, fillStoreMetrics } from './store-metrics.ts';
@@ -30,8 +30,7 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   gauge('stored_latency_p50_ms', 'Latency from device timestamp to storage, p50', ({ latencyMs }) => latencyMs.p50);
   gauge('stored_latency_p99_ms', 'Latency from device timestamp to storage, p99', ({ latencyMs }) => latencyMs.p99);
   const { agreement, time, sharding, membership, state, stores } = status;
-  const delivery = meshDelivery([status]);
-  if (delivery !== undefined) fillDeliveryMetrics(gauge, delivery);
+  if (status.delivery !== undefined) fillDeliveryMetrics(gauge, status.delivery);
   if (stores !== undefined) fillStoreMetrics(registry, stores);
   if (status.repairs !== undefined) fillRepairMetrics(registry, status.repairs);
   if (state !== undefined) fillStateMetrics(registry, state);
@@ -48,10 +47,11 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
 
 type SetGauge = (name: string, help: string, value: () => number) => void;
 
-function fillDeliveryMetrics(gauge: SetGauge, { counts, gaps }: MeshDelivery): void {
-  for (const [name, count] of Object.entries(counts)) {
+function fillDeliveryMetrics(gauge: SetGauge, { origins, gaps, replayed }: DeliveryStatus): void {
+  for (const [name, count] of Object.entries(sumDelivery(origins))) {
     gauge(`delivery_${name}`, `Readings of the whole site, counted from the brokers on: ${name}`, () => count);
   }
+  gauge('delivery_replayed', 'Rejected readings that a dead-letter replay on this gateway stored', () => replayed);
   gauge('delivery_open_gaps', 'Unacknowledged losses', () => gaps.filter(({ acknowledged }) => !acknowledged).length);
 }
 

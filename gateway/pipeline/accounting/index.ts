@@ -9,6 +9,6 @@ export {
 export { Delivery, deliverySnapshotSchema } from './delivery.ts';
 export { IntervalSet } from './interval-set.ts';
 export { type Journal, type Journals, journalId } from './journals.ts';
-export { noOutcomes, type Outcomes, type Partition, type Stretch } from './partition.ts';
+export type { Outcomes, Partition, Stretch } from './partition.ts';
 export { fingerprintOf } from './sequence-run.ts';
 export { Tally } from './tally.ts';

@@ -15,7 +15,7 @@ const OUTCOMES = [
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
 
-export function noOutcomes(): Outcomes {
+function noOutcomes(): Outcomes {
   return { stored: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, plain: 0 };
 }
 

@@ -18,8 +18,6 @@ const STAMPS_MAX = 256;
 const DEVICES_MAX = 40_000;
 /** A double holds this many fractions of a millisecond beside a Unix time. */
 const FRACTIONS = 2_048;
-/** A timestamp this close to the receive time belongs to a fresh reading. */
-const FRESH_MS = 5_000;
 
 interface History {
   shard: number;
@@ -41,7 +39,7 @@ export class Classifier {
   }
 
   /** `mayBeReplay`: the dedup index may know the reading from this very message. */
-  classify(reading: StampedReading, receivedMs: number, mayBeReplay: boolean): Verdict {
+  classify(reading: StampedReading, mayBeReplay: boolean): Verdict {
     if (isProbe(reading.device)) return 'new';
     const isRepeated = reading.tieBreak === undefined && this.#noteStamp(reading);
     const key = keyOf(reading);
@@ -55,9 +53,9 @@ export class Classifier {
       return isRepeated ? 'overwrite' : 'new';
     }
     if (isRepeated) return 'duplicate';
-    // Older checkpoints have no marks to compare with.
-    const isFresh = run.marks === undefined && reading.tieBreak === undefined && receivedMs - reading.tsMs < FRESH_MS;
-    if (!isFresh && !run.isRestart(reading, key.seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
+    // Older checkpoints have no marks to compare with. If it is a retry, it overwrites its own point.
+    if (run.marks === undefined && reading.tieBreak === undefined) return 'replay';
+    if (!run.isRestart(reading, key.seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
     run.noteRestart(reading, key.seq);
     return this.#repeatsLast(reading) ? 'duplicate' : 'renumbered';
   }

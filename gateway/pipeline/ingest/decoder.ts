@@ -184,7 +184,7 @@ export class Decoder {
       this.#options.registry.noteReading(reading, isBackfill ? tsMs : receivedMs, unavailable, arrival);
     }
     if (unavailable !== undefined) reading.metrics = storedMetrics(parsed);
-    const verdict = this.classifier.classify(reading, receivedMs, arrival.mayBeReplay);
+    const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
     if (counts !== undefined && !isProbe(device)) count(counts, reading, verdict);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
     if (verdict === 'duplicate') this.#options.dedupIndex.countDuplicate();
