@@ -41,11 +41,12 @@ export interface DevicePlan {
 }
 
 const RAMP_UP_MS_PER_DEVICE = 5;
+const RAMP_UP_MS_MAX = 20_000;
 
 /** Expands a scenario into its devices. Deterministic: the same scenario and stream give the same plan and values. */
 export async function planDevices(scenario: Scenario, random: Random): Promise<DevicePlan[]> {
   const total = scenario.fleets.reduce((sum, fleet) => sum + deviceIds(fleet).length, 0);
-  const rampStepMs = (scenario.rampUpMs ?? total * RAMP_UP_MS_PER_DEVICE) / total;
+  const rampStepMs = (scenario.rampUpMs ?? Math.min(total * RAMP_UP_MS_PER_DEVICE, RAMP_UP_MS_MAX)) / total;
   const motes = scenario.fleets.some(({ kind }) => kind === 'mote-replay') ? await loadMotes() : [];
   const plans: DevicePlan[] = [];
   for (const fleet of scenario.fleets) {

@@ -34,8 +34,12 @@ export const scenarioSchema = z
     updates: updatesSchema.optional().describe('Simulated OTA updates. Needs `shadows`.'),
     commands: z.boolean().default(false).describe('Devices respond to `lattice device call`.'),
     startHour: z.number().min(0).max(24).default(8).describe('Simulated hour of the day at the start.'),
-    rampUpMs: z.int().min(0).optional().describe('Time over which devices start. Default: 5 ms per device.'),
-    connectConcurrencyMax: z.int().min(1).default(50).describe('Concurrent connection attempts.'),
+    rampUpMs: z
+      .int()
+      .min(0)
+      .optional()
+      .describe('Time over which devices start. Default: 5 ms per device, at most 20 s.'),
+    connectConcurrencyMax: z.int().min(1).default(400).describe('Concurrent connection attempts.'),
     queueReadingsMax: z
       .int()
       .min(10)

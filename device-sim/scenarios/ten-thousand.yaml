@@ -3,7 +3,7 @@
 seed: ten-thousand
 
 # Connecting is the expensive part: each device is authenticated, and its metadata is replicated to every broker.
-rampUpMs: 60000
+rampUpMs: 20000
 
 phases:
   - { name: coming up, durationS: 75 }

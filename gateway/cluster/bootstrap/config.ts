@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isMeshName } from '../../../core/protocol/index.ts';
+import { STEADY_TICK_MS } from '../consensus/index.ts';
 import { etcdDriverSchema } from '../coordination/index.ts';
 import { addressSchema } from '../transport/index.ts';
 
@@ -50,6 +51,14 @@ export const raftDriverSchema = z.strictObject({
     .max(1_000)
     .default(15)
     .describe('Raft tick. Heartbeats take 2 ticks; the election timeout is 10 to 19, longer for a slow leader.'),
+  steadyTickMs: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(STEADY_TICK_MS)
+    .describe(
+      'Raft tick while a leader is known, at least `tickMs`; the same on all gateways. Lower it to replace a hung leader sooner.',
+    ),
   leaseReads: z
     .boolean()
     .default(false)

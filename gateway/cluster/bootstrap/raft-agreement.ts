@@ -45,6 +45,7 @@ export class RaftAgreement implements Agreement {
         initialMembers: config.members,
         addresses: this.#addresses,
         tickMs: config.tickMs,
+        steadyTickMs: config.steadyTickMs,
         leaseReads: config.leaseReads,
       },
       {

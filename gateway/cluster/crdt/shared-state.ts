@@ -29,7 +29,7 @@ import {
 import { DocRef } from './types/index.ts';
 import { decodeVersion, encodeVersion } from './version-token.ts';
 
-const TICK_MS = 100;
+const TICK_MS = 250;
 const DURABLE_POLL_MS = 20;
 /** How long a disk may take for what was written last, when the gateway stops, and when a checkpoint waits for it. */
 const STOP_TIMEOUT_MS = 1_000;
@@ -53,6 +53,7 @@ export class SharedState {
   readonly #checkpointer: Checkpointer;
   readonly #timers: Timer[] = [];
   #isStopped = false;
+  #flushTimer: Timer | undefined;
 
   private constructor(options: SharedStateOptions, store: StateStore) {
     this.#options = options;
@@ -106,18 +107,17 @@ export class SharedState {
   }
 
   start(): void {
-    const { clock, flushIntervalMs } = this.#options;
+    const { clock } = this.#options;
     this.#introduce();
-    this.#timers.push(
-      repeat(clock, flushIntervalMs, () => this.#step({ type: 'flush' })),
-      repeat(clock, TICK_MS, () => this.#tick()),
-    );
+    this.#timers.push(repeat(clock, TICK_MS, () => this.#tick()));
+    this.#flushSoon();
   }
 
   /** Safe twice. What was written is on the disk then, unless the disk does not take it. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    for (const timer of this.#timers) timer.cancel();
+    for (const timer of this.#timers.splice(0)) timer.cancel();
+    this.#flushTimer?.cancel();
     await this.#flushed(STOP_TIMEOUT_MS).catch(() => {});
     this.#isStopped = true;
     await this.#store.close();
@@ -151,6 +151,7 @@ export class SharedState {
       throw new LatticeError('STATE_FULL', `The limit of ${docsMax} documents is reached.`);
     }
     this.state.write(place, value);
+    this.#flushSoon();
   }
 
   doc(collection: string, key: string): DocRef {
@@ -222,6 +223,16 @@ export class SharedState {
   #step(event: SyncEvent): void {
     if (this.#isStopped) return;
     for (const effect of this.#node.step(event, this.#options.clock.monotonicMs())) this.#do(effect);
+    if (event.type !== 'flush') this.#flushSoon();
+  }
+
+  /** Every write and event is followed by a flush, so an idle replica wakes only for its ticks. */
+  #flushSoon(): void {
+    if (this.#timers.length === 0) return;
+    this.#flushTimer ??= this.#options.clock.setTimer(this.#options.flushIntervalMs, () => {
+      this.#flushTimer = undefined;
+      this.#step({ type: 'flush' });
+    });
   }
 
   #do(effect: SyncEffect): void {

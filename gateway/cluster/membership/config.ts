@@ -2,6 +2,9 @@ import { z } from 'zod';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { SWIM_DEFAULTS } from './core/index.ts';
 
+/** Long enough that a gateway stalled by load keeps its shards. A crash is detected by `refusedTimeoutMs`. */
+const SUSPICION_PERIODS = 8;
+
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 const place = { host: z.string().min(1).describe('Gateway host.'), port: port.min(1).describe('UDP port.') };
@@ -37,7 +40,7 @@ export const membershipConfigSchema = z
       .number()
       .min(1)
       .max(100)
-      .default(SWIM_DEFAULTS.suspicionPeriods)
+      .default(SUSPICION_PERIODS)
       .describe('Timeout of a confirmed suspicion, in probe periods; scaled by log10 of the cluster size above 10.'),
     refusedTimeoutMs: z
       .int()

@@ -22,7 +22,7 @@ export const TRANSPORT_LIMITS: TransportLimits = {
   queueBytesMax: 8 * 1024 * 1024,
   strangersMax: 64,
   handshakeTimeoutMs: 3_000,
-  pingIntervalMs: 500,
+  pingIntervalMs: 1_000,
   silenceTimeoutMs: 5_000,
   verdictTimeoutMs: 100,
   streamsPerPeerMax: 4,

@@ -15,6 +15,8 @@ import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
   config: StateConfig;
+  /** Each write of last values costs a sync on every gateway. */
+  isLowWear?: boolean;
   site: string;
   /** Name of this gateway. */
   name: string;
@@ -31,6 +33,7 @@ export interface FleetStateOptions {
   log: Logger;
 }
 
+const LOW_WEAR_FACTOR = 10;
 const TOLD_INTERVAL_MS = 60_000;
 
 /** What the gateways know together of their fleet, at one of them. */
@@ -53,8 +56,10 @@ export class FleetState {
     this.devices = new SharedDevices(shared.state);
     this.#lastValues = new LastValues({
       clock: options.clock,
-      intervalMs: options.config.lastValueIntervalMs,
-      write: (place, value) => shared.write(place, value),
+      intervalMs: options.config.lastValueIntervalMs * (options.isLowWear ? LOW_WEAR_FACTOR : 1),
+      write: (place, value) => {
+        if (shared.state.leaf(place)?.value !== value) shared.write(place, value);
+      },
       onRefused: (error) => this.#noteFull(error),
     });
   }

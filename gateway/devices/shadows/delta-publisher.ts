@@ -33,6 +33,7 @@ export class DeltaPublisher {
   /** What devices were told last, as long as it is not reported. */
   readonly #told = new Map<string, string>();
   readonly #timers: Timer[] = [];
+  #gathering: Timer | undefined;
   #stopListening: () => void = () => {};
 
   constructor(options: DeltaPublisherOptions) {
@@ -42,16 +43,15 @@ export class DeltaPublisher {
   start(): void {
     const { site, shared, clock } = this.#options;
     this.#stopListening = shared.state.onChange(({ collection, key }) => {
-      if (collection === SHADOWS && key.startsWith(`${site}/`)) this.#due.set(key, true);
+      if (collection === SHADOWS && key.startsWith(`${site}/`)) this.#lookAt(key, true);
     });
-    this.#timers.push(
-      repeat(clock, GATHER_MS, () => this.#tell()),
-      repeat(clock, REMIND_MS, () => this.#remind()),
-    );
+    this.#timers.push(repeat(clock, REMIND_MS, () => this.#remind()));
+    this.#gather();
   }
 
   stop(): void {
     this.#stopListening();
+    this.#gathering?.cancel();
     for (const timer of this.#timers.splice(0)) timer.cancel();
   }
 
@@ -67,8 +67,18 @@ export class DeltaPublisher {
     for (const key of this.#options.shadows.records.keys(this.#options.site)) this.#lookAt(key);
   }
 
-  #lookAt(key: string): void {
-    if (!this.#due.has(key)) this.#due.set(key, false);
+  #lookAt(key: string, isChanged = false): void {
+    if (isChanged || !this.#due.has(key)) this.#due.set(key, isChanged);
+    this.#gather();
+  }
+
+  #gather(): void {
+    if (this.#due.size === 0 || this.#timers.length === 0) return;
+    this.#gathering ??= this.#options.clock.setTimer(GATHER_MS, () => {
+      this.#gathering = undefined;
+      this.#tell();
+      this.#gather();
+    });
   }
 
   #tell(): void {

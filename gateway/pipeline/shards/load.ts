@@ -1,7 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { LoadReport } from './core/index.ts';
 
-const RESOLUTION_MS = 20;
+const RESOLUTION_MS = 100;
 const NS_PER_MS = 1_000_000;
 
 export interface LoadSources {

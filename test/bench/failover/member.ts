@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { systemRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { GroupNode } from '../../../gateway/cluster/consensus/index.ts';
+import { GroupNode, STEADY_TICK_MS } from '../../../gateway/cluster/consensus/index.ts';
 import { GroupMachine, RaftCoordinator } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
 import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
 import { blockHalfOfTheTime } from './blocked.ts';
@@ -27,7 +27,7 @@ const transport = new TcpTransport({
 await transport.start();
 const machine = new GroupMachine({ client: `leader-${name}-${random.below(2 ** 32)}` });
 const deps = { clock, random, log, transport, machine, duties: machine, diskOf: () => undefined };
-const group = new GroupNode({ name, directory, initialMembers: members }, deps);
+const group = new GroupNode({ name, directory, initialMembers: members, steadyTickMs: STEADY_TICK_MS }, deps);
 group.on('failed', () => {
   process.exitCode = 1;
 });

@@ -1,2 +1,3 @@
 export { GroupNode } from './group-node.ts';
+export { STEADY_TICK_MS } from './pace.ts';
 export type { GroupNodeOptions } from './types.ts';

@@ -53,6 +53,7 @@ export class MemberIncarnation {
   #members: readonly Member[] = [];
   #queue: ReplicaEvent[] = [];
   #isStepping = false;
+  #isSteadyTick = false;
   #checkpointing: Promise<void> = Promise.resolve();
 
   /** Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED. */
@@ -65,7 +66,9 @@ export class MemberIncarnation {
     const { options, deps, onDiskFailed } = given;
     this.#options = given;
     this.#storage = storage;
-    this.#pace = new Pace(options.tickMs ?? TICK_MS, options.electionTicks ?? ELECTION_TICKS);
+    const { tickMs = TICK_MS, steadyTickMs = tickMs, heartbeatTicks = HEARTBEAT_TICKS } = options;
+    const slackMs = Math.max(0, steadyTickMs - tickMs);
+    this.#pace = new Pace(tickMs, options.electionTicks ?? ELECTION_TICKS, { slackMs, heartbeatTicks });
     this.#disk = new DiskQueue({
       clock: deps.clock,
       storage,
@@ -153,6 +156,8 @@ export class MemberIncarnation {
     } finally {
       this.#isStepping = false;
     }
+    // The election after a crash must not wait for a long tick to end.
+    if (this.#isSteadyTick && this.#replica?.hasLeader === false && !this.#isOver) this.#armTick();
   }
 
   get #isOver(): boolean {
@@ -195,8 +200,11 @@ export class MemberIncarnation {
   #armTick(): void {
     const { clock } = this.#options.deps;
     const isLeader = this.#replica?.role === 'StateLeader';
-    const { lengthMs, electionTicks } = this.#pace.beginTick(isLeader, clock.monotonicMs());
+    this.#isSteadyTick = this.#replica?.hasLeader === true;
+    const { lengthMs, electionTicks } = this.#pace.beginTick(isLeader, clock.monotonicMs(), this.#isSteadyTick);
+    this.#timer?.cancel();
     this.#timer = clock.setTimer(lengthMs, () => {
+      this.#isSteadyTick = false;
       // What has arrived while this process did something else is read before time is counted: else a late leader looks dead.
       setImmediate(() => {
         if (this.#isOver) return;

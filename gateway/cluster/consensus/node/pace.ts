@@ -8,6 +8,9 @@ const HALF_LIFE_MS = 5_000;
 /** By these a leader and its followers hear of each other. */
 const SIGNS_OF_LIFE = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
 
+/** A gateway's tick while a leader is known. It gives the election timeout of etcd's defaults. */
+export const STEADY_TICK_MS = 100;
+
 export interface Tick {
   lengthMs: number;
   /** For how many ticks of the election time-out it counts: 1 or less. */
@@ -24,10 +27,15 @@ export interface Tick {
  * as long as its longest; the longest alone may be a single hiccup, and with elections that wait for three such a leader that is dead
  * would be missed late. A silence is measured in the time that was counted: while this process was itself held up it heard nobody, and
  * no tick went by either.
+ *
+ * While a leader is known, ticks are longer by `slackMs`, so that a sudden stall causes no election and an idle group uses little CPU.
+ * Elections run at the short tick.
  */
 export class Pace {
   readonly #tickMs: number;
   readonly #electionMs: number;
+  readonly #slackMs: number;
+  readonly #heartbeatSlackMs: number;
   #term = 0;
   /** When each was last heard in this term, of the time that was counted. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -39,7 +47,9 @@ export class Pace {
   #secondMs = 0;
   #fadedMs = 0;
 
-  constructor(tickMs: number, electionTicks: number) {
+  constructor(tickMs: number, electionTicks: number, { slackMs = 0, heartbeatTicks = 1 } = {}) {
+    this.#slackMs = slackMs;
+    this.#heartbeatSlackMs = slackMs * heartbeatTicks;
     this.#tickMs = tickMs;
     this.#electionMs = tickMs * electionTicks;
   }
@@ -53,16 +63,18 @@ export class Pace {
     }
     const atMs = this.#countedUntil(nowMs);
     const lastMs = this.#heardAtMs.get(from);
-    if (lastMs !== undefined) this.#note(atMs - lastMs, nowMs);
+    if (lastMs !== undefined) this.#note(atMs - lastMs - this.#heartbeatSlackMs, nowMs);
     this.#heardAtMs.set(from, atMs);
   }
 
-  beginTick(isLeader: boolean, nowMs: number): Tick {
+  beginTick(isLeader: boolean, nowMs: number, hasLeader = true): Tick {
     this.#countedMs = this.#countedUntil(nowMs);
     const stretch = Math.min(STRETCH_MAX, Math.max(1, (SILENCES_PER_ELECTION * this.#secondMs) / this.#electionMs));
-    const lengthMs = this.#tickMs * (isLeader ? 1 : stretch);
+    const slackMs = hasLeader ? this.#slackMs : 0;
+    const stretchedMs = this.#tickMs * stretch + slackMs;
+    const lengthMs = isLeader ? this.#tickMs + slackMs : stretchedMs;
     this.#tick = { startMs: nowMs, lengthMs };
-    return { lengthMs, electionTicks: isLeader ? 1 / stretch : 1 };
+    return { lengthMs, electionTicks: lengthMs / stretchedMs };
   }
 
   /** A tick counts for its length, however late it ends. */

@@ -21,6 +21,8 @@ export interface GroupNodeOptions {
   addresses?: ReadonlyMap<string, string>;
   /** Milliseconds of a tick. Default 15: elections after 150 to 285 ms of silence, heartbeats every 30 ms. */
   tickMs?: number;
+  /** Length of a tick while a leader is known. Default and minimum: `tickMs`. */
+  steadyTickMs?: number;
   /** Default 10. */
   electionTicks?: number;
   /** Default 2. */

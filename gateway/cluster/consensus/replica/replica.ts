@@ -143,6 +143,10 @@ export class Replica {
     return this.#role;
   }
 
+  get hasLeader(): boolean {
+    return this.#lead !== NONE;
+  }
+
   get term(): number {
     return this.#term;
   }

@@ -42,7 +42,9 @@ export type LoadState = 'busy' | 'calm' | 'between';
 export function loadState(load: LoadReport, meanPerS: number): LoadState {
   const bufferShare = load.bufferBytes / load.bufferBytesMax;
   const rateShare = load.readingsPerS < RATE_SHARE.least || meanPerS <= 0 ? 0 : load.readingsPerS / meanPerS;
-  if (load.loopLagMs >= LOOP_LAG_MS.busy || bufferShare >= BUFFER_SHARE.busy || rateShare >= RATE_SHARE.busy) {
+  // A high rate that the gateway keeps up with is no reason to move shards.
+  const isHot = rateShare >= RATE_SHARE.busy && load.loopLagMs >= LOOP_LAG_MS.calm;
+  if (load.loopLagMs >= LOOP_LAG_MS.busy || bufferShare >= BUFFER_SHARE.busy || isHot) {
     return 'busy';
   }
   const isCalm = load.loopLagMs < LOOP_LAG_MS.calm && bufferShare < BUFFER_SHARE.calm && rateShare < RATE_SHARE.calm;
@@ -57,7 +59,7 @@ export function lookAtLoads(
   const meanPerS = [...loads.values()].reduce((sum, { readingsPerS }) => sum + readingsPerS, 0) / (loads.size || 1);
   const states = new Map([...loads].map(([gateway, load]) => [gateway, loadState(load, meanPerS)]));
   // When all have too much to do, as while the store is away, moving shards helps nobody.
-  const hasRoom = [...states.values()].some((state) => state !== 'busy');
+  const hasRoom = [...states.values()].some((state) => state === 'calm');
   const after = new Map(before);
   for (const [gateway, state] of states) {
     after.set(gateway, step(before.get(gateway) ?? NEW_BALANCE, state === 'busy' && !hasRoom ? 'between' : state));

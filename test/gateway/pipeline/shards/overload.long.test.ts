@@ -98,6 +98,8 @@ it('a gateway measures how late its event loop is, and how much comes in', async
     expect(meter.report()).toMatchObject({ readingsPerS: 50, bufferBytes: 7, bufferBytesMax: 70 });
     // On a busy machine the measurement itself may begin late.
     await eventually(async () => {
+      // The meter needs one sample before the block.
+      await new Promise((resolve) => setTimeout(resolve, 120));
       blockFor(250);
       await new Promise((resolve) => setTimeout(resolve, 50));
       expect(meter.report().loopLagMs).toBeGreaterThan(150);

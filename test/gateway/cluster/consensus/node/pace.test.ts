@@ -144,3 +144,12 @@ describe('the pace of a leader', () => {
     expect(Math.abs(timeoutTicks - 60)).toBeLessThan(3);
   });
 });
+
+test('ticks are long while a leader is known, and its slower heartbeats do not lengthen an election', () => {
+  const pace = new Pace(TICK_MS, ELECTION_TICKS, { slackMs: 85, heartbeatTicks: 2 });
+  for (let nowMs = 0; nowMs < 2_000; nowMs += 100) {
+    if (nowMs % 200 === 0) pace.heard({ type: 'MsgHeartbeat', term: 1, from: 1 }, 1, nowMs);
+    expect(pace.beginTick(false, nowMs, true)).toEqual({ lengthMs: 100, electionTicks: 1 });
+  }
+  expect(pace.beginTick(false, 2_000, false).lengthMs).toBe(TICK_MS);
+});

@@ -45,11 +45,13 @@ describe('weights that follow the load', () => {
   it('stay where they are when all have too much to do, as while the store is away', () => {
     const full = { ...calm, bufferBytes: 900 };
     expect(factorsOf(looks(30, { a: full, b: full }))).toEqual({ a: 1, b: 1 });
+    expect(factorsOf(looks(30, { a: busy, b: { ...calm, loopLagMs: 100 } }))).toEqual({ a: 1, b: 1 });
   });
 
-  it('count a gateway as busy that takes in twice as much as the mean', () => {
+  it('count a gateway as busy that takes in twice as much as the mean, unless it keeps up', () => {
     const much = { ...calm, readingsPerS: 9_000 };
-    expect(factorsOf(looks(3, { a: much, b: calm, c: calm }))).toEqual({ a: 0.9, b: 1, c: 1 });
+    expect(factorsOf(looks(3, { a: much, b: calm, c: calm }))).toEqual({ a: 1, b: 1, c: 1 });
+    expect(factorsOf(looks(3, { a: { ...much, loopLagMs: 100 }, b: calm, c: calm }))).toEqual({ a: 0.9, b: 1, c: 1 });
   });
 
   it('come to rest though a gateway is too weak for an equal part for ever', () => {
