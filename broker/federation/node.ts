@@ -33,6 +33,7 @@ export interface NodeOptions {
 export interface Hop {
   peer: string;
   inboundFilters: (readonly string[])[];
+  exports: readonly string[] | undefined;
 }
 
 const TICKS = 4;
@@ -198,7 +199,13 @@ export class FederationNode {
 
   hopTo(node: string): Hop | undefined {
     const neighbour = this.#neighbours.get(this.#database.routes().nextHop(node) ?? '');
-    return neighbour && { peer: neighbour.peer, inboundFilters: neighbour.filters.inbound };
+    return (
+      neighbour && {
+        peer: neighbour.peer,
+        inboundFilters: neighbour.filters.inbound,
+        exports: neighbour.filters.own.exports,
+      }
+    );
   }
 
   streams(): StreamState[] {

@@ -65,7 +65,7 @@ export class FeedRelay {
     const { federation } = options;
     this.#options = options;
     this.#nextToken = options.firstToken;
-    federation.onDatagram(REQUEST, (_from, body) => void this.#onRequest(body));
+    federation.onDatagram(REQUEST, (from, body) => void this.#onRequest(from, body));
     federation.onDatagram(RESPONSE, (from, body) => this.#onResponse(from, body));
     federation.onReachableChanged((_joined, left) => {
       for (const [token, { request }] of this.#pending) if (left.includes(request.origin)) this.#fail(token);
@@ -113,11 +113,17 @@ export class FeedRelay {
     return body.length <= DATAGRAM_BYTES_MAX && federation.send(hop.peer, REQUEST, body);
   }
 
-  async #onRequest(body: Buffer): Promise<void> {
+  async #onRequest(from: string, body: Buffer): Promise<void> {
     const { origin, federation, compresses } = this.#options;
     const envelope = tryParseJson(body, envelopeSchema);
     if (envelope === undefined || envelope.request.type === 'origins') return;
     const { request, site, isGateway, replyTo, token } = envelope;
+    // A broker enforces its own exports, whatever the request says.
+    for (const node of new Set([from, replyTo])) {
+      const hop = federation.hopTo?.(node);
+      if (hop === undefined) return;
+      if (hop.exports !== undefined) envelope.gates.push([...hop.exports]);
+    }
     if (request.origin !== federation.brokerId) {
       this.#forward(request.origin, envelope);
       return;

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import type { Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
+import { isFeedOnly, RECEIPTS_VERSION } from '../../../../broker/persistence/state/receipts.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../../core/wal/index.ts';
@@ -108,6 +109,8 @@ describe.each([true, false])('publishes of every kind, interleaved and cut anywh
       { numRuns: 25, endOnFailure: true },
     );
     const records = (await journal?.read(0, 64 * 1_024 * 1_024)) ?? [];
-    expect(records.some(({ payload }) => payload[0] === 2)).toBe(hotPath);
+    expect(records.some(({ payload }) => payload[0] === RECEIPTS_VERSION && !isFeedOnly(Buffer.from(payload)))).toBe(
+      hotPath,
+    );
   });
 });
