@@ -114,7 +114,7 @@ export class Readings {
     const { config, deps, meshClock, knowsTime, buffer, recovered, stores, asked = 1, publish, devices } = options;
     const { group } = config.store;
     const { clock, random, log } = deps;
-    const { dedupIndex, tally, delivery, hasUncheckedTail } = recovered;
+    const { dedupIndex, tally, delivery } = recovered;
     const recent = new RecentRecords();
     this.#options = options;
     this.#rewrites = new RewriteProbes(clock);
@@ -182,7 +182,7 @@ export class Readings {
       },
     });
     this.feed = new FeedConsumer({
-      ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer, hasUncheckedTail },
+      ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer },
       ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
       intervalMs: PACES[config.buffer.wear].fetchMs,
       settledPosition: () => this.replicator.position,

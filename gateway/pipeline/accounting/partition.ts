@@ -54,6 +54,8 @@ type PartitionSnapshot = z.infer<typeof partitionSchema>;
 
 /** Beyond this, as in a store outage, the newest stretches are merged. */
 const STRETCHES_MAX = 8;
+/** A `replayEnd` that the broker's next state resolves. Until then it is checkpointed and shared like any other. */
+const UNKNOWN_END = Number.MAX_SAFE_INTEGER;
 
 /**
  * One shard of one broker's journal, as this gateway knows it.
@@ -91,8 +93,14 @@ export class Partition {
     return this.#committed.offset > this.offset;
   }
 
+  /** The dedup index has recovered readings whose offsets were not checkpointed. */
+  noteUncheckedTail(): void {
+    this.replayEnd = UNKNOWN_END;
+  }
+
   noteState({ received, oldest, offset, counts }: FeedShardState): void {
     this.received = Math.max(this.received, received);
+    if (this.replayEnd === UNKNOWN_END) this.replayEnd = this.received;
     this.#oldest = oldest;
     this.#committed = { offset, counts: sum(counts) };
   }

@@ -22,6 +22,9 @@ interface Folded {
 
 export interface Recovered extends Folded {
   delivery: Delivery;
+}
+
+interface Replayed extends Folded {
   /** Whether the buffer had numbered readings beyond the checkpoint. */
   hasUncheckedTail: boolean;
 }
@@ -36,10 +39,14 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   const delivery = new Delivery(progress?.version === 3 ? progress.delivery : undefined);
   // The brokers still have what a truncated buffer has lost.
   for (const partition of delivery.journals.partitions()) partition.rewind(({ to }) => to > buffer.durablePosition);
-  return { ...(await fold(startOf(progress), buffer, log)), delivery };
+  const { hasUncheckedTail, ...folded } = await fold(startOf(progress), buffer, log);
+  for (const { state, partitions } of delivery.journals.all) {
+    if (hasUncheckedTail && state !== 'lost') for (const partition of partitions) partition.noteUncheckedTail();
+  }
+  return { ...folded, delivery };
 }
 
-function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Omit<Recovered, 'delivery'>> {
+function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> {
   const { takenPosition, replication } = start;
   if (takenPosition <= buffer.durablePosition) {
     const { floor } = replication.settled;
@@ -106,7 +113,7 @@ function firstStart(
   return { dedupIndex, tally, recount: 'stored', finish };
 }
 
-async function replay(buffer: DurableLog, start: Start): Promise<Omit<Recovered, 'delivery'>> {
+async function replay(buffer: DurableLog, start: Start): Promise<Replayed> {
   const { dedupIndex, tally, takenPosition, replication, touched, recount } = start;
   const settled = new Coverage(replication.settled);
   if (recount !== undefined) {

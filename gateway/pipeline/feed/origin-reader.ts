@@ -22,8 +22,6 @@ export interface OriginReaderOptions {
   buffer: Pick<DurableLog, 'durablePosition'>;
   /** Between two fetches once the reader has caught up. Each batch costs a sync of the buffer and of the store. */
   intervalMs: number;
-  /** Whether recovery found numbered readings that the checkpointed cursors do not cover. */
-  hasUncheckedTail: boolean;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
@@ -44,14 +42,12 @@ export class OriginReader {
   readonly #options: OriginReaderOptions;
   readonly #gained = new Set<number>();
   #interrupted = new AbortController();
-  #isUnchecked: boolean;
   #timeoutMs = TIMEOUT_MS.min;
   #retryMs = RETRY_MS.min;
 
   constructor(origin: string, options: OriginReaderOptions) {
     this.#origin = origin;
     this.#options = options;
-    this.#isUnchecked = options.hasUncheckedTail;
   }
 
   /** Starts over from the cursors, after a change of shards, offsets or connection. */
@@ -103,9 +99,7 @@ export class OriginReader {
     for (const shardState of state.shards) {
       const partition = journal.partitions[shardState.shard] as Partition;
       partition.noteState(shardState);
-      if (this.#isUnchecked) partition.replayEnd = partition.received;
     }
-    this.#isUnchecked = false;
     delivery.noteJournalDrops(journal, owns, Math.round(clock.wallMs()));
     return journal;
   }
