@@ -80,6 +80,11 @@ export class FeedRecorder {
     this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
   }
 
+  /** Call before the bytes given to `recordPacket` change. */
+  detach(): void {
+    this.#writer.detach();
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#flush();

@@ -70,6 +70,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   }
 
   chunkDone(): boolean {
+    this.#fastPath.chunkDone();
     if (this.#hasTaken) this.onTaken();
     this.#hasTaken = false;
     const mayReadOn = this.#fastPath.mayReadOn(this);

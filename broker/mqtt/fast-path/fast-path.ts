@@ -136,6 +136,12 @@ export class FastPath {
     return true;
   }
 
+  /** The buffer that packets were read into is about to be reused. */
+  chunkDone(): void {
+    this.#batch.detach();
+    this.recorder.detach();
+  }
+
   /** Whether a connection may be read on; if not, it is told when it may. */
   mayReadOn(handler: FastPathConnection): boolean {
     if (handler.isHeld) return false;

@@ -44,6 +44,11 @@ export class PacketBatch {
     this.count = count + 1;
   }
 
+  /** Call before the bytes given to `add` change. */
+  detach(): void {
+    this.#writer.detach();
+  }
+
   endOf(index: number): number {
     return index + 1 < this.count ? (this.starts[index + 1] as number) : this.end;
   }

@@ -41,6 +41,10 @@ export class ReceiptsWriter {
   readonly #contexts = new ByteWriter();
   readonly #shards = new ByteWriter();
   #context: ReceiptContext | undefined;
+  /** Adjacent packets are copied together: [#from, #to) of #source is still to be copied. */
+  #source: Buffer | undefined;
+  #from = 0;
+  #to = 0;
 
   constructor(initialBytes: number) {
     this.#packets = new ByteWriter(initialBytes);
@@ -53,18 +57,32 @@ export class ReceiptsWriter {
 
   /** Where the next packet will begin. */
   get end(): number {
-    return this.#packets.at;
+    return this.#packets.at + this.#to - this.#from;
   }
 
-  /** Consecutive packets that pass the same context object share its bytes. */
+  /** Consecutive packets that pass the same context object share its bytes. Call `detach` before `packet` changes. */
   add(packet: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
     if (shard !== NO_SHARD && context !== this.#context) this.#addContext(context);
-    this.#packets.range(packet, start, end);
     this.#shards.byte(shard);
+    if (packet !== this.#source || start !== this.#to) {
+      this.detach();
+      this.#packets.range(packet, start, end);
+      this.#source = packet;
+      this.#from = end;
+    }
+    this.#to = end;
+  }
+
+  /** Finishes copying the added packets. */
+  detach(): void {
+    if (this.#to > this.#from) this.#packets.range(this.#source as Buffer, this.#from, this.#to);
+    this.#source = undefined;
+    this.#from = this.#to;
   }
 
   /** The record: a view that is valid until `clear`. */
   seal(stampMs: number): Buffer {
+    this.detach();
     const { end, count } = this;
     this.#packets.bytes(this.#contexts.written());
     this.#packets.bytes(this.#shards.written());
