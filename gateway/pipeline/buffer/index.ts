@@ -1,4 +1,4 @@
-export { bufferConfigSchema, gatheringOf, LOW_WEAR, logOptionsOf, segmentBytesOf } from './config.ts';
+export { bufferConfigSchema, LOW_WEAR, logOptionsOf, segmentBytesOf } from './config.ts';
 export { recordPlace, recordPoint } from './points.ts';
 export { type LocatedRecord, RecentRecords } from './recent.ts';
 export {

@@ -21,7 +21,7 @@ const takenOverSchema = z.array(z.tuple([z.int(), z.int()]));
 export interface StandbyMigrationOptions {
   dataDir: string;
   clock: Clock;
-  dedupIndex: Pick<DedupIndex, 'has'>;
+  dedupIndex: Pick<DedupIndex, 'isSettled'>;
   owns: (shard: number) => boolean;
   /** Resolves once the message is in the buffer. `position` identifies it, should the migration be repeated. */
   take: (message: { topic: string; payload: Uint8Array; receivedMs: number; position: number }) => Promise<unknown>;
@@ -40,7 +40,7 @@ export async function migrateStandbyLog(options: StandbyMigrationOptions): Promi
     const [topic, payload] = [bytes.toString('utf8', HEAD_BYTES, payloadAt), bytes.subarray(payloadAt)];
     const source = parseMeshTopic(topic);
     const identity = source?.kind === 'state' ? identityOf(payload) : undefined;
-    if (source !== undefined && identity !== undefined && dedupIndex.has({ ...source, ...identity })) return;
+    if (source !== undefined && identity !== undefined && dedupIndex.isSettled({ ...source, ...identity })) return;
     // The owner has its own copy. A second one is harmless only if it gives the same point and counts once.
     const isIdempotent = identity !== undefined && /"ts"\s*:/.test(payload.toString());
     if (owns(shard) || isIdempotent)

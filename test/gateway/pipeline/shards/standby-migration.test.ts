@@ -26,7 +26,7 @@ it('moves what may be unstored into the buffer, and deletes the log only after t
   }
   await log.close();
   await writeFile(join(dataDir, 'taken-over.json'), JSON.stringify([[OWNED, 1]]));
-  const dedupIndex = { has: ({ seq }: { seq: number }) => seq === 1 };
+  const dedupIndex = { isSettled: ({ seq }: { seq: number }) => seq === 1 };
   const options = { dataDir, clock, dedupIndex, owns: (shard: number) => shard === OWNED };
   await expect(migrateStandbyLog({ ...options, take: () => Promise.reject(new Error('full')) })).rejects.toThrow(
     'full',
