@@ -51,9 +51,7 @@ export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'b
  * How long records gather before they are synced. A page of 4 KiB is what a disk writes at least, and a card erases far more for it, so it is the
  * number of syncs that wears it. A backlog fills 32 KiB at once, and does not wait.
  */
-const gatheringOf = ({
-  wear,
-}: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
+const gatheringOf = ({ wear }: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
   wear === 'low' ? { groupDelayMs: 500, groupDelayBytesMax: 32 * 1024 } : {};
 
 /** Of the buffer's log, but for its folder. What goes at a bound that is not `reject` the gateway itself gives up, since the log cannot tell what it is. */

@@ -164,7 +164,9 @@ export class OriginReader {
     const nowMs = clock.wallMs();
     const salt = fnv1a(this.#origin);
     try {
-      const arrivals = batch.messages.map(({ shard, offset, sequence, topic, payload, receivedMs }): Arrival => {
+      // Shard by shard, so that each device's state stays in the CPU cache through all stages.
+      const messages = [...Map.groupBy(batch.messages, ({ shard }) => shard).values()].flat();
+      const arrivals = messages.map(({ shard, offset, sequence, topic, payload, receivedMs }): Arrival => {
         const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
         return {
           topic,

@@ -27,7 +27,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
     filters: [],
     take: async (topic, payload) => {
       // Its shards hold the health of the brokers too.
-      if (topic.endsWith('/state')) taken.push(payload.toString());
+      if (topic.endsWith('/shadow/update')) taken.push(payload.toString());
     },
   });
   cleanup(() => client.stop());
@@ -36,9 +36,10 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
   return { client, first, second, taken };
 }
 
+/** A message for the gateway's session; readings come through the feed. */
 async function publishAt({ port }: TestBroker, payload: string): Promise<void> {
   const { mqtt } = await connect(port);
-  await mqtt.publishAsync('mesh/v1/home/d1/state', payload, { qos: 1 });
+  await mqtt.publishAsync('mesh/v1/home/d1/shadow/update', payload, { qos: 1 });
   await mqtt.endAsync();
 }
 
@@ -123,7 +124,7 @@ describe("a gateway's connection", () => {
     await publishAt(broker, 'two');
     client.setShards([shard], []);
     await eventually(() => expect(topics.filter((topic) => topic.endsWith('availability'))).toHaveLength(3));
-    expect(topics.filter((topic) => topic.endsWith('state'))).toHaveLength(1);
+    expect(topics.filter((topic) => topic.endsWith('shadow/update'))).toHaveLength(1);
   });
 
   it('tells who publishes when the connection breaks under a message', async () => {
