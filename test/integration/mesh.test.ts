@@ -325,6 +325,10 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
       page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
       await page.getByText('Mote 1').first().waitFor();
+      await lattice('pub', 'mesh/v1/home/sloppy/state', '21.5', '--data', mesh.dataDir);
+      await page.getByText('sloppy: 1 rejected (READING_SCHEMA)').waitFor();
+      await page.getByText('Rejected readings: see').waitFor();
+      await lattice('dead-letter', 'discard', '--all', '--data', mesh.dataDir);
       await page.getByText('Every reading is accounted for').waitFor();
       await page.getByText('broker-2', { exact: true }).first().waitFor();
       await page.screenshot({ path: '.artifacts/mesh-desktop.png' });
