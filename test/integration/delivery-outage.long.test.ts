@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { kill, statusOf, whileDown } from '../support/mesh-faults.ts';
+import { processOf } from '../support/process-of.ts';
 import { ExpectedCounts, expectStoredOnce, settled } from './delivery.ts';
 
 const OUTAGE_S = 60;
@@ -50,7 +51,10 @@ it("counts the readings dropped at the journal's limit, and fails until the gap 
   mesh.configure({ broker: { journal: { bytesMax: 1024 ** 2, segmentBytes: 64 * 1024 } } });
   await mesh.up('--no-demo', '--brokers', '1', '--gateways', '1');
   const devices = new CountingDevices(mesh, 'overflow');
-  await whileDown(mesh, ['gateway-1'], async () => {
+  await whileDown(mesh, [], async () => {
+    // A clean stop commits the start-up probe, which would otherwise be dropped and counted with the readings.
+    process.kill(mesh.endpoints.gateways[0]?.pid as number, 'SIGTERM');
+    await settled(async () => expect(await processOf(mesh, 'gateway-1')).toBe(0));
     while (devices.sent.length < 60_000) await devices.publish(1_000);
   });
   await settled(async () =>
