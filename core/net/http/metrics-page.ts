@@ -1,4 +1,8 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { delay, systemClock } from '../../time/index.ts';
+
+/** Time for the first samples of the event loop delay. */
+const WARM_UP_MS = 30;
 
 /** A page for Prometheus. */
 export interface MetricsPage {
@@ -12,10 +16,17 @@ export interface MetricsPage {
  */
 export function metricsPage(fill: (registry: Registry) => void | Promise<void>): MetricsPage {
   const ofProcess = new Registry();
-  collectDefaultMetrics({ register: ofProcess });
+  let started: Promise<void> | undefined;
+  // Sampling the event loop wakes the process 100 times a second, so it begins with the first scrape.
+  const start = (): Promise<void> => {
+    collectDefaultMetrics({ register: ofProcess });
+    return delay(systemClock, WARM_UP_MS);
+  };
   return {
     contentType: ofProcess.contentType,
     async text() {
+      started ??= start();
+      await started;
       const registry = new Registry();
       await fill(registry);
       const pages = await Promise.all([ofProcess.metrics(), registry.metrics()]);
