@@ -17,6 +17,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['topic-filters'],
     ['federation', 'persistence'],
     ['config', 'load-balancing', 'session-migration'],
+    ['feed'],
     ['mqtt'],
     ['bridge', 'monitoring'],
     ['wiring'],
