@@ -55,7 +55,7 @@ const PROGRESS_CHECK_MS = 1_000;
  * it frees a segment or has accounting that the brokers lack.
  */
 const PACES = {
-  normal: { fetchMs: 200, promptMs: 1_000, checkpointMs: 15_000 },
+  normal: { fetchMs: 400, promptMs: 1_000, checkpointMs: 15_000 },
   low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
