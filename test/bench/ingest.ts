@@ -46,7 +46,7 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
   --without-peer   only Lattice
   --rate N         only this rate, for Lattice alone
   --brokers N      brokers of the mesh (default: 1)
-  --gateways N     gateways of the mesh (default: 1; from two on each reading is on the disks of two)
+  --gateways N     gateways of the mesh (default: 1)
   --profile DIR    where CPU profiles of our processes go
   --json           ends in one line of figures
   --help           this text

@@ -12,7 +12,7 @@ describe('the figures of failover', () => {
   it('are of the outages of all rounds, and their ratios go from the least round to the most', () => {
     const [median] = figuresOf(results([round(100, 110, 120), round(300)], [round(200, 220, 240), round(200)]));
     expect(median).toEqual({
-      name: 'leader killed: median, beside etcd at the same timers',
+      name: 'leader killed: median, beside etcd at 30/150 ms',
       value: 115,
       unit: 'ms',
       goal: '<= 250 and less than etcd',
@@ -22,8 +22,8 @@ describe('the figures of failover', () => {
     });
   });
 
-  it('miss a goal when the median is too long, or no shorter than that of etcd with the same timers', () => {
-    const median = 'leader killed: median, beside etcd at the same timers';
+  it('miss a goal when the median is too long, or no shorter than that of etcd at 30/150 ms', () => {
+    const median = 'leader killed: median, beside etcd at 30/150 ms';
     expect(namesOfMissed([round(250)], [round(251)])).toEqual([]);
     expect(namesOfMissed([round(250)], [round(250)])).toEqual([median]);
     expect(namesOfMissed([round(251)], [round(400)])).toEqual([median]);
@@ -33,15 +33,13 @@ describe('the figures of failover', () => {
     const many = (...longMs: number[]): Round =>
       round(...Array.from({ length: 100 - longMs.length }, () => 100), ...longMs);
     expect(namesOfMissed([many(9_000)], [round(1_000)])).toEqual([]);
-    expect(namesOfMissed([many(601, 9_000)], [round(9_999)])).toEqual([
-      'leader killed: p99, beside etcd at the same timers',
-    ]);
+    expect(namesOfMissed([many(601, 9_000)], [round(9_999)])).toEqual(['leader killed: p99, beside etcd at 30/150 ms']);
   });
 
   it('are a table that marks what is missed and says how much was done', () => {
     const text = reportText(results([round(900, 901)], [round(200)]));
     expect(text).toMatch(
-      /^✗ leader killed: median, beside etcd at the same timers, ms +901 +200 {2}4\.50 \(4\.50 to 4\.50\)/m,
+      /^✗ leader killed: median, beside etcd at 30\/150 ms, ms +901 +200 {2}4\.50 \(4\.50 to 4\.50\)/m,
     );
     expect(text).toContain('Lattice 2 kills, 2 freezes; etcd at 30/150 ms 1 kills, 2 freezes');
   });

@@ -13,11 +13,11 @@ interface Measure {
   unit: string;
   digits: number;
   of: (rounds: readonly Round[]) => number;
-  /** The most that it may be, and whether it also has to be less than that of etcd with the same timers. */
+  /** The most that it may be, and whether it also has to be less than that of etcd at 30/150 ms. */
   goal?: { atMost: number; beatsPeer: boolean };
 }
 
-const WITH_SAME_TIMERS = 'beside etcd at the same timers';
+const WITH_SHORT_TIMERS = 'beside etcd at 30/150 ms';
 const WITH_DEFAULTS = 'beside etcd with its defaults';
 const LABEL_WIDTH = 58;
 const VALUE_WIDTH = 11;
@@ -38,7 +38,7 @@ const MEASURES: readonly Measure[] = [
 
 export function figuresOf({ ours, etcdFast, etcdDefault }: Results): Figure[] {
   return MEASURES.flatMap((measure) => [
-    figureOf(measure, WITH_SAME_TIMERS, ours, etcdFast),
+    figureOf(measure, WITH_SHORT_TIMERS, ours, etcdFast),
     // A goal counts once.
     figureOf({ ...measure, goal: undefined }, WITH_DEFAULTS, ours, etcdDefault),
   ]);
