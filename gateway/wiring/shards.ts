@@ -4,7 +4,14 @@ import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
 import type { MeshClient } from '../pipeline/ingest/index.ts';
-import { LoadMeter, loadMap, migrateStandbyLog, ShardService, Watermarks } from '../pipeline/shards/index.ts';
+import {
+  handOverLosses,
+  LoadMeter,
+  loadMap,
+  migrateStandbyLog,
+  ShardService,
+  Watermarks,
+} from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
@@ -25,6 +32,7 @@ export class ShardParts {
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;
   readonly #load: LoadMeter;
+  readonly #losses: ReturnType<typeof handOverLosses>;
   readonly #stopListening: () => void;
 
   /** The agreement has to be open; undefined where there is none. */
@@ -52,6 +60,8 @@ export class ShardParts {
       bufferBytesMax: config.buffer.bytesMax,
       monotonicMs: () => deps.clock.monotonicMs(),
     });
+    this.#losses = handOverLosses(transport, recovered.delivery);
+    let peers: string[] = [];
     this.service = new ShardService({
       ...{ ...deps, random: deps.random.fork('shards'), mapFile, savedMap },
       ...{ gateway: config.id, members: config.members, group: coordinator },
@@ -60,6 +70,7 @@ export class ShardParts {
         client.setShards(shards, gained);
         this.watermarks.reset();
         this.watermarks.publish();
+        this.#losses.send(peers);
         readings.feed.restart(gained);
       },
       onLost: (shards) => readings.forget(shards),
@@ -72,6 +83,7 @@ export class ShardParts {
     });
     let isMember = false;
     this.#stopListening = agreement.onMembers((names) => {
+      peers = names.filter((name) => name !== config.id);
       const wasMember = isMember;
       isMember = names.includes(config.id);
       if (wasMember && !isMember) this.service.leave();
@@ -88,6 +100,7 @@ export class ShardParts {
   /** The connection to the broker has to be closed before, and the buffer and the agreement afterwards. */
   async stop(): Promise<void> {
     this.#stopListening();
+    this.#losses.stop();
     this.watermarks.stop();
     await this.service.stop();
     this.#load.stop();

@@ -23,6 +23,9 @@ export const deliverySnapshotSchema = z.object({
 });
 type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
 
+export const lostJournalSchema = z.object({ journal: journalsSchema.element, gap: deliveryGapSchema });
+type LostJournal = z.infer<typeof lostJournalSchema>;
+
 /** At these limits the least recent entry goes; of gaps, an acknowledged one if there is any. Counts are not affected. */
 const DEVICE_OUTCOMES_MAX = 200;
 const GAPS_MAX = 256;
@@ -107,6 +110,20 @@ export class Delivery {
     const count = lost - (known?.count ?? 0);
     if (count > 0) this.addLoss({ id, node: journal.broker, cause: 'FEED_MESSAGES_LOST', count, devices }, atMs);
     else if (known?.devices.length === 0) known.devices = devices.slice(0, GAP_DEVICES_MAX);
+  }
+
+  lostJournals(): LostJournal[] {
+    return this.journals.snapshot().flatMap((journal) => {
+      const gap = this.#gaps.get(`${journalId(journal)}/lost`);
+      return journal.isLost && gap !== undefined ? [{ journal, gap }] : [];
+    });
+  }
+
+  mergeLostJournal({ journal, gap }: LostJournal): void {
+    this.journals.mergeLost(journal);
+    if (!this.#gaps.has(gap.id)) this.addLoss(gap, gap.fromMs);
+    if (gap.acknowledged) this.acknowledge([gap.id]);
+    this.version++;
   }
 
   /** Returns the ids of the gaps that were open. */

@@ -6,7 +6,7 @@ export {
   deviceFatesSchema,
   type ReadingKey,
 } from './dedup-index.ts';
-export { Delivery, deliverySnapshotSchema } from './delivery.ts';
+export { Delivery, deliverySnapshotSchema, lostJournalSchema } from './delivery.ts';
 export { IntervalSet } from './interval-set.ts';
 export { type Journal, type Journals, journalId } from './journals.ts';
 export type { Outcomes, Partition, Stretch } from './partition.ts';

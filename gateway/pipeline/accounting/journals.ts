@@ -43,6 +43,20 @@ export class Journals {
     return journal;
   }
 
+  /** Takes another gateway's settled counts of a lost journal where they are further. A journal that is in use here is left alone. */
+  mergeLost(saved: JournalsSnapshot[number]): void {
+    let journal = this.all.find(({ broker, epoch }) => broker === saved.broker && epoch === saved.epoch);
+    if (journal === undefined && this.all.filter(({ state }) => state === 'lost').length < LOST_MAX) {
+      journal = journalOf({ ...saved, isLost: true, partitions: [] });
+      this.all.push(journal);
+    }
+    if (journal?.state !== 'lost') return;
+    for (const theirs of saved.partitions) {
+      const partition = journal.partitions[theirs.shard] as Partition;
+      if (theirs.offset >= partition.snapshot().offset) partition.noteState({ ...theirs, oldest: 0 });
+    }
+  }
+
   /** All partitions, or those of one shard. */
   partitions(shard?: number): Partition[] {
     return this.all.flatMap(({ partitions }) => (shard === undefined ? partitions : (partitions[shard] as Partition)));
@@ -69,7 +83,7 @@ export class Journals {
   }
 }
 
-export function journalId({ broker, epoch }: Journal): string {
+export function journalId({ broker, epoch }: Pick<Journal, 'broker' | 'epoch'>): string {
   return `${broker}/${epoch}`;
 }
 
