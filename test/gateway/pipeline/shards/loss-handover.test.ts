@@ -1,26 +1,27 @@
 import { expect, it } from 'vitest';
 import { meshDelivery } from '../../../../core/protocol/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { handOverLosses } from '../../../../gateway/pipeline/shards/index.ts';
+import { MemoryNetwork } from '../../../support/memory-transport.ts';
 
-function handOver(from: Delivery, to: Delivery): void {
-  let receive = (_peer: string, _bytes: Buffer): void => {};
-  const transport = {
-    onFrame: (_channel: string, listener: typeof receive) => {
-      receive = listener;
-      return () => {};
-    },
-    send: (peer: string, _channel: string, bytes: Uint8Array) => {
-      receive(peer, Buffer.from(bytes));
-      return true;
-    },
+async function handOver(from: Delivery, to: Delivery): Promise<void> {
+  const clock = new VirtualClock(0);
+  const network = new MemoryNetwork(clock);
+  const side = async (name: string, peer: string, delivery: Delivery) => {
+    const transport = network.transport({ site: 'home', name });
+    transport.setPeer({ name: peer, host: 'memory', port: 1 });
+    await transport.start();
+    return handOverLosses(transport, delivery);
   };
-  const sender = handOverLosses(transport, from);
-  handOverLosses(transport, to);
+  const sender = await side('g1', 'g2', from);
+  await side('g2', 'g1', to);
+  await clock.advance(2_000);
   sender.send(['g2']);
+  await clock.advance(10);
 }
 
-it('gives a gateway with a new disk the gap, counts and acknowledgement of a lost journal', () => {
+it('gives a gateway with a new disk the gap, counts and acknowledgement of a lost journal', async () => {
   const [old, fresh] = [new Delivery(), new Delivery()];
   old.journals
     .open('b1', 'e1')
@@ -30,11 +31,11 @@ it('gives a gateway with a new disk the gap, counts and acknowledgement of a los
   const afterRestart = () => meshDelivery([{ delivery: new Delivery(fresh.snapshot()).status(() => true) }]);
   const counts = { received: 9, stored: 7, dropped: 2 };
 
-  handOver(old, fresh);
+  await handOver(old, fresh);
   expect(afterRestart()).toMatchObject({ counts, gaps: [{ id: 'b1/e1/lost', acknowledged: false }] });
   expect(fresh.journals.current('b1')?.epoch).toBe('e2');
   old.acknowledge('all');
-  handOver(fresh, old);
-  handOver(old, fresh);
+  await handOver(fresh, old);
+  await handOver(old, fresh);
   expect(afterRestart()).toMatchObject({ counts, gaps: [{ acknowledged: true }] });
 });
