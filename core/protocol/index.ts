@@ -188,3 +188,4 @@ export {
   TOPIC_KINDS,
   type TopicKind,
 } from './topics.ts';
+export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';

@@ -16,13 +16,15 @@ const abilities = {
 };
 
 /** HELLO is read in two steps: a version that is not ours may look different behind its number. */
-const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int() });
+const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int(), protocolMax: z.int().optional() });
 export const helloDetailsSchema = z.object({ node: name, incarnation: token, nonce: token, ...abilities });
 
 const controlSchema = z.discriminatedUnion('type', [
   helloSchema,
   z.object({
     type: z.literal('challenge'),
+    /** Chosen from HELLO's `protocol` to `protocolMax`; absent means the lowest. */
+    protocol: z.int().optional(),
     node: name,
     incarnation: token,
     nonce: token,

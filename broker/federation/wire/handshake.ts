@@ -1,8 +1,14 @@
 import { createHmac, hkdfSync } from 'node:crypto';
 import { equalSecrets } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  negotiateVersion,
+  type VersionRange,
+  versionMismatch,
+  versionTranscript,
+} from '../../../core/protocol/index.ts';
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
-import { LINK_PROTOCOL_VERSION, linkProtocolError } from './protocol.ts';
+import { LINK_PROTOCOL_VERSIONS, linkProtocolError } from './protocol.ts';
 
 /** One end of a link as it introduces itself. */
 export interface LinkIdentity {
@@ -20,6 +26,8 @@ export interface HandshakeStep {
   send: ControlFrame[];
   /** Set once both ends have proven that they hold the key. */
   peer?: LinkIdentity;
+  /** The negotiated protocol version; set with `peer`. */
+  version?: number;
   /** The link is not to be; the frame that tells the other end why is in `send`. */
   refused?: LatticeError;
 }
@@ -29,6 +37,8 @@ export interface HandshakeOptions {
   role: 'dialer' | 'listener';
   own: LinkIdentity;
   key: Buffer;
+  /** Default: those of this release. */
+  versions?: VersionRange;
   /** Why this peer may not link at the moment, if it may not. */
   objection: (peer: LinkIdentity) => string | undefined;
 }
@@ -47,9 +57,15 @@ export class Handshake {
   readonly #options: HandshakeOptions;
   #peer: LinkIdentity | undefined;
   #claimed: string | undefined;
+  readonly #versions: VersionRange;
+  /** The dialer's range. */
+  #offer: VersionRange;
+  #version = 0;
 
   constructor(options: HandshakeOptions) {
     this.#options = options;
+    this.#versions = options.versions ?? LINK_PROTOCOL_VERSIONS;
+    this.#offer = this.#versions;
   }
 
   /** Who the other end says it is, proven or not. */
@@ -59,7 +75,7 @@ export class Handshake {
 
   begin(): ControlFrame[] {
     if (this.#options.role === 'listener') return [];
-    return [{ type: 'hello', protocol: LINK_PROTOCOL_VERSION, ...this.#introduction() }];
+    return [{ type: 'hello', protocol: this.#offer.min, protocolMax: this.#offer.max, ...this.#introduction() }];
   }
 
   on(frame: ControlFrame): HandshakeStep {
@@ -74,26 +90,29 @@ export class Handshake {
     }
     if (role === 'dialer' && frame.type === 'challenge' && this.#peer === undefined) return this.#onChallenge(frame);
     if (role === 'dialer' && frame.type === 'welcome' && this.#peer !== undefined)
-      return { send: [], peer: this.#peer };
+      return { send: [], peer: this.#peer, version: this.#version };
     return refusal(linkProtocolError(`Unexpected "${frame.type}" frame in the handshake.`));
   }
 
   #onHello(frame: Extract<ControlFrame, { type: 'hello' }>): HandshakeStep {
-    if (frame.protocol !== LINK_PROTOCOL_VERSION) {
-      const text = `This broker supports link protocol version ${LINK_PROTOCOL_VERSION}, not ${frame.protocol}.`;
-      return refusal(linkProtocolError(text));
-    }
+    this.#offer = { min: frame.protocol, max: frame.protocolMax ?? frame.protocol };
+    const mismatch = this.#negotiate(this.#offer);
+    if (mismatch !== undefined) return mismatch;
     const details = helloDetailsSchema.safeParse(frame);
     if (!details.success) return refusal(linkProtocolError('HELLO lacks its node, incarnation or nonce.'));
     this.#claimed = details.data.node;
     const objection = this.#options.objection(details.data);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     this.#peer = details.data;
-    return { send: [{ type: 'challenge', ...this.#introduction(), proof: this.#proof('listener', details.data) }] };
+    const proof = this.#proof('listener', details.data);
+    return { send: [{ type: 'challenge', protocol: this.#version, ...this.#introduction(), proof }] };
   }
 
-  #onChallenge({ type: _type, proof, ...peer }: Extract<ControlFrame, { type: 'challenge' }>): HandshakeStep {
+  #onChallenge(frame: Extract<ControlFrame, { type: 'challenge' }>): HandshakeStep {
+    const { type: _type, proof, protocol = this.#offer.min, ...peer } = frame;
     this.#claimed = peer.node;
+    const mismatch = this.#negotiate({ min: protocol, max: protocol });
+    if (mismatch !== undefined) return mismatch;
     const objection = this.#options.objection(peer);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     if (!equalSecrets(proof, this.#proof('listener', peer))) return wrongSecret(peer.node);
@@ -103,7 +122,16 @@ export class Handshake {
 
   #onAuth(proof: string, peer: LinkIdentity): HandshakeStep {
     if (!equalSecrets(proof, this.#proof('dialer', peer))) return wrongSecret(peer.node);
-    return { send: [{ type: 'welcome' }], peer };
+    return { send: [{ type: 'welcome' }], peer, version: this.#version };
+  }
+
+  /** Returns the refusal if there is no common version. */
+  #negotiate(peer: VersionRange): HandshakeStep | undefined {
+    const version = negotiateVersion(this.#versions, peer);
+    if (version === undefined)
+      return refusal(linkProtocolError(`This broker supports link protocol ${versionMismatch(this.#versions, peer)}`));
+    this.#version = version;
+    return undefined;
   }
 
   #introduction(): Omit<LinkIdentity, 'accepts'> & { accepts: string[] } {
@@ -115,7 +143,7 @@ export class Handshake {
     const [dialer, listener] = role === 'dialer' ? [own, peer] : [peer, own];
     const ends = [dialer, listener].map((end) => [end.node, end.incarnation, end.nonce, end.isLeaf, end.accepts]);
     return createHmac('sha256', key)
-      .update(JSON.stringify([LINK_PROTOCOL_VERSION, prover, ends]))
+      .update(JSON.stringify([versionTranscript(this.#offer, this.#version), prover, ends]))
       .digest('base64');
   }
 }

@@ -2,8 +2,14 @@ import { createHash, createHmac, hkdfSync } from 'node:crypto';
 import { z } from 'zod';
 import { equalSecrets } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import {
+  negotiateVersion,
+  type VersionRange,
+  versionMismatch,
+  versionTranscript,
+} from '../../../../core/protocol/index.ts';
 import type { GatewayIdentity } from '../types.ts';
-import { frameFault, TRANSPORT_PROTOCOL_VERSION } from './protocol.ts';
+import { frameFault, TRANSPORT_PROTOCOL_VERSIONS } from './protocol.ts';
 
 const REASON_CHARS_MAX = 500;
 const name = z.string().min(1).max(64);
@@ -12,11 +18,12 @@ const nonce = z.string().min(16).max(64);
 const proof = z.string().max(64);
 
 /** Read in two steps: what speaks another version may look different behind its number. */
-const helloSchema = z.looseObject({ type: z.literal('hello'), version: z.int() });
+const helloSchema = z.looseObject({ type: z.literal('hello'), version: z.int(), versionMax: z.int().optional() });
 const helloDetailsSchema = z.object({ ...identity, nonce, to: z.object(identity) });
 const handshakeSchema = z.discriminatedUnion('type', [
   helloSchema,
-  z.object({ type: z.literal('challenge'), nonce, proof }),
+  // Chosen from HELLO's `version` to `versionMax`; absent means the lowest.
+  z.object({ type: z.literal('challenge'), version: z.int().optional(), nonce, proof }),
   z.object({ type: z.literal('auth'), proof }),
   z.object({ type: z.literal('welcome') }),
   z.object({ type: z.literal('refuse'), reason: z.string().max(REASON_CHARS_MAX) }),
@@ -32,7 +39,7 @@ export interface SessionKeys {
 export interface HandshakeStep {
   send: HandshakeFrame[];
   /** Both ends have proven that they hold the key; `send` still goes out in the open. */
-  established?: { peer: GatewayIdentity; keys: SessionKeys };
+  established?: { peer: GatewayIdentity; keys: SessionKeys; version: number };
   /** The connection is not to be; what tells the other end why is in `send`. */
   refused?: LatticeError;
 }
@@ -41,6 +48,8 @@ interface HandshakeOptions {
   own: GatewayIdentity;
   /** Never the same twice. */
   nonce: string;
+  /** Default: those of this release. */
+  versions?: VersionRange;
 }
 
 export interface DialerOptions extends HandshakeOptions {
@@ -82,30 +91,33 @@ export function decodeHandshake(content: Buffer): HandshakeFrame {
  */
 export class DialerHandshake {
   readonly #options: DialerOptions;
-  #keys: SessionKeys | undefined;
+  #established: HandshakeStep['established'];
 
   constructor(options: DialerOptions) {
     this.#options = options;
   }
 
   begin(): HandshakeFrame {
-    const { own, peer, nonce } = this.#options;
-    return { type: 'hello', version: TRANSPORT_PROTOCOL_VERSION, ...own, nonce, to: peer };
+    const { own, peer, nonce, versions = TRANSPORT_PROTOCOL_VERSIONS } = this.#options;
+    return { type: 'hello', version: versions.min, versionMax: versions.max, ...own, nonce, to: peer };
   }
 
   on(frame: HandshakeFrame): HandshakeStep {
-    const { own, peer, nonce, key } = this.#options;
+    const { own, peer, nonce, key, versions = TRANSPORT_PROTOCOL_VERSIONS } = this.#options;
     if (frame.type === 'refuse') return { send: [], refused: peerRefused(`${peer.name} refused: ${frame.reason}`) };
-    if (frame.type === 'challenge' && this.#keys === undefined) {
-      const session = new Session(key, { ...own, nonce }, { ...peer, nonce: frame.nonce });
+    if (frame.type === 'challenge' && this.#established === undefined) {
+      const { version = versions.min } = frame;
+      const chosen = { min: version, max: version };
+      if (negotiateVersion(versions, chosen) === undefined) return noCommonVersion(versions, chosen);
+      const session = new Session(key, { ...own, nonce, offer: versions }, { ...peer, nonce: frame.nonce, version });
       if (!equalSecrets(frame.proof, session.proof('listener')))
         return refusal(`${peer.name} has the key of another site.`);
       const [send, receive] = session.keys();
-      this.#keys = { send, receive };
+      this.#established = { peer, keys: { send, receive }, version };
       return { send: [{ type: 'auth', proof: session.proof('dialer') }] };
     }
-    if (frame.type === 'welcome' && this.#keys !== undefined)
-      return { send: [], established: { peer, keys: this.#keys } };
+    if (frame.type === 'welcome' && this.#established !== undefined)
+      return { send: [], established: this.#established };
     return outOfPlace(frame);
   }
 }
@@ -127,14 +139,14 @@ export class ListenerHandshake {
     if (!equalSecrets(frame.proof, session.proof('dialer')))
       return refusal(`${peer.name} has the key of another site.`);
     const [receive, send] = session.keys();
-    return { send: [{ type: 'welcome' }], established: { peer, keys: { send, receive } } };
+    return { send: [{ type: 'welcome' }], established: { peer, keys: { send, receive }, version: session.version } };
   }
 
   #onHello(frame: z.infer<typeof helloSchema>): HandshakeStep {
-    const { own, nonce, keyOf } = this.#options;
-    if (frame.version !== TRANSPORT_PROTOCOL_VERSION) {
-      return refusal(`This gateway supports protocol version ${TRANSPORT_PROTOCOL_VERSION}, not ${frame.version}.`);
-    }
+    const { own, nonce, keyOf, versions = TRANSPORT_PROTOCOL_VERSIONS } = this.#options;
+    const offer = { min: frame.version, max: frame.versionMax ?? frame.version };
+    const version = negotiateVersion(versions, offer);
+    if (version === undefined) return noCommonVersion(versions, offer);
     const details = helloDetailsSchema.safeParse(frame);
     if (!details.success) return refusal('HELLO lacks a valid sender or recipient.');
     const { to, site, name } = details.data;
@@ -144,9 +156,9 @@ export class ListenerHandshake {
     const peer = { site, name };
     const key = keyOf(peer);
     if (key === undefined) return refusal(`${name} of site ${site} is not a peer here.`);
-    const session = new Session(key, { ...peer, nonce: details.data.nonce }, { ...own, nonce });
+    const session = new Session(key, { ...peer, nonce: details.data.nonce, offer }, { ...own, nonce, version });
     this.#dialer = { peer, session };
-    return { send: [{ type: 'challenge', nonce, proof: session.proof('listener') }] };
+    return { send: [{ type: 'challenge', version, nonce, proof: session.proof('listener') }] };
   }
 }
 
@@ -156,13 +168,15 @@ interface End extends GatewayIdentity {
 
 /** What follows from the key and what both ends said. */
 class Session {
+  readonly version: number;
   readonly #key: Buffer;
   readonly #transcript: string;
 
-  constructor(key: Buffer, dialer: End, listener: End) {
+  constructor(key: Buffer, dialer: End & { offer: VersionRange }, listener: End & { version: number }) {
+    this.version = listener.version;
     this.#key = key;
     const ends = [dialer, listener].map((end) => [end.site, end.name, end.nonce]);
-    this.#transcript = JSON.stringify([TRANSPORT_PROTOCOL_VERSION, ends]);
+    this.#transcript = JSON.stringify([versionTranscript(dialer.offer, listener.version), ends]);
   }
 
   proof(prover: 'dialer' | 'listener'): string {
@@ -175,6 +189,10 @@ class Session {
     const keyOf = (sender: string) => Buffer.from(hkdfSync('sha256', this.#key, salt, `sent by the ${sender}`, 32));
     return [keyOf('dialer'), keyOf('listener')];
   }
+}
+
+function noCommonVersion(own: VersionRange, peer: VersionRange): HandshakeStep {
+  return refusal(`This gateway supports protocol ${versionMismatch(own, peer)}`);
 }
 
 function outOfPlace(frame: HandshakeFrame): HandshakeStep {

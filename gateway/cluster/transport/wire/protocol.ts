@@ -2,6 +2,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
 export const TRANSPORT_PROTOCOL_VERSION = 2;
+export const TRANSPORT_PROTOCOL_VERSIONS = { min: 2, max: TRANSPORT_PROTOCOL_VERSION };
 
 /** A message, and what is around it. */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 1_024;
