@@ -105,6 +105,24 @@ export {
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
 export { isMetricName, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
+export { deviceId, fieldName, isFieldName } from './payload/names.ts';
+export { parsePayload, payloadText } from './payload/parse.ts';
+export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
+export { senmlSamples } from './payload/senml-records.ts';
+export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
+export {
+  type DeviceUpdate,
+  type FieldIssue,
+  type InputDecoder,
+  type InputMessage,
+  type NormalReading,
+  type Observation,
+  PAYLOAD_LIMITS,
+  type Sample,
+} from './payload/types.ts';
+export { convertUnit, isUnit } from './payload/units.ts';
+export { parseQuantity, parseValue } from './payload/values.ts';
 export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetrics } from './points.ts';
 export {
   encodeReading,
@@ -127,7 +145,6 @@ export {
   type RollupPart,
   rollupField,
 } from './rollups.ts';
-export { encodeSenml, parseSenml, type ReadingJson } from './senml.ts';
 export {
   difference,
   isObject,
@@ -184,6 +201,7 @@ export {
   meshTopic,
   PROBE_DEVICE_PREFIX,
   parseMeshTopic,
+  parseMetricTopic,
   sourceOfTopic,
   TOPIC_KINDS,
   type TopicKind,

@@ -158,9 +158,18 @@ export function isMetricName(text: string): boolean {
   return METRIC_NAME.test(text);
 }
 
-/** The table's row for a metric; a suffix `_2` and so on names a second sensor of the same kind. */
+/** Fixed, so that a new row in the table does not change how a device's strings and booleans are stored. */
+const NUMERIC =
+  /^(?:(?:cpu_)?temperature|humidity|pressure|illuminance|co2|battery|voltage|current|power|fan_speed|load[15]|(?:memory|disk)_used|uptime|signal_strength)(?:_\d+)?$/;
+
+/** Whether the metric's field holds only measured numbers. */
+export function isNumericMetric(name: string): boolean {
+  return NUMERIC.test(name);
+}
+
+/** The table's row for a metric, also with a number (`power_2`, `power.0`) or a path (`inside.temperature`). */
 export function metricOf(name: string): Metric | undefined {
   const table: Record<string, Metric> = METRICS;
-  const kind = Object.hasOwn(table, name) ? name : name.replace(/_\d+$/, '');
+  const kind = Object.hasOwn(table, name) ? name : name.replace(/[_.]\d+$/, '').replace(/^.*[./]/, '');
   return Object.hasOwn(table, kind) ? table[kind] : undefined;
 }

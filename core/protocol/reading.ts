@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { LatticeError } from '../errors/index.ts';
-import { isMetricName, metricOf } from './metrics.ts';
+import { isMetricName, isNumericMetric } from './metrics.ts';
 
 /**
  * A reading on the wire: flat JSON, as many clients understand it, with a few reserved keys beside the metrics.
@@ -62,17 +62,21 @@ export const headerSchema = z.object({
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
+/** Throws READING_TOO_LARGE. */
+export function assertPayloadSize({ byteLength }: Uint8Array): void {
+  if (byteLength <= READING_LIMITS.payloadBytesMax) return;
+  throw new LatticeError(
+    'READING_TOO_LARGE',
+    `The payload is ${byteLength} bytes; the limit is ${READING_LIMITS.payloadBytesMax}.`,
+  );
+}
+
 /**
- * Parses and checks a payload of a `state` topic.
+ * Validates the canonical form, which Lattice's own devices send. Gateways accept more: see payload/decode.ts.
  * Throws READING_TOO_LARGE, READING_NOT_JSON, READING_NOT_FINITE, READING_SCHEMA, READING_STAMP_FUTURE, READING_STAMP_PAST.
  */
 export function parseReading(payload: Uint8Array, nowWallMs: number): Reading {
-  if (payload.byteLength > READING_LIMITS.payloadBytesMax) {
-    throw new LatticeError(
-      'READING_TOO_LARGE',
-      `The payload is ${payload.byteLength} bytes; the limit is ${READING_LIMITS.payloadBytesMax}.`,
-    );
-  }
+  assertPayloadSize(payload);
   const json = parseJson(payload);
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON object.');
@@ -138,7 +142,7 @@ function parseJson(payload: Uint8Array): unknown {
 }
 
 /** What the schema says, in a tenth of its time: each reading passes here. */
-function hasHeader(json: object): json is z.output<typeof headerSchema> {
+export function hasHeader(json: object): json is z.output<typeof headerSchema> {
   const { ts, seq, boot, tq } = json as Record<string, unknown>;
   return (
     (ts === undefined || Number.isSafeInteger(ts)) &&
@@ -148,7 +152,7 @@ function hasHeader(json: object): json is z.output<typeof headerSchema> {
   );
 }
 
-function checkStamp(tsMs: number | undefined, nowWallMs: number): void {
+export function checkStamp(tsMs: number | undefined, nowWallMs: number): void {
   if (tsMs === undefined) return;
   if (tsMs > nowWallMs + READING_LIMITS.futureMsMax) {
     throw new LatticeError(
@@ -180,7 +184,7 @@ function takeMetrics(json: object, reading: Reading): void {
     }
     const taken = metricValue(name, value);
     metrics[name] = taken;
-    if (typeof taken !== 'number' && metricOf(name) !== undefined) {
+    if (typeof taken !== 'number' && isNumericMetric(name)) {
       throw new LatticeError('READING_SCHEMA', `${name} is not a number.`);
     }
   }

@@ -15,6 +15,8 @@ export const TOPIC_KINDS = [
   'state',
   /** Readings that waited on the device, QoS 1: many in one message. See senml.ts. */
   'backfill',
+  /** A gateway's copy of a message that was not canonical JSON, for live views: QoS 0. */
+  'decoded',
   /** `online` or `offline`, retained, QoS 1; `offline` is the last will. */
   'availability',
   /** What the device is: JSON, retained, QoS 1. See device-meta.ts. */
@@ -109,6 +111,15 @@ function takeApart(topic: string): MeshTopic | undefined {
   const kind = parts.length === 5 ? (parts[4] as string) : parts.slice(4).join('/');
   if (!isMeshName(site) || !isMeshName(device) || !isTopicKind(kind)) return undefined;
   return { site, device, kind };
+}
+
+/** Parses `mesh/v1/{site}/{device}/{metric}`. The metric may have several levels, of which the first is no topic kind. */
+export function parseMetricTopic(topic: string): { site: string; device: string; metric: string } | undefined {
+  if (!topic.startsWith(`${MESH_ROOT}/`)) return undefined;
+  const [, , site = '', device = '', first = '', ...rest] = topic.split('/');
+  if (!isMeshName(site) || !isMeshName(device) || first === '' || first === 'shadow' || isTopicKind(first))
+    return undefined;
+  return { site, device, metric: [first, ...rest].join('.') };
 }
 
 /** Names the sender of any topic, even a malformed one. Outside the mesh's topics the device is the topic itself. */

@@ -14,8 +14,8 @@ import { brokerHealthSchema, gatewayHealthSchema } from '../../../core/protocol/
 import { HOME_ASSISTANT_STATUS_TOPIC } from '../../../core/protocol/home-assistant.ts';
 import { linkGapSchema } from '../../../core/protocol/link-gap.ts';
 import { METRICS } from '../../../core/protocol/metrics.ts';
+import { packSchema } from '../../../core/protocol/payload/senml-records.ts';
 import { headerSchema, READING_LIMITS } from '../../../core/protocol/reading.ts';
-import { packSchema } from '../../../core/protocol/senml.ts';
 import { requestSchema, shadowDeltaSchema, shadowDocumentSchema } from '../../../core/protocol/shadow/document.ts';
 import { SHARD_COUNT } from '../../../core/protocol/shards.ts';
 import { MESH_ROOT, meshTopic, TOPIC_KINDS, type TopicKind } from '../../../core/protocol/topics.ts';
@@ -82,6 +82,7 @@ const ACCEPTED: Topic = ['gateway', 'The update succeeded. Holds the submitted p
 const KINDS: Record<TopicKind, Topic> = {
   state: ['device', 'A current reading. QoS 1.', 'Reading'],
   backfill: ['device', 'A batch of buffered readings. QoS 1.', 'SenML pack'],
+  decoded: ['gateway', 'A flat copy of a message that needed decoding, for live views. QoS 0.'],
   availability: ['device', 'The text `online`, or `offline` as the last will. QoS 1, retained.'],
   meta: ['device', 'Describes the device. QoS 1, retained.', 'Metadata'],
   gap: ['device', 'Declares readings that were dropped at a limit. QoS 1.', 'Gap'],

@@ -1,6 +1,7 @@
-import { z } from 'zod';
-import { LatticeError, messageOf } from '../errors/index.ts';
-import { metricOf } from './metrics.ts';
+import { LatticeError, messageOf } from '../../errors/index.ts';
+import { metricOf } from '../metrics.ts';
+import { senmlSamples } from './senml-records.ts';
+import { inTableUnits } from './units.ts';
 
 /*
  * Readings that waited on a device, many in one message under `backfill`: SenML in JSON, RFC 8428. They are apart from `state`, since who
@@ -12,26 +13,10 @@ import { metricOf } from './metrics.ts';
  * `seq`, `boot` and `tq` are ours (see reading.ts), which others pass over (section 4.4). A record with `seq`, or of another time, begins a
  * reading; `boot` and `tq` hold until they are said anew. Metrics that were unavailable are named in a text, `unavailable`, as in the store.
  */
-const recordSchema = z.object({
-  bn: z.string().optional(),
-  bt: z.number().optional(),
-  bv: z.number().optional(),
-  n: z.string().optional(),
-  t: z.number().optional(),
-  v: z.number().optional(),
-  vb: z.boolean().optional(),
-  vs: z.string().optional(),
-  seq: z.int().optional(),
-  boot: z.string().optional(),
-  tq: z.string().optional(),
-});
-export const packSchema = z.array(recordSchema).min(1).max(10_000);
 
 /** Payloads of `state` as objects. */
 export type ReadingJson = Record<string, unknown>;
 
-/** Times below it are relative to now (section 4.5.3). */
-const RELATIVE_S_MAX = 2 ** 28;
 const MS_PER_S = 1_000;
 /** Names what has no value. */
 const UNAVAILABLE = 'unavailable';
@@ -70,41 +55,22 @@ function valuesOf(reading: ReadingJson): ReadingJson[] {
   });
 }
 
-/** The readings of a message, not checked yet but for being SenML. Throws READING_NOT_JSON, READING_SCHEMA. */
+/** The readings of a pack as unchecked `state` payloads. Throws READING_NOT_JSON, READING_SCHEMA. */
 export function parseSenml(payload: Uint8Array, nowWallMs: number): ReadingJson[] {
-  const readings: ReadingJson[] = [];
-  let base = { name: '', s: 0, value: 0 };
-  let current: { json: ReadingJson; s: number } | undefined;
-  let header: ReadingJson = {};
-  for (const record of recordsIn(payload)) {
-    base = { name: record.bn ?? base.name, s: record.bt ?? base.s, value: record.bv ?? base.value };
-    if (record.boot !== undefined) header = { ...header, boot: record.boot };
-    if (record.tq !== undefined) header = { ...header, tq: record.tq };
-    const s = base.s + (record.t ?? 0);
-    if (current === undefined || record.seq !== undefined || s !== current.s) {
-      const ts = Math.round(s * MS_PER_S + (s < RELATIVE_S_MAX ? nowWallMs : 0));
-      current = { s, json: { ts, ...(record.seq === undefined ? {} : { seq: record.seq }), ...header } };
-      readings.push(current.json);
-    }
-    const value = record.v === undefined ? (record.vb ?? record.vs) : record.v + base.value;
-    if (value === undefined) continue;
-    // What names a device stands before; the last part names what was measured.
-    const metric = /[^/:]*$/.exec(base.name + (record.n ?? ''))?.[0] ?? '';
-    if (metric === UNAVAILABLE) for (const name of String(value).split(' ')) current.json[name] = null;
-    else current.json[metric] = value;
-  }
-  return readings;
+  const json = parseSenmlJson(payload);
+  const device = Array.isArray(json) ? String(json[0]?.bn).split(/[/:]/).at(-2) : undefined;
+  return senmlSamples(json, nowWallMs, device).map(({ time, header, values, units }) => ({
+    ts: time,
+    ...Object.fromEntries(Object.entries(header).filter(([, value]) => value !== undefined)),
+    ...inTableUnits(values, units),
+  }));
 }
 
-function recordsIn(payload: Uint8Array): z.output<typeof packSchema> {
-  let json: unknown;
+/** Strict JSON of any size. Throws READING_NOT_JSON. */
+export function parseSenmlJson(payload: Uint8Array): unknown {
   try {
-    json = JSON.parse(Buffer.from(payload).toString('utf8'));
+    return JSON.parse(Buffer.from(payload).toString('utf8'));
   } catch (cause) {
     throw new LatticeError('READING_NOT_JSON', `${messageOf(cause)}.`, { cause });
   }
-  const { data, error } = packSchema.safeParse(json);
-  if (data !== undefined) return data;
-  const issue = error.issues[0];
-  throw new LatticeError('READING_SCHEMA', `Invalid SenML: ${issue?.path.join('.')} ${issue?.message}.`);
 }

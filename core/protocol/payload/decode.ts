@@ -1,0 +1,84 @@
+import { LatticeError, messageOf } from '../../errors/index.ts';
+import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
+import { deviceId } from './names.ts';
+import { normaliseSample } from './normalise.ts';
+import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
+import { payloadText } from './parse.ts';
+import type { DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
+
+export interface DecodeOptions {
+  /** The site of devices whose topics name none. */
+  site: string;
+  timeZone: string;
+  /** The present, if the receive time may be behind it. */
+  nowMs?: number | undefined;
+  inputs?: InputDecoder | undefined;
+  /** Accounts whose messages may name any device. Default: all. */
+  trustedAccounts?: readonly string[] | undefined;
+}
+
+const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64 };
+
+/** Turns a message into readings and device state; [] if it has none. Throws a LatticeError if the whole message is invalid. */
+export function decodeMessage(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
+  const { topic, payload, receivedMs } = message;
+  const context = { timeZone: options.timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
+  try {
+    const own = parseMeshTopic(topic);
+    if (own?.kind === 'state') return decodeState(own, payload, context);
+    if (own !== undefined) return own.kind === 'backfill' ? decodeBackfill(own, payload, context) : [];
+    if (topic.startsWith(`${MESH_ROOT}/`)) return decodeFreeTopic(message, context);
+    const observations = options.inputs?.(message);
+    if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
+    return observations.map((observation) => updateOf(observation, message.account, options, context));
+  } catch (cause) {
+    throw cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
+  }
+}
+
+/** A Lattice topic that ends in a metric, or whose device has a free-form name. */
+function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext): DeviceUpdate[] {
+  const [, , site = '', name = '', ...rest] = topic.split('/');
+  const source = { site, device: deviceId(name) };
+  const plain = [MESH_ROOT, site, name && source.device, ...rest].join('/');
+  const kind = parseMeshTopic(plain)?.kind;
+  const metric = parseMetricTopic(plain)?.metric;
+  const availability = kind === 'availability' && payloadText(payload);
+  let updates: DeviceUpdate[];
+  if (kind === 'state') updates = decodeState(source, payload, context);
+  else if (kind === 'backfill') updates = decodeBackfill(source, payload, context);
+  else if (availability === 'online' || availability === 'offline') updates = [{ ...source, availability }];
+  else if (metric !== undefined) updates = decodeMetric(source, metric, payload, context);
+  else throw new LatticeError('TOPIC_INVALID', `${topic} is not a Lattice topic.`);
+  return name === source.device ? updates : updates.map((update) => ({ ...update, meta: metaOf({ name }) }));
+}
+
+/** An untrusted account writes only as itself or as `account.name`. */
+function updateOf(
+  observation: Observation,
+  account: string,
+  options: DecodeOptions,
+  context: TimeContext,
+): DeviceUpdate {
+  const { device: name, input, availability } = observation;
+  const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
+  const site = deviceId(observation.site ?? options.site);
+  const device = deviceId(isTrusted || (name === account && site === options.site) ? name : `${account}.${name}`);
+  const described = device === name ? observation.meta : { ...observation.meta, name: observation.meta?.name ?? name };
+  const meta = described && metaOf(described);
+  try {
+    return { site, device, input, availability, meta, reading: normaliseSample(observation, context) };
+  } catch (error) {
+    if (!(error instanceof LatticeError)) throw error;
+    return { site, device, input, availability, meta, error };
+  }
+}
+
+function metaOf(meta: NonNullable<Observation['meta']>): DeviceUpdate['meta'] {
+  const valid: DeviceUpdate['meta'] = {};
+  for (const key of ['name', 'manufacturer', 'model', 'software'] as const) {
+    const text = meta[key];
+    if (typeof text === 'string' && text !== '') valid[key] = text.slice(0, META_LENGTH_MAX[key]);
+  }
+  return valid;
+}

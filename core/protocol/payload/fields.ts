@@ -1,0 +1,148 @@
+import { isMetricName, isNumericMetric, metricOf } from '../metrics.ts';
+import { type MetricValue, READING_LIMITS } from '../reading.ts';
+import { fieldName } from './names.ts';
+import { timeKeyRank } from './timestamps.ts';
+import { type NormalReading, PAYLOAD_LIMITS } from './types.ts';
+import { convertUnit } from './units.ts';
+import { parseQuantity, parseValue } from './values.ts';
+
+/** A store gives these fields another type or meaning. */
+const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_text$/;
+const IDENTIFIER =
+  /(?:^|[\W_])(?:id|uid|uuid|serial|serial_?number|sn|mac|imei|iccid|eui|ssid|version|firmware|fw|device|site|name)$/i;
+const CAMEL_CASE_IDENTIFIER = /[a-z](?:Id|ID|Version|Name)$/;
+const UNIT_LENGTH_MAX = 32;
+const PATHS_MAX = 8_192;
+const ISSUES_MAX = 32;
+
+/** A flattened name. Cached, because devices repeat their names in every message. */
+interface Path {
+  raw: string;
+  name: string;
+  isReserved: boolean;
+  isIdentifier: boolean;
+  isNumeric: boolean;
+  /** An ASCII name with no special meaning. */
+  isOrdinary: boolean;
+  children?: Map<string, Path>;
+}
+
+const roots = new Map<string, Path>();
+let pathCount = 0;
+
+export function pathOf(key: string, parent?: Path): Path {
+  if (parent !== undefined) parent.children ??= new Map();
+  const siblings = parent?.children ?? roots;
+  const known = siblings.get(key);
+  if (known !== undefined) return known;
+  // A long parent is represented by its hash, which keeps the work per field constant.
+  const prefix = parent && (parent.raw.length > READING_LIMITS.textLengthMax ? parent.name : parent.raw);
+  const raw = prefix === undefined ? key : `${prefix}.${key}`;
+  const name = fieldName(raw);
+  const isReserved = RESERVED.test(name);
+  const isIdentifier = IDENTIFIER.test(name) || CAMEL_CASE_IDENTIFIER.test(name);
+  const isOrdinary = isMetricName(name) && !isReserved && timeKeyRank(name) < 0;
+  const path = { raw, name, isReserved, isIdentifier, isNumeric: isNumericMetric(name), isOrdinary };
+  if (++pathCount % PATHS_MAX === 0) roots.clear();
+  if (name === raw) siblings.set(key, path);
+  return path;
+}
+
+export function addIssue(reading: NormalReading, field: string, reason: string): void {
+  reading.issues ??= [];
+  if (reading.issues.length < ISSUES_MAX) reading.issues.push({ field, reason });
+}
+
+/** Flattens raw values into the fields of a reading. */
+export class Fields {
+  /** Values and unavailable metrics so far. */
+  count = 0;
+  readonly #reading: NormalReading;
+  readonly #units: Record<string, string> | undefined;
+  #isFull = false;
+
+  constructor(reading: NormalReading, units: Record<string, string> | undefined) {
+    this.#reading = reading;
+    this.#units = units;
+  }
+
+  /** `keepsText`: a top-level string is also stored as it was sent. */
+  addAll(values: Record<string, unknown>, keepsText: boolean): void {
+    const keys = Object.keys(values);
+    for (const key of keys) if (!this.#isFull) this.#add(pathOf(key), values[key], 1, keepsText);
+  }
+
+  #add(path: Path, raw: unknown, depth: number, keepsText: boolean): void {
+    if (raw === undefined) return;
+    if (typeof raw === 'string') this.#addString(path, raw, keepsText);
+    else if (typeof raw !== 'object' || raw === null) this.#addValue(path, parseValue(raw));
+    else if (depth >= PAYLOAD_LIMITS.depthMax) {
+      addIssue(this.#reading, path.name, `is nested over ${PAYLOAD_LIMITS.depthMax} levels deep`);
+    } else {
+      for (const key of Object.keys(raw)) {
+        if (!this.#isFull) this.#add(pathOf(key, path), (raw as Record<string, unknown>)[key], depth + 1, false);
+      }
+    }
+  }
+
+  #addString(path: Path, text: string, keepsText: boolean): void {
+    const reading = this.#reading;
+    if (text.length > READING_LIMITS.textLengthMax) {
+      addIssue(reading, path.name, `is longer than ${READING_LIMITS.textLengthMax} characters`);
+      return;
+    }
+    if (path.isIdentifier || path.isReserved) {
+      this.#set(path, path.name, text);
+      return;
+    }
+    const value = parseValue(text);
+    const quantity = typeof value === 'string' ? parseQuantity(text, path.isNumeric) : undefined;
+    const isText = typeof value === 'string' && quantity === undefined;
+    if (isText && path.isNumeric) addIssue(reading, path.name, 'is not a number');
+    else this.#addValue(path, quantity?.value ?? value, quantity?.unit);
+    const isKept = isText ? path.isNumeric : keepsText && !path.isNumeric && isMetricName(path.name);
+    if (!isKept || this.#isFull) return;
+    reading.texts ??= {};
+    reading.texts[path.name] = text;
+  }
+
+  #addValue(path: Path, value: MetricValue | null, ownUnit?: string): void {
+    const name = path.isReserved ? fieldName(`${path.name}.value`) : path.name;
+    const unit = ownUnit ?? this.#units?.[path.raw];
+    if (typeof value === 'number' && typeof unit === 'string' && unit !== '')
+      this.#addQuantity(path, name, value, unit);
+    // A switch called `power` must not count as 1 W in the fleet's statistics.
+    else this.#set(path, typeof value === 'boolean' && path.isNumeric ? fieldName(`${name}.state`) : name, value);
+  }
+
+  #addQuantity(path: Path, name: string, value: number, unit: string): void {
+    const converted = convertUnit(name, value, unit);
+    const isOtherQuantity = converted === undefined && metricOf(name) !== undefined;
+    const stored = this.#set(path, isOtherQuantity ? fieldName(`${name} (${unit})`) : name, converted ?? value);
+    if (converted !== undefined || stored === undefined) return;
+    this.#reading.units ??= {};
+    this.#reading.units[stored] = unit.slice(0, UNIT_LENGTH_MAX);
+  }
+
+  /** Returns the name that the value got. */
+  #set(path: Path, wanted: string, value: MetricValue | null): string | undefined {
+    const reading = this.#reading;
+    if (this.count >= PAYLOAD_LIMITS.fieldsMax) {
+      this.#isFull = true;
+      addIssue(reading, wanted, `and all later fields exceed the limit of ${PAYLOAD_LIMITS.fieldsMax} per reading`);
+      return undefined;
+    }
+    this.count++;
+    let name = wanted;
+    for (let copy = 2; this.#has(name); copy++) name = fieldName(`${wanted}~${copy}`);
+    if (value === null) reading.unavailable = [...(reading.unavailable ?? []), name];
+    else reading.metrics[name] = value;
+    if (name !== path.raw)
+      reading.labels = { ...reading.labels, [name]: path.raw.slice(0, READING_LIMITS.textLengthMax) };
+    return name;
+  }
+
+  #has(name: string): boolean {
+    return Object.hasOwn(this.#reading.metrics, name) || this.#reading.unavailable?.includes(name) === true;
+  }
+}

@@ -1,0 +1,145 @@
+import { LatticeError } from '../../errors/index.ts';
+import { checkStamp, hasHeader, READING_LIMITS, type TimeQuality } from '../reading.ts';
+import { addIssue, Fields, pathOf } from './fields.ts';
+import { deviceId } from './names.ts';
+import { parseTimestamp, timeKeysOf } from './timestamps.ts';
+import { type NormalReading, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
+import { parseQuantity, parseValue } from './values.ts';
+
+type Json = Record<string, unknown>;
+
+const YEAR_MS = 366 * 86_400_000;
+/** Real-time clocks restart at 2000-01-01. */
+const UNSET_CLOCK_END_MS = READING_LIMITS.pastWallMs + YEAR_MS;
+/** After 11 days, `millis()` looks like Unix seconds of the year 2000. */
+const SECONDS_AGE_MS_MAX = 10 * YEAR_MS;
+const MILLISECONDS_END = 1e14;
+const DATE_ONLY = /^\d{4}\D\d\d?\D\d\d?$/;
+const BOOT_LENGTH_MAX = 32;
+
+function emptyReading(): NormalReading {
+  return {
+    tsMs: undefined,
+    seq: undefined,
+    boot: undefined,
+    timeQuality: 'none',
+    metrics: {},
+    isKeyedByTime: false,
+    isCanonical: false,
+  };
+}
+
+/** The fast path: undefined unless the object is flat and needs no conversion. Throws READING_STAMP_FUTURE. */
+export function canonicalReading(json: Json, nowMs: number): NormalReading | undefined {
+  const reading = emptyReading();
+  let count = 0;
+  for (const key in json) {
+    if (key === 'ts' || key === 'seq' || key === 'boot' || key === 'tq') continue;
+    const value = json[key];
+    const { isOrdinary, isNumeric } = pathOf(key);
+    if (!isOrdinary || ++count > PAYLOAD_LIMITS.fieldsMax) return undefined;
+    if (value === null) reading.unavailable = [...(reading.unavailable ?? []), key];
+    else if (Number.isFinite(value) || (!isNumeric && isFlagOrText(value))) reading.metrics[key] = value as number;
+    else return undefined;
+  }
+  if (count === 0 || !hasHeader(json) || (json.ts !== undefined && !isUnixMs(json.ts))) return undefined;
+  reading.seq = json.seq;
+  reading.boot = json.boot;
+  reading.isCanonical = true;
+  if (json.ts !== undefined) setUnixMs(reading, json.ts, json.tq, nowMs);
+  return reading;
+}
+
+function isFlagOrText(value: unknown): boolean {
+  if (typeof value !== 'string') return typeof value === 'boolean';
+  return value.length <= READING_LIMITS.textLengthMax && parseValue(value) === value && !parseQuantity(value, false);
+}
+
+function isUnixMs(ts: unknown): ts is number {
+  return Number.isInteger(ts) && (ts as number) >= READING_LIMITS.pastWallMs && (ts as number) < MILLISECONDS_END;
+}
+
+function setUnixMs(reading: NormalReading, tsMs: number, quality: TimeQuality | undefined, nowMs: number): void {
+  checkStamp(tsMs, nowMs);
+  reading.tsMs = tsMs;
+  reading.timeQuality = quality ?? 'est';
+  reading.isKeyedByTime = true;
+}
+
+/** An object from a Lattice topic, with its header and time keys. Throws READING_SCHEMA, READING_STAMP_FUTURE. */
+export function normaliseObject(json: Json, context: TimeContext, { units, issues }: Sample = {}): NormalReading {
+  const reading = emptyReading();
+  for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
+  const { ts, seq, boot, tq, ...values } = json;
+  const quality = takeHeader(reading, { seq, boot, tq });
+  if (isUnixMs(ts)) setUnixMs(reading, ts, quality, context.nowMs);
+  else {
+    const key = timeKeysOf(json).find((key) => takeTime(reading, key, json[key], context));
+    if (key === 'time') values[key] = undefined;
+    if (key !== undefined) reading.timeQuality = quality ?? 'est';
+  }
+  const fields = new Fields(reading, units);
+  fields.addAll(values, true);
+  if (fields.count === 0) throw noMetrics(reading);
+  return reading;
+}
+
+/** An input decoder's sample; undefined if it has no values. Throws READING_SCHEMA if it has only invalid ones. */
+export function normaliseSample(
+  { time, values = {}, units, issues }: Sample,
+  context: TimeContext,
+): NormalReading | undefined {
+  const reading = emptyReading();
+  for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
+  const fields = new Fields(reading, units);
+  fields.addAll(values, false);
+  if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);
+  if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
+  return fields.count === 0 ? undefined : reading;
+}
+
+function noMetrics({ issues }: NormalReading): LatticeError {
+  const issue = issues?.at(-1);
+  return new LatticeError('READING_SCHEMA', issue ? `${issue.field} ${issue.reason}.` : 'The reading has no metrics.');
+}
+
+/** Returns the time quality that the device states. */
+function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQuality | undefined {
+  const counter = { seq: typeof seq === 'string' ? Number(seq) : (seq ?? undefined) };
+  if (hasHeader(counter)) reading.seq = counter.seq;
+  // Sequence numbers start at 1, so the first reading of a counter from 0 is stored without one.
+  else if (counter.seq !== 0) addIssue(reading, 'seq', 'is not an integer from 0 to 10^12');
+  if (typeof boot === 'string' || typeof boot === 'number') {
+    const text = String(boot);
+    // The added space makes the id end in a hash of the whole text.
+    reading.boot = hasHeader({ boot: text }) ? text : deviceId(`${text} `).replaceAll('.', '-').slice(-BOOT_LENGTH_MAX);
+  } else if (boot !== undefined && boot !== null) addIssue(reading, 'boot', 'is neither a string nor a number');
+  const stated = { tq: tq ?? undefined };
+  if (hasHeader(stated)) return stated.tq;
+  addIssue(reading, 'tq', 'is not sync, est or none');
+  return undefined;
+}
+
+/** Returns whether the value is a usable timestamp. An uptime or an unset clock is no issue: `tq` marks it. */
+function takeTime(
+  reading: NormalReading,
+  key: string,
+  raw: unknown,
+  { timeZone, receivedMs, nowMs }: TimeContext,
+): boolean {
+  if (raw === undefined || raw === null) return false;
+  const tsMs = parseTimestamp(raw, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
+  let problem: string;
+  if (tsMs === undefined) problem = 'is neither Unix time nor ISO 8601';
+  else if (tsMs < UNSET_CLOCK_END_MS) return false;
+  else if (typeof raw === 'string' && DATE_ONLY.test(raw)) problem = 'has no time of day';
+  else if (tsMs > nowMs + READING_LIMITS.futureMsMax) {
+    problem = `is ${Math.round((tsMs - nowMs) / 60_000)} min in the future (site time zone: ${timeZone})`;
+  } else if (tsMs < receivedMs - SECONDS_AGE_MS_MAX && Number(raw) * 1_000 === tsMs) problem = 'looks like an uptime';
+  else {
+    reading.tsMs = tsMs;
+    return true;
+  }
+  addIssue(reading, key, `${problem}, so it was not used as the timestamp`);
+  return false;
+}

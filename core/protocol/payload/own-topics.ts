@@ -1,0 +1,137 @@
+import { LatticeError } from '../../errors/index.ts';
+import { READING_LIMITS } from '../reading.ts';
+import { canonicalReading, normaliseObject } from './normalise.ts';
+import { parsePayload } from './parse.ts';
+import { parseSenmlJson } from './senml.ts';
+import { isSenml, senmlSamples } from './senml-records.ts';
+import { timeKeyRank, timeOf } from './timestamps.ts';
+import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
+import { inTableUnits } from './units.ts';
+import { isObject, parseQuantity, parseValue } from './values.ts';
+
+type Json = Record<string, unknown>;
+type Source = Pick<DeviceUpdate, 'site' | 'device'>;
+
+interface Part extends Sample {
+  json: Json;
+  /** Other messages may carry other values for the same instant. */
+  sharesTime?: boolean;
+}
+
+const LIST_KEYS = ['readings', 'measurements', 'samples', 'records', 'data', 'values'];
+const LIST_SIBLINGS_MAX = 16;
+const HEADER = /^(?:seq|boot|tq)$/;
+
+/** `mesh/v1/{site}/{device}/state` */
+export function decodeState(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
+  const issues: FieldIssue[] = [];
+  const json = parsePayload(payload, issues);
+  const reading = isObject(json) && issues.length === 0 ? canonicalReading(json, context.nowMs) : undefined;
+  if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
+  if (isSenml(json)) return decodeSenml(source, json, context);
+  if (json === '' || (typeof parseValue(json) === 'string' && !parseQuantity(String(json), false))) {
+    throw new LatticeError(
+      'READING_NOT_JSON',
+      `The payload is ${json === '' ? 'empty' : 'neither JSON nor a number'}.`,
+    );
+  }
+  const parts = listOf(json).map((item) => ({ json: isObject(item) ? item : { value: bare(item) } }));
+  return decodeParts(source, parts, context, issues);
+}
+
+/** `mesh/v1/{site}/{device}/backfill` */
+export function decodeBackfill(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
+  const isLarge = payload.length > READING_LIMITS.payloadBytesMax;
+  return decodeSenml(source, isLarge ? parseSenmlJson(payload) : parsePayload(payload), context);
+}
+
+/** `mesh/v1/{site}/{device}/{metric}`. An empty payload only clears a retained message. */
+export function decodeMetric(
+  source: Source,
+  metric: string,
+  payload: Uint8Array,
+  context: TimeContext,
+): DeviceUpdate[] {
+  if (payload.length === 0) return [];
+  const issues: FieldIssue[] = [];
+  const json = parsePayload(payload, issues);
+  if (isSenml(json)) return decodeSenml(source, json, context);
+  const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
+  return decodeParts(
+    source,
+    listOf(json).map((item) => metricPart(name, item)),
+    context,
+    issues,
+  );
+}
+
+function metricPart(metric: string, item: unknown): Part {
+  if (!isObject(item)) return { json: { [metric]: bare(item) } };
+  const valueKey = ['value', metric].find((key) => Object.hasOwn(item, key));
+  const unit = valueKey !== undefined && typeof item['unit'] === 'string' ? item['unit'] : undefined;
+  const entries = Object.entries(item).flatMap(([key, value]) => {
+    if (key === valueKey) return [[metric, value]];
+    if (key === 'unit' && unit !== undefined) return [];
+    // Topics may share a sequence number, so here it cannot identify a retry.
+    return [[key === 'tq' || timeKeyRank(key) >= 0 ? key : `${metric}.${key}`, value]];
+  });
+  return {
+    json: Object.fromEntries(entries),
+    units: unit === undefined ? undefined : { [metric]: unit },
+    sharesTime: true,
+  };
+}
+
+function bare(value: unknown): unknown {
+  return typeof value === 'string' && typeof parseValue(value) === 'number' ? parseValue(value) : value;
+}
+
+/** The readings of a payload: an array of objects, a wrapped array of timestamped objects, or the payload itself. */
+function listOf(json: unknown): unknown[] {
+  if (Array.isArray(json) && json.some(isObject)) return json;
+  if (!isObject(json)) return [json];
+  const isTimed = (item: unknown): boolean => isObject(item) && timeOf(item) !== undefined;
+  const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
+  if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX) return [json];
+  const { [key]: list, ...rest } = json;
+  const items = (list as Json[]).map((item) => ({ boot: rest['boot'], ...item }));
+  const hasValues = Object.keys(rest).some((name) => !HEADER.test(name) && timeKeyRank(name) < 0);
+  return hasValues ? [...items, rest] : items;
+}
+
+function decodeSenml(source: Source, pack: unknown, context: TimeContext): DeviceUpdate[] {
+  const parts = senmlSamples(pack, context.receivedMs, source.device).map(
+    ({ time, header, values, units, issues, isRelative }) => ({
+      json: { ts: time, ...header, ...values },
+      units,
+      issues,
+      sharesTime: isRelative,
+    }),
+  );
+  return decodeParts(source, parts, context, []);
+}
+
+/** One by one, so that a rejected reading costs no other. `issues` belong to the whole message. */
+function decodeParts(
+  { site, device }: Source,
+  parts: Part[],
+  context: TimeContext,
+  issues: FieldIssue[],
+): DeviceUpdate[] {
+  if (parts.length > PAYLOAD_LIMITS.readingsMax) {
+    throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
+  }
+  const times = new Set<number | undefined>();
+  return parts.map((part) => {
+    try {
+      const reading = normaliseObject(part.json, context, part);
+      if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
+      if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;
+      times.add(reading.tsMs);
+      return { site, device, reading };
+    } catch (error) {
+      if (!(error instanceof LatticeError) || (parts.length === 1 && part.issues === undefined)) throw error;
+      return { site, device, error, rejected: JSON.stringify(inTableUnits(part.json, part.units)) };
+    }
+  });
+}

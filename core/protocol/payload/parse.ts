@@ -1,0 +1,63 @@
+import { LatticeError } from '../../errors/index.ts';
+import { assertPayloadSize } from '../reading.ts';
+import { LooseJson } from './loose-json.ts';
+import type { FieldIssue } from './types.ts';
+
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+const EXCERPT_LENGTH = 40;
+
+/** The payload up to its NUL terminator, trimmed. Throws READING_TOO_LARGE. */
+export function payloadText(payload: Uint8Array): string {
+  assertPayloadSize(payload);
+  const end = payload.indexOf(0);
+  return decode(end < 0 ? payload : payload.subarray(0, end)).trim();
+}
+
+/**
+ * The payload as JSON, or as a string if it is a bare word. Several objects in a row give an array.
+ * Ignored text that may have held a number is added to `issues`. Throws READING_TOO_LARGE, READING_NOT_JSON.
+ */
+export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = []): unknown {
+  assertPayloadSize(payload);
+  const whole = decode(payload);
+  try {
+    const json: unknown = JSON.parse(whole);
+    // JSON that was encoded twice.
+    if (typeof json === 'string' && json.startsWith('{"')) return JSON.parse(json);
+    // A bare 1234E5 or a 20-digit serial number is for parseValue to judge.
+    return typeof json === 'number' && /e|^\d{16}/i.test(whole) ? whole.trim() : json;
+  } catch {
+    const start = payload.findIndex((byte) => byte > 0x20);
+    const end = payload.indexOf(0, start);
+    if (end >= 0) noteIgnored(decode(payload.subarray(end)), issues);
+    const text = payloadText(payload.subarray(start));
+    if (/^[{["]/.test(text)) return parseLoosely(text, issues);
+    const isUtf16 = payload[1] === 0 && payload[2] !== 0 && payload[3] === 0;
+    if (isUtf16 || payload[0] === 0 || /[^\P{Cc}\s]/u.test(payloadText(payload))) {
+      throw new LatticeError('READING_NOT_JSON', 'The payload is not UTF-8 text.');
+    }
+    return text;
+  }
+}
+
+function parseLoosely(text: string, issues: FieldIssue[]): unknown {
+  const parser = new LooseJson(text);
+  const values = parser.values();
+  noteIgnored(parser.rest, issues);
+  return values.length === 1 ? values[0] : values;
+}
+
+function noteIgnored(text: string, issues: FieldIssue[]): void {
+  if (!/\d/.test(text)) return;
+  const excerpt = JSON.stringify(text.replaceAll('\0', '').slice(0, EXCERPT_LENGTH));
+  issues.push({ field: '(payload)', reason: `has ${excerpt} after its end` });
+}
+
+/** Invalid UTF-8 is read as Latin-1, the usual source of a lone degree sign. */
+function decode(bytes: Uint8Array): string {
+  try {
+    return utf8.decode(bytes);
+  } catch {
+    return Buffer.from(bytes).toString('latin1');
+  }
+}

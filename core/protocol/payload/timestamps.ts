@@ -1,0 +1,113 @@
+// biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
+const { UTC } = Date;
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+/** Zones change their offset on a quarter of an hour. */
+const OFFSET_STEP_MS = 15 * MINUTE_MS;
+const OFFSETS_MAX = 4_096;
+
+/** Lower case without separators, in order of precedence. */
+const TIME_KEYS = [
+  ...['ts', 'timestamp', 'time', 'datetime', 'timestampms', 'tsms', 'timems', 'timestamputc', 'timeutc', 'utc'],
+  ...['epoch', 'epochms', 'epochtime', 'unixtime', 'unixtimestamp', 'tst', 'measuredat', 'recordedat', 'date'],
+];
+const EPOCH = /^[+-]?\d+(?:\.\d*)?(?:e\+?\d+)?$/i;
+const ZONE = String.raw` ?(Z|UTC|GMT)?(?:([+-])(\d\d?):?(\d\d)?)?(?: UTC|\[[\w/+-]+\])?$`;
+const EXTENDED = new RegExp(
+  String.raw`^(\d{4})[-/.](\d\d?)[-/.](\d\d?)(?:(?:[T _]|, ?)(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+))?)?)?${ZONE}`,
+  'i',
+);
+const BASIC = new RegExp(String.raw`^((?:19|20)\d\d)(\d\d)(\d\d)T?(\d\d)(\d\d)(\d\d)(?:[.,](\d+))?${ZONE}`, 'i');
+
+/** A key's precedence as a timestamp, 0 being the highest; -1 for other keys. */
+export function timeKeyRank(key: string): number {
+  return TIME_KEYS.indexOf(key.toLowerCase().replace(/[_@ -]/g, ''));
+}
+
+/** An object's time keys, in order of precedence. */
+export function timeKeysOf(object: object): string[] {
+  const keys = Object.keys(object).filter((key) => timeKeyRank(key) >= 0);
+  return keys.sort((one, other) => timeKeyRank(one) - timeKeyRank(other));
+}
+
+/** The raw value of an object's time key. */
+export function timeOf(object: Record<string, unknown>): unknown {
+  const [key] = timeKeysOf(object);
+  return key === undefined ? undefined : object[key];
+}
+
+/**
+ * Unix ms from ISO 8601, or from an epoch in s, ms, µs or ns, whose size gives the unit.
+ * Of a local time that occurs twice, `nearMs` selects the nearer; the default is the earlier.
+ */
+export function parseTimestamp(raw: unknown, timeZone: string, nearMs?: number): number | undefined {
+  if (typeof raw === 'number' || typeof raw === 'bigint') return epochMs(Number(raw));
+  if (typeof raw !== 'string') return undefined;
+  const text = raw.trim();
+  const match = EXTENDED.exec(text) ?? BASIC.exec(text);
+  if (match === null) return EPOCH.test(text) ? epochMs(Number(text)) : undefined;
+  const part = (group: number): number => Number(match[group] ?? 0);
+  const [year, month, day] = [part(1), part(2) - 1, part(3)];
+  const midnightMs = UTC(year, month, day);
+  const isDate = month >= 0 && month < 12 && day > 0 && midnightMs < UTC(year, month + 1, 1);
+  if (!isDate || part(4) > 24 || part(5) > 59 || part(6) > 60 || part(10) > 23) return undefined;
+  const fractionMs = Number((match[7] ?? '').slice(0, 3).padEnd(3, '0'));
+  const localMs = midnightMs + (part(4) * 60 + part(5)) * MINUTE_MS + part(6) * 1_000 + fractionMs;
+  if (match[8] === undefined && match[9] === undefined) return zonedToUtcMs(localMs, timeZone, nearMs);
+  return localMs - (match[9] === '-' ? -1 : 1) * (part(10) * 60 + part(11)) * MINUTE_MS;
+}
+
+function epochMs(epoch: number): number | undefined {
+  const size = Math.abs(epoch);
+  if (!(size < 1e20)) return undefined;
+  if (size < 1e11) return Math.round(epoch * 1e3);
+  if (size < 1e14) return Math.round(epoch);
+  return Math.round(epoch / (size < 1e17 ? 1e3 : 1e6));
+}
+
+/** `localMs` is `Date.UTC` of a local time's parts. A time that daylight saving skips uses the offset before the change. */
+export function zonedToUtcMs(localMs: number, timeZone: string, nearMs = 0): number {
+  if (timeZone === 'UTC') return localMs;
+  const early = localMs - offsetMs(timeZone, localMs - DAY_MS);
+  const late = localMs - offsetMs(timeZone, localMs + DAY_MS);
+  if (early === late || late + offsetMs(timeZone, late) !== localMs) return early;
+  if (early + offsetMs(timeZone, early) !== localMs) return late;
+  return Math.abs(early - nearMs) <= Math.abs(late - nearMs) ? early : late;
+}
+
+export function isTimeZone(name: string): boolean {
+  try {
+    return name === 'UTC' || zoneOf(name) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+interface Zone {
+  format: Intl.DateTimeFormat;
+  offsets: Map<number, number>;
+}
+const zones = new Map<string, Zone>();
+
+function zoneOf(timeZone: string): Zone {
+  const known = zones.get(timeZone);
+  if (known !== undefined) return known;
+  const zone = {
+    format: new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }),
+    offsets: new Map(),
+  };
+  zones.set(timeZone, zone);
+  return zone;
+}
+
+function offsetMs(timeZone: string, utcMs: number): number {
+  const { format, offsets } = zoneOf(timeZone);
+  const step = Math.floor(utcMs / OFFSET_STEP_MS);
+  const known = offsets.get(step);
+  if (known !== undefined) return known;
+  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(step * OFFSET_STEP_MS)) ?? [];
+  const offset = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
+  if (offsets.size >= OFFSETS_MAX) offsets.clear();
+  offsets.set(step, offset);
+  return offset;
+}

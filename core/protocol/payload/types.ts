@@ -1,0 +1,86 @@
+import type { LatticeError } from '../../errors/index.ts';
+import type { DeviceMeta } from '../device-meta.ts';
+import type { Reading } from '../reading.ts';
+
+export const PAYLOAD_LIMITS = {
+  /** Levels of objects and arrays. */
+  depthMax: 12,
+  fieldsMax: 256,
+  readingsMax: 10_000,
+  nameLengthMax: 100,
+} as const;
+
+/** A field that was not stored as it was sent. */
+export interface FieldIssue {
+  field: string;
+  reason: string;
+}
+
+/** The raw values of one instant. */
+export interface Sample {
+  /** In any form that `parseTimestamp` reads. Default: the receive time. */
+  time?: unknown;
+  /** A JSON tree. */
+  values?: Record<string, unknown> | undefined;
+  /** The units that the values were sent in, by flattened name. */
+  units?: Record<string, string> | undefined;
+  issues?: FieldIssue[] | undefined;
+}
+
+/** An input decoder's result for one device. */
+export interface Observation extends Sample {
+  /** As the user or vendor spells it. */
+  device: string;
+  site?: string | undefined;
+  /** The decoder's name. */
+  input: string;
+  availability?: 'online' | 'offline' | undefined;
+  meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software']?: string | undefined } | undefined;
+}
+
+export interface InputMessage {
+  topic: string;
+  payload: Uint8Array;
+  receivedMs: number;
+  /** The publishing account; empty for the broker itself. */
+  account: string;
+}
+
+/** Returns [] to ignore a message and undefined for an unknown topic. Throws a LatticeError to reject it. */
+export type InputDecoder = (message: InputMessage) => Observation[] | undefined;
+
+export interface NormalReading extends Reading {
+  /** Whether the timestamp identifies the reading, so that another one with it overwrites the point. */
+  isKeyedByTime: boolean;
+  /** Whether the payload was flat JSON that any subscriber can use as it is. */
+  isCanonical: boolean;
+  /** Original strings that are stored beside the values parsed from them. */
+  texts?: Record<string, string> | undefined;
+  /** Of metrics outside the metric table. */
+  units?: Record<string, string> | undefined;
+  /** The original names of renamed fields. */
+  labels?: Record<string, string> | undefined;
+  issues?: FieldIssue[] | undefined;
+}
+
+export interface DeviceUpdate {
+  site: string;
+  device: string;
+  /** The decoder's name; undefined on Lattice's own topics. */
+  input?: string | undefined;
+  reading?: NormalReading | undefined;
+  availability?: 'online' | 'offline' | undefined;
+  meta?: Partial<DeviceMeta> | undefined;
+  /** Rejects one of a message's readings. */
+  error?: LatticeError | undefined;
+  /** The rejected reading as a `state` payload, so that it can be replayed without the others. */
+  rejected?: string | undefined;
+}
+
+export interface TimeContext {
+  /** IANA name, for timestamps without a zone. */
+  timeZone: string;
+  receivedMs: number;
+  /** A timestamp is in the future if it is ahead of this. */
+  nowMs: number;
+}

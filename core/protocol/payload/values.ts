@@ -1,0 +1,40 @@
+import type { MetricValue } from '../reading.ts';
+import { isUnit } from './units.ts';
+
+export const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+/** Leading zeros, more digits than a double holds, a phone number, or hexadecimal with an E. */
+const IDENTIFIER = /^(?:0\d+|\d{16,}|\+\d{9,}|\d{2,}e\d+|\de\d{2,})$/i;
+/** From C, Arduino (`ovf`, and `?` for %f on AVR), Python, JavaScript and Home Assistant. */
+const UNAVAILABLE =
+  /^(?:[+-]?(?:nan(?:\(\w*\))?|inf(?:inity)?|ovf|1\.#(?:inf|ind|qnan)0*)|null|nil|none|undefined|unavailable|unknown|#?n\/a|na|\?|-*)$/i;
+const BOOLEAN = /^(?:(on|true)|off|false)$/i;
+/** Three digits after a comma may be thousands, so they do not match. */
+const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?)([^\d\s.,]\S*)?$/;
+
+/** A number, a boolean, null for "unavailable", or else the text itself. */
+export function parseValue(raw: unknown): MetricValue | null {
+  if (typeof raw === 'number' || typeof raw === 'bigint') return Number.isFinite(Number(raw)) ? Number(raw) : null;
+  if (typeof raw === 'boolean') return raw;
+  if (typeof raw !== 'string') return null;
+  const text = raw.replaceAll('\0', ' ').replace('−', '-').trim();
+  if (DECIMAL.test(text)) return IDENTIFIER.test(text) ? raw : parseValue(Number(text));
+  const flag = BOOLEAN.exec(text);
+  if (flag !== null) return flag[1] !== undefined;
+  return UNAVAILABLE.test(text) ? null : raw;
+}
+
+/** Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `21,5`, `007` and `12V`. */
+export function parseQuantity(
+  text: string,
+  isNumeric: boolean,
+): { value: number; unit: string | undefined } | undefined {
+  const [, digits, space, unit] = QUANTITY.exec(text.trim()) ?? [];
+  if (digits === undefined || (unit !== undefined && !isUnit(unit))) return undefined;
+  const isClear = unit !== undefined && (space !== '' || digits.includes('.') || /^[%°]/.test(unit));
+  const value = Number(digits.replace(',', '.'));
+  return (isNumeric || isClear) && Number.isFinite(value) ? { value, unit } : undefined;
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
