@@ -4,6 +4,7 @@ import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
+import { aclRuleSchema } from './acl.ts';
 import { bridgesSchema } from './bridge.ts';
 import { ingestSchema } from './ingest.ts';
 
@@ -49,7 +50,11 @@ const limitsSchema = z.strictObject({
     .default(7 * 24 * HOUR_MS)
     .describe('Offline time after which a persistent session expires; a broker restart resets the timer.'),
   sessionsMax: z.int().min(1).default(20_000).describe('Persistent sessions; one account may hold 90% of them.'),
-  sessionsPerAccountMax: z.int().min(1).default(1_000).describe('Persistent sessions per operator or reader.'),
+  sessionsPerAccountMax: z
+    .int()
+    .min(1)
+    .default(1_000)
+    .describe('Persistent sessions per user; anonymous clients count as one user.'),
   sessionsPerMachineMax: z.int().min(1).default(16).describe('Persistent sessions per machine account.'),
   inflightMessagesMax: z
     .int()
@@ -142,6 +147,13 @@ export const brokerConfigSchema = z.strictObject({
     .describe('MQTT listener.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  allowAnonymous: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Accept MQTT clients without a username. Unless `acl` has an allow rule, they may use every topic except control topics.',
+    ),
+  acl: z.array(aclRuleSchema).default([]).describe('Topic rules on top of roles and per-account grants.'),
   links: linksSchema.prefault({}).describe('Federation with other Lattice brokers.'),
   metrics: z
     .strictObject({

@@ -7,3 +7,26 @@ export function define(parent: Command, usage: string, description: string, help
 }
 
 export const yesOption = (): Option => new Option('--yes', 'do not ask for confirmation').default(false);
+
+const collect = (filter: string, earlier: string[] = []): string[] => [...earlier, filter];
+
+export function withGrants(command: Command): Command {
+  return command
+    .option('--publish <filter>', 'allow publishing to these topics (repeatable)', collect)
+    .option('--subscribe <filter>', 'allow subscribing to these topics (repeatable)', collect)
+    .option('--deny <filter>', 'forbid both, whatever else allows them (repeatable)', collect);
+}
+
+/** Adds the `acl` subcommand to `device` or `user`. */
+export function defineAcl(parent: Command, example: string): Command {
+  const prefix = `  $ lattice ${parent.name()} acl ${example}`;
+  const help = `Changes apply to open connections. In a filter, %u is the username and %c the client id.
+
+Examples:
+${prefix}
+${prefix} --publish 'tele/%u/#' --subscribe 'cmnd/%u/#'
+${prefix} --revoke 'cmnd/%u/#'`;
+  return withGrants(define(parent, 'acl <name>', `show or change the topics that a ${parent.name()} may use`, help))
+    .option('--revoke <filter>', 'remove the entries with this filter (repeatable)', collect)
+    .option('--clear', 'remove all entries before adding any', false);
+}

@@ -10,6 +10,9 @@ import {
   accountTopic,
   derivedPassword,
   encodeAccount,
+  type Grants,
+  grantsSchema,
+  mergeGrants,
 } from '../../core/auth/index.ts';
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
@@ -78,6 +81,8 @@ export class AccountAdmin {
   ): Promise<AccountRecord> {
     const updatedMs = Math.max(Math.round(systemClock.wallMs()), this.directory.updatedMs(name) + 1);
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
+    // A later account of the same name inherits no permissions.
+    if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
     const topic = accountTopic(this.endpoints.site, name);
     const payload = encodeAccount(this.siteKey, topic, record);
     await this.publish(topic, payload, true);
@@ -128,6 +133,16 @@ export function assertName(name: string): void {
     'USAGE',
     `${JSON.stringify(name)} is not a valid name: use 1 to 64 ASCII letters, digits, dots, dashes and underscores (not only dots).`,
   );
+}
+
+/** The union of the ACLs. Throws USAGE for an invalid filter, or too many. */
+export function validGrants(...all: Parameters<typeof mergeGrants>): Grants {
+  const grants = mergeGrants(...all);
+  const issue = grantsSchema.safeParse(grants).error?.issues[0];
+  if (issue === undefined) return grants;
+  const [key, index] = issue.path as [keyof Grants, number?];
+  const subject = index === undefined ? 'list:' : `filter ${JSON.stringify(grants[key][index])}`;
+  throw new LatticeError('USAGE', `The ${key} ${subject} ${issue.message}.`);
 }
 
 /** Asks on the terminal unless --yes was given. Throws REFUSED_FOR_SAFETY. */

@@ -10,6 +10,8 @@ export class AccountDirectory {
   readonly #records = new Map<string, AccountRecord>();
   readonly #lockOuts = new Map<string, number>();
   readonly #listeners: Listener[] = [];
+  /** Increases with every accepted record. */
+  version = 0;
 
   constructor(configured: readonly Account[]) {
     this.#users = new Map(configured.map((account) => [account.username, account]));
@@ -46,6 +48,7 @@ export class AccountDirectory {
   setRecord(username: string, record: AccountRecord): boolean {
     if (record.updatedMs <= this.updatedMs(username)) return false;
     this.#records.set(username, record);
+    this.version += 1;
     const { role, passwordHash, isRemoved, updatedMs } = record;
     if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);
     else this.#users.set(username, { username, role, passwordHash, updatedMs });

@@ -1,6 +1,7 @@
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { accountSchema } from './accounts.ts';
+import { grantsSchema } from './grants.ts';
 
 /*
  * An account that a command manages is one retained message, so brokers persist and replicate it without the gateways.
@@ -14,15 +15,18 @@ const BODY_AT = 29;
 /** The only account that may write account records. Its password is derived from the site key. */
 export const ADMIN_USERNAME = 'lattice-admin';
 
-/** Unknown fields are preserved, so that per-account ACLs need no new version. */
+/** Unknown fields are preserved, so that adding one needs no new version. */
 const recordSchema = z.looseObject({
-  role: z.enum(['operator', 'reader', 'device']),
+  role: z.enum(['operator', 'reader', 'client', 'device']),
   /** Users only. */
   passwordHash: accountSchema.shape.passwordHash.optional(),
   /** Device passwords with a lower issue number, or none, are revoked. */
   issuedSince: z.int().optional(),
   /** The issue number of the last password that a command printed. */
   issue: z.int().optional(),
+  acl: grantsSchema.optional(),
+  /** Imported from Mosquitto. */
+  isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */
   isRemoved: z.boolean(),
   /** Orders the records of one account; the latest wins. */

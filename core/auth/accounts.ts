@@ -2,9 +2,10 @@ import { z } from 'zod';
 
 /**
  * Who may do what. A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store;
- * a `console` reads everything; an `operator` may do everything below mesh/v1; a `reader` only reads.
+ * a `console` reads everything; an `operator` may do everything; a `reader` only reads; a `client` has only MQTT,
+ * and only the topics granted to it.
  */
-export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console'] as const;
+export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client'] as const;
 export type Role = (typeof ROLES)[number];
 
 export interface Identity {
@@ -18,7 +19,9 @@ export interface Identity {
 export const accountSchema = z.object({
   username: z.string().min(1).max(64).describe('Login name.'),
   passwordHash: z.string().startsWith('scrypt$').describe('scrypt hash of the password.'),
-  role: z.enum(['operator', 'reader']).describe('An operator may make changes; a reader is read-only.'),
+  role: z
+    .enum(['operator', 'reader', 'client'])
+    .describe('An operator may make changes; a reader is read-only; a client has only the MQTT topics granted to it.'),
   updatedMs: z.int().optional().describe('When the password was set; a later `lattice user` change overrides it.'),
 });
 export type Account = z.infer<typeof accountSchema>;

@@ -3,6 +3,15 @@ export { type AccountRecord, ADMIN_USERNAME, accountTopic, decodeAccount, encode
 export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
+export {
+  aclFilterFault,
+  aclFilterSchema,
+  filtersOverlap,
+  type Grants,
+  grantsSchema,
+  mergeGrants,
+  NO_GRANTS,
+} from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
 export { derivedPassword, equalSecrets, generatePassword, hashPassword, verifyPassword } from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';

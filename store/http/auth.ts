@@ -16,6 +16,7 @@ const RIGHTS: Record<Role, readonly Right[]> = {
   console: ['read'],
   reader: ['read'],
   device: [],
+  client: [],
 };
 
 export function mayDo(identity: Identity, right: Right): boolean {

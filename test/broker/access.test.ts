@@ -122,7 +122,7 @@ describe('who may publish and subscribe where', () => {
     expect(codes()).toContain('TOPIC_FORBIDDEN');
   });
 
-  it('answers a forbidden SUBSCRIBE with 0x80, and stores nothing of it', async () => {
+  it('answers a forbidden SUBSCRIBE with 0x80, and narrows a wide one to the ACL', async () => {
     const { port } = await startBroker();
     const device = await connect(port, { ...credentials('device', 'd1'), clientId: 'd1', clean: false });
     const filters = [
@@ -130,7 +130,7 @@ describe('who may publish and subscribe where', () => {
       'lattice/session',
       'mesh/v1/#',
       '#',
-      '$SYS/#',
+      '$SYS/broker/#',
       '$shard/1/mesh/v1/#',
       'homeassistant/status',
     ];
@@ -141,7 +141,7 @@ describe('who may publish and subscribe where', () => {
       });
       granted.push(...packet.granted);
     }
-    expect(granted).toEqual([1, 128, 128, 128, 128, 128, 1]);
+    expect(granted).toEqual([1, 128, 1, 1, 128, 128, 1]);
     await device.mqtt.endAsync();
     const operator = await connect(port);
     await operator.mqtt.publishAsync('mesh/v1/home/d2/state', 'private', { qos: 1 });

@@ -278,7 +278,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     );
     expect(big.code).not.toBe(0);
     await eventually(() => expect(brokerLog()).toContain('PACKET_TOO_LARGE'));
-    const { code, stderr } = await lattice('pub', 'elsewhere/topic', 'x', '--data', mesh.dataDir);
+    const { code, stderr } = await lattice('pub', '$elsewhere/topic', 'x', '--data', mesh.dataDir);
     expect(stderr).toMatch(/^PUBLISH_REFUSED: .*elsewhere\/topic/);
     expect(code).toBe(1);
     await eventually(() => expect(brokerLog()).toContain('TOPIC_FORBIDDEN'));

@@ -1,115 +1,185 @@
-import { ADMIN_USERNAME, accountTopic, type Identity } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
   BROKERS_TOPIC,
-  filterCovers,
+  FEED_RESPONSE_TOPIC,
+  filterMatches,
   HOME_ASSISTANT_STATUS_TOPIC,
-  isMeshName,
   MESH_ROOT,
-  parseShareFilter,
+  TOPIC_KINDS,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
-import { parseShardFilter } from '../../persistence/state/index.ts';
-import { isAwayFilter } from '../shared-subscriptions/index.ts';
+import type { AclRule } from '../../config/acl.ts';
 
-const MESH = `${MESH_ROOT}/#`;
-const HOME_ASSISTANT = 'homeassistant/#';
+/** Clients without a username share this identity. No account name begins with `$`. */
+export const ANONYMOUS: Identity = { username: '$anonymous', role: 'client' };
+
+const MESH_PREFIX = `${MESH_ROOT}/`;
+export const MESH_FILTERS = [`${MESH_PREFIX}#`, 'homeassistant/#'];
 const SYSTEM = '$SYS/#';
-const OPEN = [MESH, HOME_ASSISTANT];
+/** A Mosquitto bridge publishes its status and its will here. */
+const BRIDGE_STATE = '$SYS/broker/connection/%c/state';
 
-/**
- * Bytes of the longest topic or filter that clients may use. MQTT allows 65,535; the broker adds the prefix of a shard's space,
- * keeps topics in its caches, and tells peers of them.
- */
-export const TOPIC_BYTES_MAX = 1_024;
-
-/** TOPIC_INVALID when a topic or a filter is too long. */
-export function topicFault(topic: string): LatticeError | undefined {
-  const bytes = Buffer.byteLength(topic);
-  if (bytes <= TOPIC_BYTES_MAX) return undefined;
-  return new LatticeError('TOPIC_INVALID', `The topic is ${bytes} bytes long; the limit is ${TOPIC_BYTES_MAX}.`);
-}
-
-/** What a device may say. Of its shadow that is what it reports; what is desired of it (`shadow/set`) is not for it to say. */
 const DEVICE_KINDS: readonly TopicKind[] = [
   ...(['state', 'backfill', 'availability', 'meta', 'gap', 'time', 'reply'] as const),
   ...(['shadow/get', 'shadow/update'] as const),
 ];
+const CONTROL_KINDS = TOPIC_KINDS.filter((kind) => !DEVICE_KINDS.includes(kind));
+/** Mesh topics that brokers, gateways and operators publish. */
+const CONTROL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(${CONTROL_KINDS.join('|')})$`);
 
-/** What an account may do at a site, as filters; whatever one of them covers is allowed. */
-interface Acl {
-  publish: readonly string[];
-  subscribe: readonly string[];
-  /**
-   * The same for shared subscriptions. A member takes messages away from the others, and all groups of a topic are written to the
-   * journal with each message, so who may only read has none.
-   */
-  share: readonly string[];
-  /** Whether it may subscribe inside of shard spaces, to filters that `subscribe` covers. */
-  shards: boolean;
+/** Whether a topic or filter lies in the space of account records, which no grant reaches. */
+export function isReserved(topic: string): boolean {
+  return topic.startsWith('lattice/v1/');
 }
 
-/** Rights are asked for with every message, so they are looked up once for each login and site. */
-const known = new WeakMap<Identity, { site: string; acl: Acl }>();
-
-function aclOf(identity: Identity, site: string): Acl {
-  const cached = known.get(identity);
-  if (cached?.site === site) return cached.acl;
-  const acl = aclByRole(identity, site);
-  known.set(identity, { site, acl });
-  return acl;
+export interface Entry {
+  filter: string;
+  /** Narrower than the filter where reserved or control topics are excluded. */
+  matches: (topic: string) => boolean;
 }
 
-/** The table of rights, one row for each role. */
-function aclByRole({ username, role }: Identity, site: string): Acl {
-  const accounts = accountTopic(site, '+');
-  switch (role) {
+export interface AccessList {
+  allow: Entry[];
+  deny: Entry[];
+}
+
+/** Everything that applies to one client: its role, its account's grants and the configured rules. */
+export interface Acl {
+  publish: AccessList;
+  subscribe: AccessList;
+  /** A member of a shared subscription takes messages away from the others, so read-only roles need a grant for it. */
+  share: Entry[];
+}
+
+export interface AclSources {
+  site: string;
+  identity: Identity;
+  clientId: string;
+  grants: Grants;
+  rules: readonly AclRule[];
+}
+
+type Access = 'publish' | 'subscribe';
+
+export function buildAcl(sources: AclSources): Acl {
+  const { username, role } = sources.identity;
+  const base = roleDefaults(sources);
+  // No rule may cut off the mesh's own processes, or the commands that would undo it.
+  const isSystem = role === 'gateway' || role === 'console' || isAdmin({ username, role });
+  const custom = (access: Access): AccessList => (isSystem ? { allow: [], deny: [] } : customList(sources, access));
+  const [publish, subscribe] = [custom('publish'), custom('subscribe')];
+  const bridgeState = isSystem ? [] : expand(BRIDGE_STATE, sources, false).map(exact);
+  const readable = [...base.subscribe, ...subscribe.allow];
+  return {
+    publish: { allow: [...base.publish, ...publish.allow, ...bridgeState], deny: publish.deny },
+    subscribe: { allow: readable, deny: subscribe.deny },
+    share: role === 'reader' || role === 'console' ? subscribe.allow : readable,
+  };
+}
+
+function isAdmin({ username, role }: Identity): boolean {
+  return role === 'operator' && username === ADMIN_USERNAME;
+}
+
+function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
+  const { identity, site, rules } = sources;
+  const accounts = exact(accountTopic(site, '+'));
+  const everything = excluding('#', isReserved);
+  switch (identity.role) {
     case 'device': {
-      if (!isMeshName(username)) return { publish: [], subscribe: [], share: [], shards: false };
-      const own = `${MESH_ROOT}/${site}/${username}`;
-      // Health is what brokers and gateways say of themselves, dead letters what they say of devices, `now` what they say to them.
-      const publish = DEVICE_KINDS.map((kind) => `${own}/${kind}`);
-      const subscribe = [`${own}/#`, HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC];
-      return { publish, subscribe, share: [`${own}/#`], shards: false };
+      const own = expand(`${MESH_PREFIX}${site}/%u/#`, sources, false);
+      return {
+        publish: own.map((filter) => granted(filter, 'publish')),
+        subscribe: [...own, HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC].map(exact),
+      };
     }
     case 'gateway':
       return {
-        publish: [MESH, HOME_ASSISTANT],
-        subscribe: [MESH, HOME_ASSISTANT, BROKERS_TOPIC],
-        share: OPEN,
-        shards: true,
+        publish: MESH_FILTERS.map(exact),
+        subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC].map(exact),
       };
     case 'console':
-      return { publish: [], subscribe: [MESH, HOME_ASSISTANT, SYSTEM, accounts], share: [], shards: false };
+      return { publish: [], subscribe: [everything, exact(SYSTEM), accounts] };
     case 'reader':
-      return {
-        publish: [HOME_ASSISTANT_STATUS_TOPIC],
-        subscribe: [MESH, HOME_ASSISTANT, SYSTEM],
-        share: [],
-        shards: false,
-      };
+      return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [everything, exact(SYSTEM)] };
     case 'operator': {
-      const publish = username === ADMIN_USERNAME ? [...OPEN, accounts] : OPEN;
-      return { publish, subscribe: [...publish, SYSTEM], share: OPEN, shards: true };
+      const publish = isAdmin(identity) ? [everything, accounts] : [everything];
+      return { publish, subscribe: [...publish, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)] };
+    }
+    case 'client': {
+      const isOpen = identity === ANONYMOUS && rules.every(({ allow }) => allow === undefined);
+      if (!isOpen) return { publish: [], subscribe: [] };
+      return { publish: [granted('#', 'publish')], subscribe: [granted('#', 'subscribe'), exact('$SYS/broker/#')] };
     }
     default:
-      return role satisfies never;
+      return identity.role satisfies never;
   }
 }
 
-export function mayPublish(identity: Identity, site: string, topic: string): boolean {
-  return aclOf(identity, site).publish.some((allowed) => filterCovers(allowed, topic));
+function customList(sources: AclSources, access: Access): AccessList {
+  const { identity, grants } = sources;
+  const role = identity === ANONYMOUS ? 'anonymous' : identity.role;
+  const rules = sources.rules.filter(
+    (rule) =>
+      (rule.access === access || rule.access === 'both') &&
+      (rule.users?.includes(identity.username) ?? true) &&
+      (rule.roles?.some((each) => each === role) ?? true),
+  );
+  const allow = [...grants[access], ...rules.flatMap((rule) => rule.allow ?? [])];
+  const deny = [...grants.deny, ...rules.flatMap((rule) => rule.deny ?? [])];
+  return {
+    allow: allow
+      .flatMap((pattern) => expand(pattern, sources, false))
+      .filter((filter) => !isReserved(filter))
+      .map((filter) => granted(filter, access)),
+    deny: deny.flatMap((pattern) => expand(pattern, sources, true)).map(exact),
+  };
 }
 
-export function maySubscribe(identity: Identity, site: string, filter: string): boolean {
-  const { subscribe, share, shards } = aclOf(identity, site);
-  if (filter.startsWith('$shard/')) {
-    const sharded = parseShardFilter(filter);
-    return shards && sharded !== undefined && subscribe.some((allowed) => filterCovers(allowed, sharded.filter));
-  }
-  const shared = filter.startsWith('$share/') ? parseShareFilter(filter) : undefined;
-  if (shared === undefined) return subscribe.some((allowed) => filterCovers(allowed, filter));
-  // The spaces of shards and $SYS are not shared, and groups with the mark are for brokers among themselves.
-  if (shared.filter.startsWith('$') || isAwayFilter(filter)) return false;
-  return share.some((allowed) => filterCovers(allowed, shared.filter));
+/**
+ * Substitutes `%u` and `%c`. Clients choose their ids, so a value that is not one plain topic level must gain nothing:
+ * it voids an allow, and widens a deny to every value of that level.
+ */
+function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boolean): string[] {
+  if (identity === ANONYMOUS && pattern.includes('%u')) return [];
+  let isVoid = false;
+  const levels = pattern.split('/').map((level) => {
+    if (!/%[uc]/.test(level)) return level;
+    const text = level.replace(/%[uc]/g, (name) => (name === '%u' ? identity.username : clientId));
+    if (/^[^$/+#][^/+#]*$/.test(text)) return text;
+    isVoid = !isDeny;
+    return '+';
+  });
+  const filter = levels.join('/');
+  // With `%c/#`, the client id `mesh` would otherwise own every device.
+  const entersMesh = !isDeny && levels[0] === 'mesh' && !pattern.startsWith('mesh/');
+  return isVoid || entersMesh ? [] : [filter];
+}
+
+/** A grant reaches control topics only on purpose: to read them it begins with mesh/v1/, to publish it names the kind. */
+function granted(filter: string, access: Access): Entry {
+  const reachesControl = access === 'publish' ? CONTROL_TOPIC.test(filter) : filter.startsWith(MESH_PREFIX);
+  return excluding(
+    filter,
+    (topic) =>
+      isReserved(topic) ||
+      (!reachesControl && CONTROL_TOPIC.test(topic)) ||
+      (access === 'publish' && topic.startsWith('$SYS') && !filterMatches('$SYS/broker/connection/+/state', topic)),
+  );
+}
+
+function excluding(filter: string, isExcluded: (topic: string) => boolean): Entry {
+  const { matches } = exact(filter);
+  return { filter, matches: (topic) => matches(topic) && !isExcluded(topic) };
+}
+
+/** Matching runs for every delivery, so the common filter shapes avoid splitting the topic. */
+function exact(filter: string): Entry {
+  const wildcardAt = filter.search(/[+#]/);
+  if (wildcardAt < 0) return { filter, matches: (topic) => topic === filter };
+  if (filter === '#') return { filter, matches: (topic) => !topic.startsWith('$') };
+  const prefix = filter.slice(0, wildcardAt);
+  const parent = prefix.slice(0, -1);
+  if (filter[wildcardAt] === '#') return { filter, matches: (topic) => topic.startsWith(prefix) || topic === parent };
+  return { filter, matches: (topic) => topic.startsWith(prefix) && filterMatches(filter, topic) };
 }

@@ -1,5 +1,6 @@
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { ANONYMOUS } from './acl.ts';
 
 /** CONNACK return codes of MQTT 3.1.1, table 3.1. */
 const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
@@ -28,12 +29,15 @@ export interface Login {
 /** Finds out who a client is. Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
+  readonly #allowAnonymous: boolean;
 
-  constructor(authenticator: Authenticator) {
+  constructor(authenticator: Authenticator, allowAnonymous = false) {
+    this.#allowAnonymous = allowAnonymous;
     this.#authenticator = authenticator;
   }
 
   async identify({ address, username, password }: Login): Promise<Identity> {
+    if (this.#allowAnonymous && !username) return ANONYMOUS;
     if (username === undefined || username === '' || password === undefined) {
       throw new LatticeError('AUTH_REQUIRED', `The client at ${address} sent no username or no password.`);
     }

@@ -1,3 +1,5 @@
-export { mayPublish, maySubscribe, TOPIC_BYTES_MAX, topicFault } from './acl.ts';
+export { ANONYMOUS, isReserved } from './acl.ts';
 export { ClientAuthenticator, connackCodeOf, type Login } from './client-authenticator.ts';
+export { type AccessPolicy, mayPublish, maySubscribe, Permissions } from './permissions.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';
+export { TOPIC_BYTES_MAX, topicFault } from './topic-limit.ts';

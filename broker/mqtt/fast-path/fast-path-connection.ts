@@ -1,6 +1,6 @@
 import { isKey } from '../../../core/bytes/index.ts';
 import type { ReceiptContext } from '../../persistence/state/index.ts';
-import { mayPublish, TOPIC_BYTES_MAX } from '../auth/index.ts';
+import { TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastPathHandler } from '../server/index.ts';
 import { type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
 import type { FastPath } from './fast-path.ts';
@@ -31,6 +31,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #slow = 1;
   #lastRoute: Route | undefined;
   readonly #allowed = new Set<Route>();
+  #aclVersion: number | undefined;
   #hasTaken = false;
   /** Whether it has published since the last chunk, so that something is owed to it. */
   hasPublished = false;
@@ -124,6 +125,12 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
 
   /** The route of a topic that this client may publish to; undefined when that is not certain. */
   #routeOf(bytes: Uint8Array, start: number, end: number): Route | undefined {
+    const aclVersion = this.connection.permissions?.version;
+    if (aclVersion !== this.#aclVersion) {
+      this.#aclVersion = aclVersion;
+      this.#lastRoute = undefined;
+      this.#allowed.clear();
+    }
     const last = this.#lastRoute;
     if (last !== undefined && isKey(last.bytes, bytes, start, end)) return last;
     const route = this.#fastPath.routes.find(bytes, start, end) ?? this.#newRoute(bytes, start, end);
@@ -151,8 +158,8 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   }
 
   #mayPublish(topic: string): boolean {
-    const { identity, sender } = this.connection;
-    if (identity === undefined || sender === undefined || topic === this.#fastPath.commandTopic) return false;
-    return mayPublish(identity, this.#fastPath.site, topic);
+    const { permissions, sender } = this.connection;
+    if (permissions === undefined || sender === undefined || topic === this.#fastPath.commandTopic) return false;
+    return permissions.mayPublish(topic);
   }
 }

@@ -12,7 +12,6 @@ import { PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
 
 export interface FastPathOptions {
-  site: string;
   /** What is published to it is for this broker too, so it goes by Aedes. */
   commandTopic: string;
   store: BrokerStore;
@@ -51,7 +50,6 @@ const PACKET_ID_BYTES = 2;
  * packets are copied to those who get them, and acknowledged. A connection is written to once in a turn of the event loop.
  */
 export class FastPath {
-  readonly site: string;
   readonly commandTopic: string;
   readonly routes: RouteTable;
   readonly recorder: FeedRecorder;
@@ -68,7 +66,6 @@ export class FastPath {
 
   constructor(options: FastPathOptions) {
     this.#options = options;
-    this.site = options.site;
     this.commandTopic = options.commandTopic;
     this.routes = new RouteTable(options.messageRouter, (topic) => options.recorder.shardOf(topic));
     this.recorder = options.recorder;

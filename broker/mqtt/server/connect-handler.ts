@@ -6,7 +6,7 @@ import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Session } from '../../persistence/state/index.ts';
 import { sessionKey } from '../../session-migration/index.ts';
-import { ClientAuthenticator, connackCodeOf, mayPublish, maySubscribe, topicFault } from '../auth/index.ts';
+import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -42,7 +42,7 @@ export class ConnectHandler {
 
   constructor(options: ConnectHandlerOptions) {
     this.#options = options;
-    this.#clientAuthenticator = new ClientAuthenticator(options.authenticator);
+    this.#clientAuthenticator = new ClientAuthenticator(options.authenticator, options.config.allowAnonymous);
   }
 
   /** Whether a client's session was there before its CONNECT; asked for once. */
@@ -59,6 +59,9 @@ export class ConnectHandler {
     client.id = sessionKey('', clientId);
     const identity = await this.#clientAuthenticator.identify({ address, ...credentials });
     connection.identity = identity;
+    const { directory } = this.#options.authenticator;
+    const permissions = new Permissions({ site: config.site, acl: config.acl, directory }, identity, clientId);
+    connection.permissions = permissions;
     if (this.#options.isDraining() && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
     }
@@ -70,7 +73,7 @@ export class ConnectHandler {
     if (will !== null && will !== undefined) {
       const fault = topicFault(will.topic);
       if (fault !== undefined) throw fault;
-      if (!mayPublish(identity, config.site, will.topic)) {
+      if (!permissions.mayPublish(will.topic) && !permissions.isLenient) {
         throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not publish a will to "${will.topic}".`);
       }
     }
@@ -84,7 +87,7 @@ export class ConnectHandler {
       this.#present.add(client.id);
       session.awaySinceMs = undefined;
       if (session.username === undefined || isGateway !== (session.isGateway ?? false)) await store.commit(record);
-      this.#dropForbidden(client.id, session, identity);
+      this.#dropForbidden(client.id, session, permissions);
       return;
     }
     this.#checkSessions(client.id, identity);
@@ -122,7 +125,7 @@ export class ConnectHandler {
         `The broker has reached its limit of ${sessionsMax} persistent sessions.`,
       );
     }
-    const roleMax = role === 'operator' || role === 'reader' ? sessionsPerAccountMax : sessionsPerMachineMax;
+    const roleMax = ['operator', 'reader', 'client'].includes(role) ? sessionsPerAccountMax : sessionsPerMachineMax;
     const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
     let count = 0;
     for (const session of sessions.values()) if (session.username === username) count += 1;
@@ -135,9 +138,9 @@ export class ConnectHandler {
   }
 
   /** The account may have lost rights since it subscribed. */
-  #dropForbidden(clientId: string, session: Session, identity: Identity): void {
-    const { store, config } = this.#options;
-    const filters = [...session.subscriptions.keys()].filter((each) => !maySubscribe(identity, config.site, each));
+  #dropForbidden(clientId: string, session: Session, permissions: Permissions): void {
+    const { store } = this.#options;
+    const filters = [...session.subscriptions.keys()].filter((each) => !permissions.maySubscribe(each));
     if (filters.length > 0) store.commit({ kind: 'unsubscribe', clientId, filters }).catch(() => {});
   }
 }

@@ -1,5 +1,6 @@
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { SessionSender } from './session-sender.ts';
@@ -12,6 +13,7 @@ export interface Connection {
   readonly number: number;
   readonly address: string;
   identity: Identity | undefined;
+  permissions: Permissions | undefined;
   sender: SessionSender | undefined;
   /** Publishes of this client that wait for the journal; what came after them must not overtake them. */
   pendingPublishes: number;
@@ -41,6 +43,7 @@ export class Connections {
       number: this.#opened++,
       address,
       identity: undefined,
+      permissions: undefined,
       sender: undefined,
       pendingPublishes: 0,
       granted: new Set(),

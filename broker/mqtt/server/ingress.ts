@@ -23,7 +23,7 @@ import {
   type Will,
 } from '../../persistence/state/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
-import { mayPublish, topicFault } from '../auth/index.ts';
+import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
 import type { MessageRouter } from './message-router.ts';
@@ -106,7 +106,7 @@ export class Ingress {
     const refusal = this.#refusalOf(connection, packet);
     if (refusal !== undefined) {
       this.#refuse(connection, packet, refusal);
-      done(refusal);
+      done(connection.permissions?.isLenient && !isWill ? undefined : refusal);
       return;
     }
     const payload = Buffer.from((packet.payload ?? '') as string);
@@ -211,10 +211,10 @@ export class Ingress {
     return isReplay(isLast || [...retained.matching(topic)].some((kept) => payload.equals(kept.payload)));
   }
 
-  #refusalOf({ identity }: Connection, { topic }: IncomingPacket): LatticeError | undefined {
+  #refusalOf({ identity, permissions }: Connection, { topic }: IncomingPacket): LatticeError | undefined {
     const fault = topicFault(topic);
     if (fault !== undefined) return fault;
-    if (identity !== undefined && mayPublish(identity, this.#options.site, topic)) return undefined;
+    if (permissions?.mayPublish(topic)) return undefined;
     return new LatticeError('TOPIC_FORBIDDEN', `"${identity?.username ?? ''}" may not publish to "${topic}".`);
   }
 

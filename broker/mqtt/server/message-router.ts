@@ -90,6 +90,11 @@ export class MessageRouter {
     return this.#store.state.index.version + this.clean.version + this.#connects;
   }
 
+  /** Invalidates cached recipients. */
+  aclChanged(): void {
+    this.#connects += 1;
+  }
+
   attach(sender: SessionConsumer): void {
     this.#senders.set(sender.session, sender);
     this.#refreshShares(sender.session);
@@ -122,7 +127,7 @@ export class MessageRouter {
     const clean = [
       ...this.#cleanReceivers(this.clean.match(topic), topic, false),
       ...this.#cleanReceivers(inShard(this.clean), sharded?.topic ?? topic, true),
-    ];
+    ].filter(({ sender }) => sender.session.mayRead(topic));
     return { clean, hasKept: index.match(topic).length + inShard(index).length > 0 };
   }
 
@@ -171,6 +176,7 @@ export class MessageRouter {
 
   /** Hands a message to a courier, and counts what the bound of its queue has cost. */
   offer(sender: SessionConsumer, message: Message, topic: string, qos: Qos, sharded: boolean): void {
+    if (!sender.session.mayRead(message.topic)) return;
     this.#countDrops(sender, sender.offer(message, topic, qos, sharded));
   }
 

@@ -106,6 +106,7 @@ export class MqttServer {
     replaceRouting(hooks);
     listenToClients(hooks);
     options.authenticator.directory.onChange((username, isRemoved) => {
+      messageRouter.aclChanged();
       for (const client of Object.values(this.#aedes.clients)) if (client) this.#closeIfRevoked(client);
       if (!isRemoved) return;
       this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));

@@ -92,6 +92,7 @@ export class Presence {
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
     connection.sender = sender;
+    sender.session.permissions = connection.permissions;
     if (kept !== undefined) kept.awaySinceMs = undefined;
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);

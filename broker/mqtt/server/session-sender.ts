@@ -233,8 +233,10 @@ export class SessionSender {
   }
 
   #send({ message, topic, qos }: Delivery, packetId: number | undefined, dup: boolean): void {
+    // The ACL may have changed since the message was queued.
+    const isSent = this.session.mayRead(message.topic) && this.#write(message, topic, qos, packetId, dup);
     // What cannot be sent is done with, so that the client gets the others.
-    if (!this.#write(message, topic, qos, packetId, dup) && packetId !== undefined) this.#land(packetId);
+    if (!isSent && packetId !== undefined) this.#land(packetId);
   }
 
   /** False for a message that MQTT cannot carry, from a journal that was written before topics had a bound. */

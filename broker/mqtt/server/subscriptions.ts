@@ -2,7 +2,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Session, StoredSubscription } from '../../persistence/state/index.ts';
-import { maySubscribe, topicFault } from '../auth/index.ts';
+import { topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import { SESSION_MARKER } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
@@ -113,8 +113,8 @@ export class Subscriptions {
     });
   }
 
-  #maySubscribe({ identity }: Connection, filter: string): boolean {
-    if (identity === undefined || topicFault(filter) !== undefined) return false;
-    return maySubscribe(identity, this.#options.config.site, filter);
+  #maySubscribe({ permissions }: Connection, filter: string): boolean {
+    if (permissions === undefined || topicFault(filter) !== undefined) return false;
+    return permissions.maySubscribe(filter);
   }
 }

@@ -70,6 +70,7 @@ export class Distribution {
     applied: Applied,
     share?: string,
   ): void {
+    if (!session.mayRead(message.topic)) return;
     const delivery = createDelivery(id, message, topic, qos);
     delivery.share = share;
     if (session.move !== undefined && !isNewToMove(session.move, delivery)) return;

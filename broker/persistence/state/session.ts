@@ -40,11 +40,17 @@ export class Session {
   appliedPosition = -1;
   /** What is known of it while it moves here from other brokers. */
   move: SessionMove | undefined;
+  /** The owner's ACL, which is not stored. Always set while a client is connected. */
+  permissions: { mayRead(topic: string): boolean; maySubscribe(filter: string): boolean } | undefined;
   #nextMessageId = 1;
 
   constructor(clientId: string, bounds: QueueBounds) {
     this.clientId = clientId;
     this.queue = new OutboundQueue(bounds);
+  }
+
+  mayRead(topic: string): boolean {
+    return this.permissions?.mayRead(topic) ?? true;
   }
 
   /** The filter by which a subscription is routed; see UNFED. */

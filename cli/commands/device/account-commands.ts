@@ -1,19 +1,25 @@
 import type { Command } from 'commander';
 import { run } from '../../../core/command/options.ts';
-import { define, yesOption } from '../../arguments/account-options.ts';
+import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Entered } from './lock-out.ts';
 
 export function addDeviceAccountCommands(device: Command, entered: Entered): void {
-  define(
-    device,
-    'add <name>',
-    'create MQTT credentials for a device',
-    `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+  withGrants(
+    define(
+      device,
+      'add <name>',
+      'create MQTT credentials for a device',
+      `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 
 Examples:
   $ lattice device add kitchen
-  $ lattice device add kitchen --json`,
+  $ lattice device add kitchen --json
+  $ lattice device add plug --publish 'tele/plug/#' --subscribe 'cmnd/plug/#'`,
+    ),
   ).action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, entered)));
+  defineAcl(device, 'plug').action(
+    run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, entered)),
+  );
   define(
     device,
     'list',

@@ -1,13 +1,19 @@
-import { issuedPassword } from '../../../core/auth/index.ts';
+import { type Grants, issuedPassword } from '../../../core/auth/index.ts';
 import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { AccountAdmin, type AccountOptions, confirmRemoval } from '../../clients/account-admin.ts';
+import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
+import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { assertDevice } from './list.ts';
 import type { Entered } from './lock-out.ts';
 
-export function deviceAdd(device: string, options: AccountOptions, entered: Entered): Promise<number> {
+export function deviceAdd(
+  device: string,
+  options: AccountOptions & Partial<Grants>,
+  entered: Entered,
+): Promise<number> {
+  const acl = validGrants(options);
   return AccountAdmin.run(options, async (admin) => {
     admin.assertAvailable(device);
     const { directory, endpoints } = admin;
@@ -16,10 +22,17 @@ export function deviceAdd(device: string, options: AccountOptions, entered: Ente
       directory.records.get(device)?.issuedSince ?? 0,
       directory.lockOuts.get(device) ?? 0,
     );
-    const act = { act: 'device.add', details: { site: endpoints.site, device } };
-    await entered(options.data, act, () => admin.write(device, { role: 'device', isRemoved: false, issue }));
+    const act = { act: 'device.add', details: { site: endpoints.site, device, ...auditedGrants(acl) } };
+    await entered(options.data, act, () => admin.write(device, { role: 'device', isRemoved: false, issue, acl }));
     await untilIssue(issue);
-    return credentials(admin, device, issue, `Added the device ${device}.`);
+    return credentials(admin, device, issue, `Added the device ${device}.${grantLines(acl)}`);
+  });
+}
+
+export function deviceAcl(device: string, options: AclOptions, entered: Entered): Promise<number> {
+  return AccountAdmin.run(options, async (admin) => {
+    await assertDevice(admin, device);
+    return changeAcl(admin, device, options, entered);
   });
 }
 

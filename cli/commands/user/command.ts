@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { run } from '../../../core/command/options.ts';
-import { define, yesOption } from '../../arguments/account-options.ts';
+import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Entered } from '../device/lock-out.ts';
 
 function withPassword(command: Command): Command {
@@ -16,21 +16,32 @@ function withPassword(command: Command): Command {
 export function addUserCommands(program: Command, entered: Entered): void {
   const user = program.command('user').description('manage user and integration accounts');
   withPassword(
-    define(
-      user,
-      'add <name>',
-      'create a user',
-      `The account works at once for MQTT, the console, the store and the gateway API.
+    withGrants(
+      define(
+        user,
+        'add <name>',
+        'create a user',
+        `A reader (read-only) or operator (full access) can use MQTT, the console, the store and the gateway API.
+A client can use only MQTT, and only the topics granted to it.
 
 Examples:
   $ lattice user add grafana
-  $ lattice user add node-red --role operator --password-stdin < password.txt`,
+  $ lattice user add node-red --role operator --password-stdin < password.txt
+  $ lattice user add display --subscribe 'tele/+/SENSOR'`,
+      ),
     ),
   )
     .addOption(
-      new Option('--role <role>', 'read-only or full access').choices(['reader', 'operator']).default('reader'),
+      new Option('--role <role>', 'reader by default, or client with --subscribe').choices([
+        'reader',
+        'operator',
+        'client',
+      ]),
     )
     .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, entered)));
+  defineAcl(user, 'node-red').action(
+    run(async (options, name) => (await import('./users.ts')).userAcl(name, options, entered)),
+  );
   define(user, 'list', 'list users and their roles', 'Example:\n  $ lattice user list').action(
     run(async (options) => (await import('./users.ts')).userList(options)),
   );

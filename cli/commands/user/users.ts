@@ -1,11 +1,18 @@
 import { resolve } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
-import { type Account, generatePassword, hashPassword } from '../../../core/auth/index.ts';
+import { type Account, type Grants, generatePassword, hashPassword } from '../../../core/auth/index.ts';
 import { table } from '../../../core/command/output.ts';
 import { TerminalPrompter } from '../../../core/command/prompter.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { updateBuiltInUser } from '../../../core/local-mesh/index.ts';
-import { AccountAdmin, type AccountOptions, assertName, confirmRemoval } from '../../clients/account-admin.ts';
+import {
+  AccountAdmin,
+  type AccountOptions,
+  assertName,
+  confirmRemoval,
+  validGrants,
+} from '../../clients/account-admin.ts';
+import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';
 import type { Entered } from '../device/lock-out.ts';
 
@@ -18,14 +25,17 @@ type User = Pick<Account, 'username' | 'role'>;
 
 export function userAdd(
   username: string,
-  options: PasswordOptions & Pick<User, 'role'>,
+  options: PasswordOptions & Partial<Pick<User, 'role'> & Grants>,
   entered: Entered,
 ): Promise<number> {
+  const acl = validGrants(options);
+  // A reader can subscribe to everything, which would make --subscribe meaningless.
+  const { role = acl.subscribe.length > 0 ? 'client' : 'reader' } = options;
   return AccountAdmin.run(options, async (admin) => {
     admin.assertAvailable(username);
     if (await isDevice(admin, username))
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-    return setPassword(admin, 'user.add', { username, role: options.role }, options, entered);
+    return setPassword(admin, 'user.add', { username, role, acl }, options, entered);
   });
 }
 
@@ -33,6 +43,10 @@ export function userPasswd(username: string, options: PasswordOptions, entered: 
   return AccountAdmin.run(options, (admin) =>
     setPassword(admin, 'user.passwd', userOf(admin, username), options, entered),
   );
+}
+
+export function userAcl(username: string, options: AclOptions, entered: Entered): Promise<number> {
+  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, entered));
 }
 
 export function userList(options: AccountOptions): Promise<number> {
@@ -73,7 +87,7 @@ function userOf({ directory }: AccountAdmin, username: string): User {
 async function setPassword(
   admin: AccountAdmin,
   act: 'user.add' | 'user.passwd',
-  user: User,
+  { acl, ...user }: User & { acl?: Grants },
   options: PasswordOptions,
   entered: Entered,
 ): Promise<{ json: unknown; text: string }> {
@@ -84,11 +98,11 @@ async function setPassword(
     throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
   }
   const passwordHash = await hashPassword(password);
-  await entered(options.data, { act, details: user }, async () => {
-    const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false });
+  await entered(options.data, { act, details: { ...user, ...(acl && auditedGrants(acl)) } }, async () => {
+    const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false, ...(acl && { acl }) });
     await updateBuiltInUser(resolve(options.data), username, { password, passwordHash, updatedMs });
   });
-  const text = act === 'user.add' ? `Added the user ${username} (${role}).` : `Changed the password of ${username}.`;
+  const text = acl ? `Added the user ${username} (${role}).${grantLines(acl)}` : `Changed the password of ${username}.`;
   return chosen === undefined
     ? { json: { ...user, password }, text: `${text}\nPassword: ${password}` }
     : { json: user, text };

@@ -16,9 +16,9 @@ const TOPIC = accountTopic('home', 'grafana');
 const RECORD = { role: 'reader', passwordHash: 'scrypt$a$b', isRemoved: false, updatedMs: 2 } as const;
 
 it('decodes a record, unknown fields included, only with its key and topic', () => {
-  const payload = encodeAccount(KEY, TOPIC, { ...RECORD, acl: ['tele/#'] });
+  const payload = encodeAccount(KEY, TOPIC, { ...RECORD, future: ['tele/#'] });
   expect(payload.includes('scrypt')).toBe(false);
-  expect(decodeAccount(KEY, TOPIC, payload)).toEqual({ ...RECORD, acl: ['tele/#'] });
+  expect(decodeAccount(KEY, TOPIC, payload)).toEqual({ ...RECORD, future: ['tele/#'] });
   expect(() => decodeAccount('another key', TOPIC, payload)).toThrow();
   expect(() => decodeAccount(KEY, accountTopic('home', 'operator'), payload)).toThrow();
 });

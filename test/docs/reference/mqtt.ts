@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { mayPublish, maySubscribe, TOPIC_BYTES_MAX } from '../../../broker/mqtt/auth/acl.ts';
+import { mayPublish, maySubscribe, TOPIC_BYTES_MAX } from '../../../broker/mqtt/auth/index.ts';
 import { accountTopic } from '../../../core/auth/account-record.ts';
 import { answerSchema, questionSchema } from '../../../core/clock-sync/mesh-time/follow/messages.ts';
 import { alertSchema } from '../../../core/protocol/alert.ts';

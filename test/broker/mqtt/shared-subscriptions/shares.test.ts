@@ -130,7 +130,7 @@ describe('a shared subscription', () => {
       '$share/g/',
       `$share/~g/${FILTER}`,
       '$share/g/$SYS/#',
-      '$share/g/secret/#',
+      '$share/g/lattice/v1/#',
     ];
     for (const filter of refused) {
       await expect(client.mqtt.subscribeAsync(filter), filter).rejects.toThrow();

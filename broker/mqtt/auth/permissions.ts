@@ -1,0 +1,104 @@
+import { type AccountDirectory, filtersOverlap, type Identity, NO_GRANTS } from '../../../core/auth/index.ts';
+import { filterCovers, parseShareFilter } from '../../../core/protocol/index.ts';
+import type { AclRule } from '../../config/acl.ts';
+import { parseShardFilter } from '../../persistence/state/index.ts';
+import { isAwayFilter } from '../shared-subscriptions/index.ts';
+import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
+
+export interface AccessPolicy {
+  site: string;
+  acl: readonly AclRule[];
+  directory: Pick<AccountDirectory, 'records' | 'version'>;
+}
+
+/** What one client may do. It follows changes to the account. */
+export class Permissions {
+  readonly #policy: AccessPolicy;
+  readonly #identity: Identity;
+  readonly #clientId: string;
+  #built: { acl: Acl; version: number } | undefined;
+
+  constructor(policy: AccessPolicy, identity: Identity, clientId: string) {
+    this.#policy = policy;
+    this.#identity = identity;
+    this.#clientId = clientId;
+  }
+
+  /** Changes whenever a cached decision may be stale. */
+  get version(): number {
+    return this.#policy.directory.version;
+  }
+
+  /** Whether violations are discarded without failing the client, which devices deployed against Mosquitto rely on. */
+  get isLenient(): boolean {
+    return this.#policy.directory.records.get(this.#identity.username)?.isImported === true;
+  }
+
+  mayPublish(topic: string): boolean {
+    return allows(this.#acl().publish, topic);
+  }
+
+  /** Whether a message may be delivered, whichever subscription matched it. */
+  mayRead(topic: string): boolean {
+    return allows(this.#acl().subscribe, topic);
+  }
+
+  /** A filter is granted if it can match a readable topic. */
+  maySubscribe(filter: string): boolean {
+    if (filter.startsWith('$shard/')) return this.#mayUseShard(filter);
+    if (filter.startsWith('$share/')) return this.#mayShare(filter);
+    if (filter.startsWith('$feed/')) return false;
+    if (this.isLenient) return true;
+    if (!/[+#]/.test(filter)) return this.mayRead(filter);
+    const { allow, deny } = this.#acl().subscribe;
+    if (deny.some((entry) => filterCovers(entry.filter, filter))) return false;
+    return allow.some(
+      (entry) => filtersOverlap(entry.filter, filter) && (isReserved(entry.filter) || !isReserved(filter)),
+    );
+  }
+
+  #mayUseShard(filter: string): boolean {
+    const { role } = this.#identity;
+    const inner = parseShardFilter(filter)?.filter;
+    if (inner === undefined || (role !== 'gateway' && role !== 'operator')) return false;
+    return MESH_FILTERS.some((wide) => filterCovers(wide, inner));
+  }
+
+  /** The whole filter must be readable: the group would lose each message assigned to a member that may not read it. */
+  #mayShare(filter: string): boolean {
+    const inner = parseShareFilter(filter)?.filter;
+    if (inner === undefined || inner.startsWith('$') || isReserved(inner) || isAwayFilter(filter)) return false;
+    const { share, subscribe } = this.#acl();
+    if (subscribe.deny.some((entry) => filtersOverlap(entry.filter, inner))) return false;
+    return share.some((entry) => filterCovers(entry.filter, inner) && entry.matches(inner));
+  }
+
+  #acl(): Acl {
+    const { version } = this;
+    if (this.#built?.version === version) return this.#built.acl;
+    const { site, acl: rules, directory } = this.#policy;
+    const identity = this.#identity;
+    const grants = directory.records.get(identity.username)?.acl ?? NO_GRANTS;
+    this.#built = { version, acl: buildAcl({ site, rules, identity, clientId: this.#clientId, grants }) };
+    return this.#built.acl;
+  }
+}
+
+function allows({ allow, deny }: AccessList, topic: string): boolean {
+  for (const entry of deny) if (entry.matches(topic)) return false;
+  for (const entry of allow) if (entry.matches(topic)) return true;
+  return false;
+}
+
+/** The defaults of a role, without grants or configured rules. */
+function ofRole(identity: Identity, site: string): Permissions {
+  return new Permissions({ site, acl: [], directory: { records: new Map(), version: 0 } }, identity, '');
+}
+
+export function mayPublish(identity: Identity, site: string, topic: string): boolean {
+  return ofRole(identity, site).mayPublish(topic);
+}
+
+export function maySubscribe(identity: Identity, site: string, filter: string): boolean {
+  return ofRole(identity, site).maySubscribe(filter);
+}
