@@ -9,7 +9,7 @@ export class FaultyProxy {
   #server: net.Server | undefined;
   #port = 0;
   #isHanging = false;
-  #onAnswerKept: (() => void) | undefined;
+  #isKeepingAnswers = false;
 
   constructor(targetUrl: string) {
     this.#target = new URL(targetUrl);
@@ -21,7 +21,7 @@ export class FaultyProxy {
 
   async start(): Promise<void> {
     this.#isHanging = false;
-    this.#onAnswerKept = undefined;
+    this.#isKeepingAnswers = false;
     this.#port ||= await freePort();
     const server = net.createServer((socket) => this.#serve(socket));
     server.listen(this.#port, '127.0.0.1');
@@ -29,11 +29,9 @@ export class FaultyProxy {
     this.#server = server;
   }
 
-  /** From now on, requests arrive and their answers do not; fulfilled at the first of those. */
-  keepAnswers(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#onAnswerKept = resolve;
-    return promise;
+  /** From now on, requests arrive and their answers do not. */
+  keepAnswers(): void {
+    this.#isKeepingAnswers = true;
   }
 
   /** From now on, what is sent is swallowed. */
@@ -67,8 +65,7 @@ export class FaultyProxy {
     this.#keep(upstream);
     socket.pipe(upstream);
     upstream.on('data', (bytes) => {
-      if (this.#onAnswerKept === undefined) socket.write(bytes);
-      else this.#onAnswerKept();
+      if (!this.#isKeepingAnswers) socket.write(bytes);
     });
     upstream.on('end', () => socket.end());
     socket.on('close', () => upstream.destroy());

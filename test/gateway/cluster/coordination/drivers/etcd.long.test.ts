@@ -105,9 +105,9 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await proxy.start();
       const [far, near] = [await open([proxy.url]), await open([url])];
       await far.put('a', '1');
-      const answered = proxy.keepAnswers();
+      proxy.keepAnswers();
       const call = code(far.put('a', '2', { timeoutMs: 5_000 }));
-      await answered;
+      await expect.poll(() => near.get('a')).toMatchObject({ value: '2' });
       await proxy.stop();
       expect(await call).toBe('COORDINATION_TIMEOUT');
       await proxy.start();
