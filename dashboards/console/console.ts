@@ -58,6 +58,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     gateways: config.gateways,
     store,
     password,
+    isWatched: (): boolean => !streams.isEmpty,
     events: {
       gateway: (id, status) => apply({ type: 'gatewayStatus', id, status }),
       store: (up, roundTripMs) => apply({ type: 'storeProbe', up, roundTripMs }),
@@ -70,7 +71,17 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const accounts = followAccounts({ site, siteKey, dataDir: config.dataDir, directory, brokers, clock, log });
   const sessions = new Sessions({ siteKey, clock, users: directory.users });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
-  const { app, streams } = consoleServer({ site, names: namesOf(listen), model, store, login, sessions, clock, log });
+  const { app, streams } = consoleServer({
+    site,
+    names: namesOf(listen),
+    model,
+    store,
+    poller,
+    login,
+    sessions,
+    clock,
+    log,
+  });
   try {
     await app.listen({ host: listen.host, port: listen.port });
   } catch (error) {

@@ -4,6 +4,8 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { StoreReader } from './store.ts';
 
 const POLL_MS = 2_000;
+/** While no page is open. A status costs each gateway a request to every broker. */
+const IDLE_POLL_MS = 30_000;
 const STATUS_TIMEOUT_MS = 1_500;
 
 export interface PollerEvents {
@@ -15,9 +17,10 @@ export interface PollerEvents {
 interface PollerOptions {
   clock: Clock;
   gateways: readonly { id: string; http: string }[];
-  store: StoreReader;
+  store: Pick<StoreReader, 'ping'>;
   password: string;
   events: PollerEvents;
+  isWatched: () => boolean;
 }
 
 /** Asks every gateway for its status and the store for a sign of life, over and over. */
@@ -25,14 +28,23 @@ export class Poller {
   readonly #options: PollerOptions;
   readonly #aborter = new AbortController();
   #timer: Timer | undefined;
+  #latest = { startMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() };
 
   constructor(options: PollerOptions) {
     this.#options = options;
   }
 
   start(): void {
-    void this.#poll();
-    this.#timer = repeat(this.#options.clock, POLL_MS, () => this.#poll());
+    const { clock, isWatched } = this.#options;
+    void this.refresh();
+    this.#timer = repeat(clock, POLL_MS, () => this.refresh(isWatched() ? 0 : IDLE_POLL_MS));
+  }
+
+  /** Polls unless the latest poll is younger than `ageMsMax`, and resolves when its results are in. */
+  refresh(ageMsMax = POLL_MS): Promise<void> {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#latest.startMs >= ageMsMax) this.#latest = { startMs: nowMs, done: this.#poll() };
+    return this.#latest.done;
   }
 
   stop(): void {

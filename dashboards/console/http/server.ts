@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { isMeshName, isMetricName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import type { ApiFault, History, MeshSnapshot } from '../model/types.ts';
@@ -55,6 +56,7 @@ export interface ConsoleServerOptions {
   names: readonly string[];
   model: MeshModel;
   store: StoreReader;
+  poller: Pick<Poller, 'refresh'>;
   login: Login;
   sessions: Sessions;
   clock: Clock;
@@ -124,6 +126,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   }
 
   app.get('/api/mesh', async (request): Promise<MeshSnapshot> => {
+    await options.poller.refresh();
     const now = instantOf(clock);
     const list = model.devices.list(checked(listQuery, request.query), now);
     return { atMs: now.wallMs, overview: model.overview(now), ...list };
@@ -145,6 +148,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
+    await options.poller.refresh();
     if (streams.isFull) throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
     streams.open(reply.raw, { ...view, device }, headers);

@@ -59,6 +59,10 @@ export class StreamHub {
     this.#streams.clear();
   }
 
+  get isEmpty(): boolean {
+    return this.#streams.size === 0;
+  }
+
   get isFull(): boolean {
     return this.#streams.size >= STREAMS_MAX;
   }

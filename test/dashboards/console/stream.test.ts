@@ -17,6 +17,7 @@ it('keeps no place for pages that went before their stream began', async () => {
     return checked.promise;
   };
   const { app } = consoleServer({
+    poller: { refresh: async () => {} },
     ...{ site: 'home', names: [], clock: systemClock, log: pino({ level: 'silent' }) },
     model: new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' }),
     login: { usernameOf },
