@@ -78,8 +78,10 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
 
   letReadersIn(app, options.authenticator, '/health');
-  app.get('/health', () => {
+  app.get('/health', (_request, reply) => {
     const { id, brokerUp, storeUp, problems } = options.health();
+    // An unreachable broker or store is no reason to restart this gateway.
+    reply.code(problems?.length ? 503 : 200);
     return { id, ok: brokerUp && storeUp && !problems?.length, brokerUp, storeUp, problems };
   });
   if (options.shared !== undefined) keepSessions(app, options.shared);

@@ -68,7 +68,7 @@ export const GATEWAY: Api = {
   routes: {
     'GET /health': {
       summary:
-        'Liveness. `ok` is false while the broker or the store is unreachable, and with `problems` such as a full disk.',
+        'Liveness. `ok` is false while the broker or the store is unreachable. With `problems`, such as a full disk, the status code is also 503.',
       access: 'public',
       response: gatewayStatusSchema
         .pick({ id: true, brokerUp: true, storeUp: true, problems: true })

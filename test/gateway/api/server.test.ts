@@ -67,7 +67,9 @@ describe('the API of a gateway', () => {
     'is healthy only without problems: %j',
     async (problems) => {
       health = { storeUp: true, problems };
-      expect((await api.inject({ url: '/health' })).json()).toMatchObject({ ok: problems.length === 0, problems });
+      const response = await api.inject({ url: '/health' });
+      expect(response.json()).toMatchObject({ ok: problems.length === 0, problems });
+      expect(response.statusCode).toBe(problems.length === 0 ? 200 : 503);
     },
   );
 
