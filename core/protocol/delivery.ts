@@ -130,6 +130,7 @@ function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDeliver
 }
 
 function mergeGaps(one: DeliveryGap, other: DeliveryGap): DeliveryGap {
-  if (one.count === other.count) return { ...one, acknowledged: one.acknowledged || other.acknowledged };
+  const fromMs = Math.min(one.fromMs, other.fromMs);
+  if (one.count === other.count) return { ...one, fromMs, acknowledged: one.acknowledged || other.acknowledged };
   return (one.count ?? 0) > (other.count ?? 0) ? one : other;
 }

@@ -103,6 +103,7 @@ function replayText({
   const lines = [`${count(stored)} stored.`];
   if (refused.length > 0) lines.push(`${count(refused.length)} rejected again:`);
   for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${oneLine(reason, 240)}`);
+  if (refused.length > 0) lines.push('To give up on these: lattice dead-letter discard --all');
   if (withoutStore > 0) lines.push(`${count(withoutStore)} belong to stores that are not configured any more.`);
   return `${lines.join('\n')}\n`;
 }

@@ -220,6 +220,7 @@ export function statusText(mesh: MeshStatus): string {
         ? []
         : [`${id} has paused ingestion; readings queue at the brokers: ${buffer.refuses}`],
     ),
+    ...outdatedMaps(mesh),
     ...takenOver(mesh),
     '',
     ...(stores === undefined ? [] : [stores, ...repairLines(mesh.gateways), '']),
@@ -272,6 +273,15 @@ function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatu
   if (problems.length > 0) return 'UNHEALTHY';
   if (!brokerUp) return 'broker down';
   return storeUp ? 'up' : 'store down';
+}
+
+function outdatedMaps({ gateways }: MeshStatus): string[] {
+  const latest = Math.max(...gateways.map(({ sharding }) => sharding?.epoch ?? 0));
+  return gateways
+    .filter(({ sharding, problems }) => problems?.length && (sharding?.epoch ?? latest) < latest)
+    .map(
+      ({ id }) => `${id} has an outdated shard map, so its row overlaps the others. The totals count each shard once.`,
+    );
 }
 
 /** What has become of the devices of gateways that do not answer, where shards move. */

@@ -88,12 +88,12 @@ export class Delivery {
   }
 
   /** Records a loss, or `count` more readings of a known one. */
-  addLoss(loss: Pick<DeliveryGap, 'id' | 'node' | 'cause' | 'count' | 'devices'>, atMs: number): void {
+  addLoss(loss: Pick<DeliveryGap, 'id' | 'node' | 'cause' | 'count' | 'devices'>, atMs: number, fromMs = atMs): void {
     const known = this.#gaps.get(loss.id);
     this.#gaps.set(loss.id, {
       ...loss,
       count: loss.count === null ? null : loss.count + (known?.count ?? 0),
-      ...{ fromMs: known?.fromMs ?? atMs, toMs: atMs, acknowledged: false },
+      ...{ fromMs: known?.fromMs ?? fromMs, toMs: atMs, acknowledged: false },
       devices: [...new Set([...(known?.devices ?? []), ...loss.devices])].slice(0, GAP_DEVICES_MAX),
     });
     this.version++;
@@ -121,7 +121,7 @@ export class Delivery {
 
   mergeLostJournal({ journal, gap }: LostJournal): void {
     this.journals.mergeLost(journal);
-    if (!this.#gaps.has(gap.id)) this.addLoss(gap, gap.fromMs);
+    if (!this.#gaps.has(gap.id)) this.addLoss(gap, gap.toMs, gap.fromMs);
     if (gap.acknowledged) this.acknowledge([gap.id]);
     this.version++;
   }

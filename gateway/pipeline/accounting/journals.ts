@@ -3,7 +3,13 @@ import { type OriginDelivery, SHARD_COUNT } from '../../../core/protocol/index.t
 import { Partition, partitionSchema } from './partition.ts';
 
 export const journalsSchema = z.array(
-  z.object({ broker: z.string(), epoch: z.string(), isLost: z.boolean(), partitions: z.array(partitionSchema) }),
+  z.object({
+    broker: z.string(),
+    epoch: z.string(),
+    isLost: z.boolean(),
+    caughtUpMs: z.number().optional(),
+    partitions: z.array(partitionSchema),
+  }),
 );
 type JournalsSnapshot = z.infer<typeof journalsSchema>;
 
@@ -12,6 +18,8 @@ export interface Journal {
   readonly broker: string;
   readonly epoch: string;
   state: OriginDelivery['state'];
+  /** When this gateway last read to the end. If the journal is lost, the gap starts here. */
+  caughtUpMs: number | undefined;
   readonly partitions: readonly Partition[];
 }
 
@@ -76,8 +84,8 @@ export class Journals {
   }
 
   snapshot(): JournalsSnapshot {
-    return this.all.map(({ broker, epoch, state, partitions }) => ({
-      ...{ broker, epoch, isLost: state === 'lost' },
+    return this.all.map(({ broker, epoch, state, caughtUpMs, partitions }) => ({
+      ...{ broker, epoch, caughtUpMs, isLost: state === 'lost' },
       partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot()),
     }));
   }
@@ -87,10 +95,10 @@ export function journalId({ broker, epoch }: Pick<Journal, 'broker' | 'epoch'>):
   return `${broker}/${epoch}`;
 }
 
-function journalOf({ broker, epoch, isLost, partitions }: JournalsSnapshot[number]): Journal {
+function journalOf({ broker, epoch, isLost, caughtUpMs, partitions }: JournalsSnapshot[number]): Journal {
   const saved = new Map(partitions.map((partition) => [partition.shard, partition]));
   return {
-    ...{ broker, epoch, state: isLost ? 'lost' : 'unreachable' },
+    ...{ broker, epoch, caughtUpMs, state: isLost ? 'lost' : 'unreachable' },
     partitions: Array.from({ length: SHARD_COUNT }, (_, shard) => new Partition(shard, saved.get(shard))),
   };
 }

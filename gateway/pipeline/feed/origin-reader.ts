@@ -110,7 +110,7 @@ export class OriginReader {
     if (lost !== undefined) {
       const cause = 'FEED_JOURNAL_LOST';
       const loss = { id: `${journalId(lost)}/lost`, node: this.#origin, cause, count: null, devices: [] };
-      delivery.addLoss(loss, Math.round(clock.wallMs()));
+      delivery.addLoss(loss, Math.round(clock.wallMs()), lost.caughtUpMs);
       log.error({ code: cause, origin: this.#origin }, ERROR_CODES[cause].what);
       this.interrupt();
     }
@@ -126,6 +126,7 @@ export class OriginReader {
       for (const partition of owned) partition.catchUp();
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs: WAIT_MS } as const;
+      const requestedMs = Math.round(clock.wallMs());
       const batch = await client.request(request, WAIT_MS + this.#timeoutMs, signal);
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted) return;
@@ -134,6 +135,7 @@ export class OriginReader {
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;
       if (batch.hasMore) continue;
+      journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
       // All readers of all gateways wake together, so that their batches share syncs.
       await delay(clock, intervalMs - (clock.wallMs() % intervalMs), signal);

@@ -97,7 +97,7 @@ export class BufferLimits {
     // Who gives up begins to at the bound, and needs some room for it.
     const neededBytes = isGivingUp ? freeBytesMin / 2 : freeBytesMin;
     if (this.#freeBytes < neededBytes) {
-      const detail = `The buffer disk has ${inMb(this.#freeBytes)} MB free; ${inMb(neededBytes)} MB are required (buffer.freeBytesMin).`;
+      const detail = `The buffer disk has ${inMb(this.#freeBytes)} MB free, below the required ${inMb(neededBytes)} MB (buffer.freeBytesMin).`;
       throw new LatticeError('DISK_FULL', detail);
     }
     if (isGivingUp && log.bytes > bytesMax - HARD_SEGMENTS * segmentBytes) {
@@ -224,5 +224,5 @@ function stampOf(record: BufferRecord): number {
 }
 
 function inMb(bytes: number): string {
-  return (bytes / 1e6).toFixed(0);
+  return (bytes / 1e6).toFixed(1);
 }

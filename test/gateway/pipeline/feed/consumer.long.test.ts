@@ -230,6 +230,8 @@ describe('losses', () => {
     const second = await start({ dataDir: first.dataDir });
     await counted(second, { received: 7, stored: 7 });
     expect(await second.status()).toMatchObject({ unknown: true, gaps: [{ count: null, cause: 'FEED_JOURNAL_LOST' }] });
+    const [gap] = (await second.status()).gaps;
+    expect(gap!.fromMs).toBeLessThan(gap!.toMs);
   });
 
   it.each(['reject', 'drop-oldest', 'thin'])('counts exactly with a full buffer and the policy %s', async (atBound) => {
