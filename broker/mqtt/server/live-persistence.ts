@@ -93,6 +93,7 @@ export class LivePersistence extends DurablePersistence {
     throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" is closed.`);
   }
 
+  /** Never rejects: Aedes would leave the rejection unhandled. */
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {
     const { messageId = -1 } = packet;
     const { sender, stream } = this.#options.connections.of(client) ?? {};
@@ -105,7 +106,6 @@ export class LivePersistence extends DurablePersistence {
     } catch (error) {
       // Aedes would send PUBCOMP all the same, and the client's next message under this packet id would be taken for the old one.
       if (sender?.session.incoming.has(messageId)) stream?.destroy(error as Error);
-      throw error;
     }
   }
 

@@ -85,10 +85,11 @@ export class MqttServer {
       concurrency: 1_000,
       connectTimeout: config.limits.connectTimeoutMs,
       drainTimeout: config.limits.drainTimeoutMs,
-      maxInflightInbound: config.limits.inflightInboundMax,
       maxClientsIdLength: 65_535,
       queueLimit: 1_000,
     }) as unknown as AedesInside;
+    // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
+    this.#aedes.clients = Object.create(null);
     this.#presence = new Presence({
       ...options,
       connections: this.#connections,

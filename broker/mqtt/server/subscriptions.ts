@@ -77,7 +77,7 @@ export class Subscriptions {
       const { sender } = connection;
       return sender?.isKept === false ? sender.session : undefined;
     };
-    client.subscriptions = new Proxy(client.subscriptions, {
+    client.subscriptions = new Proxy(Object.create(null), {
       set: (target, filter: string, value: { qos: 0 | 1 | 2 }) => {
         target[filter] = value;
         connection.granted.delete(filter);
