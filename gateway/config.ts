@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { accountSchema } from '../core/auth/index.ts';
+import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName } from '../core/protocol/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
@@ -38,6 +39,7 @@ export const gatewayConfigSchema = z.strictObject({
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
+  inputs: inputsSchema,
   buffer: bufferConfigSchema.prefault({}).describe('Disk buffer for readings that are not stored yet.'),
   standBy: z
     .strictObject({

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
 import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
+import { inputsSchema } from '../../core/inputs/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
@@ -163,6 +164,7 @@ export const brokerConfigSchema = z.strictObject({
     .optional()
     .describe('HTTP listener for Prometheus /metrics and /health. Default: disabled.'),
   bridges: bridgesSchema.describe('Bridges to other MQTT brokers. Run each on one broker only, or messages repeat.'),
+  inputs: inputsSchema,
   ingest: ingestSchema.prefault({}).describe('Messages that the broker keeps for the gateways.'),
   wear: z
     .enum(['normal', 'low'])

@@ -32,7 +32,7 @@ export const ingestSchema = z.strictObject({
     .array(ingestedTopicSchema)
     .max(100)
     .default([])
-    .describe('Topics outside `mesh/v1/` to journal for the gateways. The first match applies.'),
+    .describe('Topics to journal besides those of `inputs`. The first match applies.'),
 });
 
 /** How long each kind of journal write may be deferred to share a sync, by the `wear` setting. */

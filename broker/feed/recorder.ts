@@ -1,5 +1,6 @@
 import { generate } from 'mqtt-packet';
-import { filterMatches, MESH_ROOT, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
+import type { InputRouter } from '../../core/inputs/index.ts';
+import { deviceId, filterMatches, MESH_ROOT, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { IngestedTopic } from '../config/ingest.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
@@ -18,6 +19,7 @@ import { isIngestedMeshTopic } from '../topic-filters/index.ts';
 export interface FeedRecorderOptions {
   site: string;
   topics: readonly IngestedTopic[];
+  routeOf: InputRouter;
   store: BrokerStore;
   clock: Clock;
   isClockSynced: () => boolean;
@@ -48,6 +50,8 @@ export class FeedRecorder {
   /** NO_SHARD for a topic that is not ingested. */
   shardOf(topic: string): number {
     if (topic.startsWith(`${MESH_ROOT}/`)) return isIngestedMeshTopic(topic) ? (shardOfTopic(topic) ?? 0) : NO_SHARD;
+    const route = this.#options.routeOf(topic);
+    if (route !== undefined) return shardOf(this.#options.site, deviceId(route.key));
     const match = this.#options.topics.find(({ filter }) => filterMatches(filter, topic));
     if (match === undefined) return NO_SHARD;
     const levels = topic.split('/');

@@ -1,3 +1,4 @@
+import { createInputRouter } from '../../core/inputs/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
@@ -19,7 +20,7 @@ export interface Feed {
   stop(): void;
 }
 
-export function createFeed({ site, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
+export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
   const { store, federation, clock, onRefused } = deps;
   const random = deps.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
@@ -27,6 +28,7 @@ export function createFeed({ site, ingest, wear, links }: BrokerConfig, deps: Fe
   const recorder = new FeedRecorder({
     site,
     topics: ingest.topics,
+    routeOf: createInputRouter(inputs),
     store,
     clock,
     isClockSynced,

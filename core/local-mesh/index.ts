@@ -15,4 +15,4 @@ export {
 } from './saved-counts.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
 export { loadSecrets, type MeshSecrets, readSecrets } from './secrets.ts';
-export { listenHostOf, withSettings } from './settings.ts';
+export { listenHostOf, readSettings, withSettings } from './settings.ts';

@@ -3,11 +3,14 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
 import { LatticeError } from '../errors/index.ts';
+import { inputsSchema } from '../inputs/index.ts';
 import type { ProcessConfig } from './configs.ts';
 
 type Settings = Record<string, unknown>;
 
-const settingsSchema = z.record(z.string(), z.record(z.string(), z.unknown()));
+const settingsSchema = z
+  .object({ inputs: inputsSchema.unwrap().optional() })
+  .catchall(z.record(z.string(), z.unknown()));
 
 /**
  * The configurations as a person wants them: `settings.yaml` in the data folder has a section for each kind of process (`gateway`), or for one of them by
@@ -16,9 +19,9 @@ const settingsSchema = z.record(z.string(), z.record(z.string(), z.unknown()));
  */
 export function withSettings(dataDir: string, configs: readonly ProcessConfig[]): ProcessConfig[] {
   const file = join(dataDir, 'settings.yaml');
-  if (!existsSync(file)) return [...configs];
-  const sections = loadConfig(file, settingsSchema);
-  const known = new Set(configs.flatMap(({ kind, name }) => [kind, name]));
+  const sections = readSettings(dataDir);
+  const { inputs } = sections;
+  const known = new Set([...configs.flatMap(({ kind, name }) => [kind, name]), 'inputs']);
   const unknown = Object.keys(sections).find((section) => !known.has(section));
   if (unknown !== undefined) {
     throw new LatticeError(
@@ -28,9 +31,25 @@ export function withSettings(dataDir: string, configs: readonly ProcessConfig[])
   }
   return configs.map((process) => {
     const { kind, name, config } = process;
-    const byKind = merged(config, sections[kind] ?? {});
+    const byKind = merged(
+      inputs && (kind === 'broker' || kind === 'gateway') ? { ...config, inputs } : config,
+      sections[kind] ?? {},
+    );
     return { ...process, config: name === kind ? byKind : merged(byKind, sections[name] ?? {}) };
   });
+}
+
+/** The sections of settings.yaml, if there is one. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
+export function readSettings(dataDir: string): z.output<typeof settingsSchema> {
+  const file = join(dataDir, 'settings.yaml');
+  if (!existsSync(file)) return {};
+  const sections = loadConfig(file, settingsSchema);
+  const misplaced = Object.keys(sections).find((name) => sections[name]?.['inputs'] !== undefined);
+  if (misplaced === undefined) return sections;
+  throw new LatticeError(
+    'CONFIG_INVALID',
+    `${file}: move ${misplaced}.inputs to the top level; brokers and gateways share it.`,
+  );
 }
 
 /** The address on which a process accepts clients; undefined if it accepts none. */

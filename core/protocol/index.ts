@@ -125,6 +125,7 @@ export { convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetrics } from './points.ts';
 export {
+  assertPayloadSize,
   encodeReading,
   identityOf,
   type MetricValue,

@@ -1,8 +1,8 @@
 import { existsSync, statSync } from 'node:fs';
 import { LatticeError } from '../../core/errors/index.ts';
+import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
-import { compareBytes } from '../line-protocol/index.ts';
 import type { Compactor } from './compactor.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';

@@ -1,6 +1,6 @@
+import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { Span } from '../../core/time/index.ts';
-import type { FieldType, FieldValue } from '../line-protocol/index.ts';
 import type { Run } from './columns.ts';
 
 /** What the query language and the HTTP side need of storage. */

@@ -1,6 +1,6 @@
+import { compareBytes } from '../../core/line-protocol/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
 import { bucketStart, type Span } from '../../core/time/index.ts';
-import { compareBytes } from '../line-protocol/index.ts';
 import {
   type DatabaseRecord,
   type MeasurementRecord,

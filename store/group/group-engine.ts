@@ -1,4 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { compareBytes } from '../../core/line-protocol/index.ts';
 import {
   type Database,
   DEFAULT_POLICY,
@@ -13,7 +14,6 @@ import {
   type WriteOutcome,
   type WriteRequest,
 } from '../engine/index.ts';
-import { compareBytes } from '../line-protocol/index.ts';
 import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from './member.ts';
 import { type Reading, SharedMeasurement } from './shared-measurement.ts';
 

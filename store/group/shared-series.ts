@@ -1,6 +1,6 @@
+import { compareBytes, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { partOf } from '../../core/store-client/index.ts';
 import type { Series } from '../engine/index.ts';
-import { compareBytes, parseSeriesKey } from '../line-protocol/index.ts';
 import type { SeriesList } from './member.ts';
 
 /** The series of a measurement over all members, in order of their keys. */

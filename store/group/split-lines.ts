@@ -1,5 +1,5 @@
+import { newLine, parseLineAt, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { partOf } from '../../core/store-client/index.ts';
-import { newLine, parseLineAt, parseSeriesKey } from '../line-protocol/index.ts';
 
 const NEWLINE = 0x0a;
 /** Senders repeat their series. */

@@ -1,5 +1,5 @@
+import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
-import { compareBytes } from '../line-protocol/index.ts';
 import type { Expr, KeyMatch, MeasurementSource, Page, Statement } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 import { formatDuration } from './duration.ts';

@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
+import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
-import { compareBytes } from '../line-protocol/index.ts';
 import type { MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 

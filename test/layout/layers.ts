@@ -8,10 +8,10 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
     ['bytes', 'errors', 'random'],
     ['command', 'config', 'files', 'protocol', 'time'],
-    ['auth', 'clock-sync', 'process', 'wal'],
+    ['auth', 'clock-sync', 'inputs', 'process', 'wal'],
     ['accounts', 'net'],
     ['gateway-client', 'store-client'],
-    ['device', 'local-mesh'],
+    ['device', 'line-protocol', 'local-mesh'],
   ],
   broker: [
     ['topic-filters'],
@@ -24,13 +24,13 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   ],
   gateway: [
     ['cluster', 'outputs'],
-    ['clock-sync', 'devices', 'jobs'],
+    ['clock-sync', 'devices', 'inputs', 'jobs'],
     ['pipeline'],
     ['analytics'],
     ['api'],
     ['wiring'],
   ],
-  store: [['line-protocol'], ['engine'], ['influxql'], ['group', 'rollups'], ['http']],
+  store: [['engine'], ['influxql'], ['group', 'rollups'], ['http']],
   cli: [['arguments', 'clients'], ['views'], ['commands']],
 };
 

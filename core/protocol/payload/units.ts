@@ -20,6 +20,8 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
   [['m/s', 1], ['km/h', 1 / 3.6], ['mph mi/h', 0.44704], ['kn', 1852 / 3_600]],
   [['m', 1], ['mm', 1e-3], ['cm', 0.01], ['km', 1e3], ['in', 0.0254], ['ft', 0.3048]],
   [['ug/m3 µg/m³ μg/m³ µg/m3', 1], ['mg/m3 mg/m³', 1e3], ['kg/m3', 1e9]],
+  [['mm/h', 1], ['in/h', 25.4]],
+  [['V.A VA', 1], ['kVA', 1e3]],
   [['deg °', 1], ['rad', 180 / Math.PI]],
 ];
 

@@ -1,5 +1,5 @@
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
-import { compareBytes } from '../../line-protocol/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';

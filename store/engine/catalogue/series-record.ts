@@ -1,4 +1,4 @@
-import { parseSeriesKey, type SeriesKey } from '../../line-protocol/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
 import type { FieldType, Series } from '../types.ts';
 import type { MeasurementRecord } from './catalogue.ts';
 

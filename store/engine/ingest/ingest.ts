@@ -1,4 +1,10 @@
-import { canonicalKey, type LineSink, newLine, type ParsedLine, parseLineAt } from '../../line-protocol/index.ts';
+import {
+  canonicalKey,
+  type LineSink,
+  newLine,
+  type ParsedLine,
+  parseLineAt,
+} from '../../../core/line-protocol/index.ts';
 import type { Catalogue, MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';

@@ -1,5 +1,5 @@
+import type { ParsedLine } from '../../../core/line-protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
-import type { ParsedLine } from '../../line-protocol/index.ts';
 import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
 
 /** Sets of fields that are remembered; a measurement with more has no habits. */

@@ -1,5 +1,5 @@
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
-import { compareBytes } from '../../line-protocol/index.ts';
 import type { Accumulator, Origin, Outcome } from '../functions/index.ts';
 import type { Options } from './options.ts';
 import type { Point } from './points.ts';

@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../../engine/index.ts';
-import { compareBytes } from '../../line-protocol/index.ts';
 import type { Page, RefExpr } from '../ast.ts';
 import { refsOf } from '../expression.ts';
 import type { ResultValue } from '../result.ts';

@@ -1,5 +1,5 @@
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
-import { compareBytes } from '../../line-protocol/index.ts';
 import type { Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 import type { Tags } from './tags.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../line-protocol/index.ts';
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 
 /** The tags by which points are told apart at one place of a query. Equal ids are equal tags. */
 export interface Tags {

@@ -1,4 +1,4 @@
-import { escapeMeasurement, escapeName, unescapeMeasurement, unescapeName } from '../../core/store-client/index.ts';
+import { escapeMeasurement, escapeName, unescapeMeasurement, unescapeName } from '../store-client/index.ts';
 
 export interface SeriesKey {
   measurement: string;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { type Point, ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
 import { encodePoint, LineWriter } from '../../gateway/outputs/line-protocol/index.ts';
-import { type ParsedLine, parseLines, parseSeriesKey } from '../../store/line-protocol/index.ts';
 
 function parse(bytes: Buffer): { lines: ParsedLine[]; faults: string[] } {
   const lines: ParsedLine[] = [];

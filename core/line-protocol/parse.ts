@@ -1,4 +1,4 @@
-import { unescapeFieldName, unquoteString } from '../../core/store-client/index.ts';
+import { unescapeFieldName, unquoteString } from '../store-client/index.ts';
 import { isDigit, parseFloat64, parseInt64, parseStamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';
 import type { FieldType, FieldValue } from './types.ts';

@@ -1,0 +1,4 @@
+export { type InputRule, type InputsConfig, inputsSchema } from './config.ts';
+export { CONVENTIONS, type Convention } from './conventions.ts';
+export { fillTemplate, placeholdersOf } from './pattern.ts';
+export { type Captures, createInputRouter, type InputRoute, type InputRouter } from './router.ts';

@@ -1,0 +1,54 @@
+import { MESH_ROOT } from '../protocol/index.ts';
+import type { InputRule, InputsConfig } from './config.ts';
+import { CONVENTION_TOPICS, CONVENTIONS, type Convention } from './conventions.ts';
+import { compilePattern, fillTemplate } from './pattern.ts';
+
+export type Captures = Readonly<Record<string, string | undefined>>;
+
+/** `key` selects the shard: the device's name as far as the topic has it. */
+export type InputRoute = { key: string; captures: Captures } & (
+  | { input: Convention }
+  | { input: 'rule'; rule: InputRule }
+);
+export type InputRouter = (topic: string) => InputRoute | undefined;
+
+/** The cache is cleared at this size. */
+const CACHED_TOPICS_MAX = 10_000;
+
+/** Finds the rule or convention for a topic. Brokers journal exactly the topics that have one, and gateways decode them by it. */
+export function createInputRouter(config: InputsConfig): InputRouter {
+  const rules = config.rules.map((rule) => ({ rule, pattern: compilePattern(rule.topic) }));
+  const conventions = CONVENTIONS.filter((input) => !config.disabled.includes(input));
+  const aliases = Object.entries(config.aliases);
+  const cache = new Map<string, InputRoute | null>();
+
+  function find(topic: string): InputRoute | null {
+    if (topic.startsWith('$') || topic.startsWith(`${MESH_ROOT}/`)) return null;
+    for (const { rule, pattern } of rules) {
+      const match = pattern.exec(topic);
+      if (match === null) continue;
+      if (rule.format === 'ignore') return null;
+      const captures: Captures = match.groups ?? Object.create(null);
+      return { input: 'rule', rule, captures, key: fillTemplate(rule.device, (name) => captures[name] ?? name) };
+    }
+    const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];
+    const standard = base + topic.slice(custom.length);
+    for (const input of conventions) {
+      for (const pattern of CONVENTION_TOPICS[input]) {
+        const captures = pattern.exec(standard)?.groups;
+        if (captures !== undefined) return { input, captures, key: captures['key'] ?? input };
+      }
+    }
+    return null;
+  }
+
+  return (topic) => {
+    let route = cache.get(topic);
+    if (route === undefined) {
+      route = find(topic);
+      if (cache.size >= CACHED_TOPICS_MAX) cache.clear();
+      cache.set(topic, route);
+    }
+    return route ?? undefined;
+  };
+}

@@ -1,0 +1,81 @@
+import { parsePayload, parseValue } from '../../../core/protocol/index.ts';
+import { asText, type JsonObject, joinLevels, parseObject, type Report, type RoutedMessage } from '../decoder.ts';
+import { type Field, leavesOf, quantities, reportOf } from '../fields.ts';
+import { resolveLocalTime } from '../local-time.ts';
+
+/* https://github.com/merbanan/rtl_433/blob/master/docs/DATA_FORMAT.md */
+
+/** Pressures in kPa, bar and psi are those of tires, and keep their names. */
+const QUANTITIES = quantities({
+  pressure_hPa: ['pressure'],
+  pressure_inHg: ['pressure', 'inHg'],
+  wind_dir_deg: ['wind_direction'],
+  wind_avg_m_s: ['wind_speed'],
+  wind_avg_km_h: ['wind_speed', 'km/h'],
+  wind_avg_mi_h: ['wind_speed', 'mph'],
+  wind_max_m_s: ['wind_gust'],
+  wind_max_km_h: ['wind_gust', 'km/h'],
+  wind_max_mi_h: ['wind_gust', 'mph'],
+  rain_mm: ['rain'],
+  rain_in: ['rain', 'in'],
+  rain_rate_mm_h: ['rain_rate'],
+  rain_rate_in_h: ['rain_rate', 'in/h'],
+  light_lux: ['illuminance'],
+  lux: ['illuminance'],
+  co2_ppm: ['co2'],
+  pm2_5_ug_m3: ['pm25'],
+  pm10_ug_m3: ['pm10'],
+  battery_V: ['voltage'],
+  battery_mV: ['voltage', 'mV'],
+  voltage_V: ['voltage'],
+  current_A: ['current'],
+  power_W: ['power'],
+  energy_kWh: ['energy'],
+});
+/** In the order of the levels of the `devices` topic. */
+const IDENTITY = ['type', 'model', 'subtype', 'channel', 'id'];
+const OMITTED = new Set([...IDENTITY, 'time', 'mic', 'protocol', 'mod']);
+/** By default, each event is followed by one message for each of its fields. */
+const REPEAT_WINDOW_MS = 5_000;
+
+export function decodeRtl433({ path, payload, receivedMs, recent }: RoutedMessage): Report[] {
+  if (path.startsWith('events')) {
+    const event = parseObject(payload);
+    const reports = rtl433Reports(event, receivedMs);
+    const leaves = leavesOf(event).map(({ source, value }) => [source, parseValue(value)]);
+    for (const { device } of reports) recent.set(device, [receivedMs, Object.fromEntries(leaves)]);
+    return reports;
+  }
+  const levels = path.split('/').slice(1);
+  const source = levels.pop() as string;
+  if (OMITTED.has(source)) return [];
+  const device = joinLevels(levels);
+  const value = parsePayload(payload);
+  const [eventMs, event] = recent.get<[number, JsonObject]>(device) ?? [0, {}];
+  if (Math.abs(receivedMs - eventMs) < REPEAT_WINDOW_MS && isSame(event[source], parseValue(value))) return [];
+  return reportOf({ device }, [mapField({ source, value })]);
+}
+
+/** The two outputs round differently. */
+function isSame(one: unknown, other: unknown): boolean {
+  return one === other || Math.abs(Number(one) - Number(other)) < 0.001;
+}
+
+/** Nothing for an event without a model, such as the receiver's statistics. */
+export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
+  const model = asText(event['model']);
+  if (model === undefined) return [];
+  // rtl_433 replaces these characters in topics.
+  const levels = IDENTITY.flatMap((key) => asText(event[key])?.replace(/[^-.A-Za-z\d]/g, '_') ?? []);
+  const fields = leavesOf(event).filter(({ source }) => !OMITTED.has(source));
+  const time = resolveLocalTime(event['time'], receivedMs);
+  // For a doorbell or a motion sensor, the transmission itself is the reading.
+  const readings = fields.length === 0 ? [{ source: 'event', value: 1 }] : fields.map(mapField);
+  return reportOf({ device: joinLevels(levels), time, meta: { model } }, readings);
+}
+
+function mapField(field: Field): Field {
+  const [, probe, scale] = /^(temperature(?:_\d+)?)_([CF])$/.exec(field.source) ?? [];
+  const [name, unit] = probe === undefined ? (QUANTITIES.get(field.source) ?? []) : [probe, `°${scale}`];
+  return { ...field, name, unit };
+}

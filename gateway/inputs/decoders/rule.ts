@@ -1,0 +1,126 @@
+import { asBuffer } from '../../../core/bytes/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { fillTemplate, type InputRule, placeholdersOf } from '../../../core/inputs/index.ts';
+import { parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import {
+  assertPayloadSize,
+  type FieldIssue,
+  isObject,
+  PAYLOAD_LIMITS,
+  parsePayload,
+  parseValue,
+  senmlSamples,
+  timeKeysOf,
+} from '../../../core/protocol/index.ts';
+import { asText, type Report, type RoutedMessage } from '../decoder.ts';
+import { type Field, leavesOf, reportOf } from '../fields.ts';
+
+/** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
+interface Row {
+  time: unknown;
+  fields: Field[];
+  /** The measurement and tags of a line. */
+  tags?: [string, string][];
+  issues: FieldIssue[];
+}
+
+export function decodeByRule(rule: InputRule, message: RoutedMessage): Report[] {
+  const rows = rowsOf(rule, message);
+  if (rows.length > PAYLOAD_LIMITS.readingsMax) {
+    throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
+  }
+  return rows.flatMap((row) => applyRule(rule, row, message));
+}
+
+function rowsOf(rule: InputRule, { key, payload, receivedMs }: RoutedMessage): Row[] {
+  if (rule.format === 'line-protocol') return lineRows(payload);
+  const issues: FieldIssue[] = [];
+  const json = parsePayload(payload, issues);
+  if (rule.format === 'senml') {
+    return senmlSamples(json, receivedMs, key).map((sample) => ({
+      time: sample.time,
+      fields: leavesOf(sample.values).map((field) => ({ ...field, unit: own(sample.units, field.source) })),
+      issues: [...issues.splice(0), ...sample.issues],
+    }));
+  }
+  if (rule.format === 'value') return [{ time: undefined, fields: leavesOf(json), issues }];
+  if (typeof parseValue(json) === 'string') {
+    throw new LatticeError(
+      'READING_NOT_JSON',
+      `The rule for ${rule.topic} expects JSON; text needs \`format: value\`.`,
+    );
+  }
+  const items: unknown[] = Array.isArray(json) && json.some(isObject) ? json : [json];
+  return items.map((item) => {
+    const leaves = leavesOf(item);
+    const timeKey = rule.time ?? (isObject(item) ? timeKeysOf(item)[0] : undefined);
+    const time = leaves.find(({ source }) => source === timeKey);
+    if (rule.time !== undefined && time === undefined) issues.push({ field: rule.time, reason: 'is missing' });
+    return { time: time?.value, fields: leaves.filter((leaf) => leaf !== time), issues: issues.splice(0) };
+  });
+}
+
+function lineRows(payload: Uint8Array): Row[] {
+  assertPayloadSize(payload);
+  const rows: Row[] = [];
+  const issues: FieldIssue[] = [];
+  parseLines(asBuffer(payload), {
+    line({ key, names, values, stamp }) {
+      const series = parseSeriesKey(key);
+      if (typeof series === 'string') return series;
+      const fields = names.map((source, at) => ({ source, value: values[at] }));
+      rows.push({ time: stamp, fields, tags: [['measurement', series.measurement], ...series.tags], issues: [] });
+      return undefined;
+    },
+    malformed: (fault) => issues.push({ field: '(line)', reason: `is invalid: ${fault.slice(-200)}` }),
+  });
+  if (rows[0] !== undefined) rows[0].issues = issues;
+  else if (issues[0] !== undefined) throw new LatticeError('READING_SCHEMA', `The line ${issues[0].reason}.`);
+  return rows;
+}
+
+function applyRule(rule: InputRule, { time, fields, tags = [], issues }: Row, { captures }: RoutedMessage): Report[] {
+  const labels = [...Object.entries(captures), ...tags];
+  const consumed = new Set<Field | undefined>();
+  const lookUp = (name: string): string => {
+    const label = labels.find(([key]) => key === name)?.[1];
+    if (label !== undefined) return label;
+    const field = fields.find(({ source }) => source === name);
+    consumed.add(field);
+    const text = asText(field?.value);
+    if (text !== undefined) return text;
+    throw new LatticeError('READING_SCHEMA', `The rule for ${rule.topic} needs a capture, field or tag "${name}".`);
+  };
+  const device = fillTemplate(rule.device, lookUp);
+  // Labels that do not name the device go into the field names, so that two series never merge.
+  const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
+  const prefix =
+    rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
+  const picked = fields
+    .filter((field) => !consumed.has(field))
+    .map((field) => ({ ...field, source: prefixed(prefix, field.source) }))
+    .filter(({ source }) => rule.pick?.some((name) => source === name || source.startsWith(`${name}.`)) ?? true);
+  return reportOf(
+    { device, time, issues },
+    picked.flatMap((field) => transform(rule, field, issues)),
+  );
+}
+
+function prefixed(prefix: string, source: string): string {
+  if (source === '' || source === 'value') return prefix || 'value';
+  return prefix === '' ? source : `${prefix}.${source}`;
+}
+
+function transform(rule: InputRule, { source, value, unit }: Field, issues: FieldIssue[]): Field[] {
+  const field = { source, value, name: own(rule.rename, source), unit: own(rule.units, source) ?? unit };
+  const [scale, offset] = [own(rule.scale, source), own(rule.offset, source)];
+  if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
+  const scaled = Number(parseValue(value)) * (scale ?? 1) + (offset ?? 0);
+  if (Number.isFinite(scaled)) return [{ ...field, value: Number(scaled.toPrecision(15)) }];
+  issues.push({ field: source, reason: 'is not a number, so it cannot be scaled' });
+  return [];
+}
+
+function own<T>(table: Record<string, T>, key: string): T | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined;
+}

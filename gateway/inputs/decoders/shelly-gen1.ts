@@ -1,0 +1,87 @@
+import { parsePayload, parseValue } from '../../../core/protocol/index.ts';
+import { availabilityReport } from '../availability.ts';
+import { asObject, asText, type JsonObject, metaOf, type Report, type RoutedMessage } from '../decoder.ts';
+import { type Field, leavesOf, mapFields, quantities, reportOf } from '../fields.ts';
+
+/* https://shelly-api-docs.shelly.cloud/gen1/#mqtt-support */
+
+/** By topic, without the channel. */
+const QUANTITIES = quantities({
+  relay: ['relay'],
+  input: ['input'],
+  temperature: ['device_temperature'],
+  'sensor.temperature': ['temperature'],
+  'sensor.humidity': ['humidity'],
+  'sensor.battery': ['battery'],
+  'sensor.lux': ['illuminance'],
+  'status.bat': ['battery'],
+  'status.lux': ['illuminance'],
+  'status.tmp.value': ['temperature'],
+  ext_temperature: ['temperature'],
+  ext_humidity: ['humidity'],
+  adc: ['adc', 'V'],
+  'emeter.power': ['power'],
+  'emeter.reactive_power': ['reactive_power', 'var'],
+  'emeter.voltage': ['voltage'],
+  'emeter.current': ['current'],
+  'emeter.pf': ['power_factor'],
+  'emeter.total': ['energy', 'Wh'],
+  'emeter.total_returned': ['returned.energy', 'Wh'],
+  'emeter.energy': ['period.energy', 'Wmin'],
+  'emeter.returned_energy': ['period.returned.energy', 'Wmin'],
+  ...Object.fromEntries(
+    ['relay', 'roller', 'light', 'white', 'color'].flatMap((output) => [
+      [`${output}.power`, ['power']],
+      [`${output}.energy`, ['energy', 'Wmin']],
+    ]),
+  ),
+});
+/** `info` is the whole status. The rest of it is configuration or has topics of its own. */
+const INFO = quantities({
+  'wifi_sta.rssi': ['signal_strength'],
+  uptime: ['uptime'],
+  'bat.value': ['battery'],
+  'bat.voltage': ['voltage'],
+  'thermostats.0.tmp.value': ['temperature'],
+  'thermostats.0.target_t.value': ['target.temperature'],
+  'thermostats.0.pos': ['valve_position', '%'],
+});
+/** These repeat other topics, in Fahrenheit or as JSON. */
+const REPEATED = /^(temperature_f|ext_temperature_f\/\d+|ext_temperatures(_f)?|ext_humidities)$/;
+const DISCONNECTED_PROBE = 999;
+
+export function decodeShellyGen1({ key: device, path, payload, declared }: RoutedMessage): Report[] {
+  if (REPEATED.test(path)) return [];
+  const value = parsePayload(payload);
+  const json = asObject(value);
+  if (path === 'online') return availabilityReport(device, value);
+  if (path === 'announce') return [{ device, ...metaOf({ model: json['model'], software: json['fw_ver'] }) }];
+  // Battery sensors publish in the unit that their display is set to.
+  const scale = path === 'sensor/unit' ? asText(value) : temperatureScale(json);
+  if (scale !== undefined) declared.set('scale', scale);
+  const isDisconnected = path.startsWith('ext_') && parseValue(value) === DISCONNECTED_PROBE;
+  const fields =
+    path === 'info'
+      ? mapFields(leavesOf(json), INFO).filter(({ name }) => name !== undefined)
+      : leavesOf(isDisconnected ? null : value, path.replaceAll('/', '.')).map(channelField);
+  for (const field of fields) {
+    const hasScale = /^sensor\.temperature$|\.(tmp|target_t)\.value$/.test(field.source);
+    if (hasScale && declared.get('scale') === 'F') field.unit = '°F';
+  }
+  return reportOf({ device }, fields);
+}
+
+function temperatureScale(json: JsonObject): string | undefined {
+  return asText(leavesOf(json).find(({ source }) => source.endsWith('tmp.units'))?.value);
+}
+
+function channelField(field: Field): Field {
+  const [, component = field.source, channel = '0', rest = ''] = /^(\w+)\.(\d+)(\..+)?$/.exec(field.source) ?? [];
+  const [name, unit] = QUANTITIES.get(component + rest) ?? [];
+  return { ...field, name: name && channelName(name, Number(channel)), unit };
+}
+
+/** Shelly counts channels from 0, and add-on sensors from 100. */
+export function channelName(name: string, channel: number): string {
+  return channel === 0 ? name : `${name}_${channel < 100 ? channel + 1 : channel}`;
+}

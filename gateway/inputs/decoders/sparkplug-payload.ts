@@ -1,0 +1,80 @@
+import { createRequire } from 'node:module';
+import type protobuf from 'protobufjs';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { assertPayloadSize } from '../../../core/protocol/index.ts';
+
+/** The fields of a Sparkplug B payload that Lattice reads. A template is left encoded, so that its depth can be limited. */
+const SCHEMA = `
+  syntax = "proto2";
+  message Payload { optional uint64 timestamp = 1; repeated Metric metrics = 2; optional bytes body = 5; }
+  message Template { repeated Metric metrics = 2; optional bool isDefinition = 5; }
+  message Property { optional string text = 8; }
+  message Properties { repeated string keys = 1; repeated Property values = 2; }
+  message Metric {
+    optional string name = 1; optional uint64 alias = 2; optional uint64 timestamp = 3; optional uint32 datatype = 4;
+    optional bool isTransient = 6; optional bool isNull = 7; optional Properties properties = 9;
+    optional uint32 int = 10; optional uint64 long = 11; optional float float = 12; optional double double = 13;
+    optional bool boolean = 14; optional string text = 15; optional bytes template = 18;
+  }`;
+
+/** 64-bit integers are decimal strings. */
+export interface Metric {
+  name?: string;
+  alias?: string;
+  timestamp?: string;
+  datatype?: number;
+  isTransient?: boolean;
+  isNull?: boolean;
+  properties?: { keys: string[]; values: { text?: string }[] };
+  int?: number;
+  long?: string;
+  float?: number;
+  double?: number;
+  boolean?: boolean;
+  text?: string;
+  template?: Uint8Array;
+}
+
+interface Messages {
+  Payload: { timestamp?: string; metrics: Metric[]; body?: Uint8Array };
+  Template: { metrics: Metric[]; isDefinition?: boolean };
+}
+
+let root: protobuf.Root | undefined;
+
+/** Throws READING_TOO_LARGE, READING_SCHEMA. */
+export function parseSparkplug<Name extends keyof Messages>(name: Name, bytes: Uint8Array): Messages[Name] {
+  assertPayloadSize(bytes);
+  // Decoding is synchronous, and most sites never need the library.
+  root ??= (createRequire(import.meta.url)('protobufjs') as typeof protobuf).parse(SCHEMA).root;
+  const type = root.lookupType(name);
+  try {
+    return type.toObject(type.decode(bytes), { longs: String, arrays: true }) as Messages[Name];
+  } catch (cause) {
+    throw new LatticeError('READING_SCHEMA', `The payload is not Sparkplug B: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+/** By datatype: Int8 to Int64 travel as unsigned integers. */
+const SIGNED_BITS = [undefined, 8, 16, 32, 64];
+
+/** The metric's value, or why it cannot be stored. `datatype` is 0 if unknown. */
+export function metricValue(metric: Metric, datatype: number): { value: unknown } | { reason: string } {
+  if (metric.isNull) return { value: null };
+  const integer = metric.int ?? metric.long;
+  if (integer !== undefined) {
+    const unsigned = BigInt(integer);
+    const mayBeNegative = BigInt.asIntN(metric.int === undefined ? 64 : 32, unsigned) < 0n;
+    if (datatype === 0 && mayBeNegative) return { reason: 'has an unknown sign without a birth message' };
+    const bits = SIGNED_BITS[datatype];
+    return { value: Number(bits === undefined ? unsigned : BigInt.asIntN(bits, unsigned)) };
+  }
+  const value = metric.float === undefined ? (metric.double ?? metric.boolean ?? metric.text) : shortest(metric.float);
+  return value === undefined ? { reason: 'is a data set, an array, bytes or empty' } : { value };
+}
+
+/** 21.3 instead of 21.299999237060547. */
+function shortest(float: number): number {
+  const candidates = [6, 7, 8, 9].map((digits) => Number(float.toPrecision(digits)));
+  return candidates.find((candidate) => Math.fround(candidate) === float) ?? float;
+}

@@ -1,0 +1,60 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { fieldName, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
+import type { Report } from './decoder.ts';
+
+export interface Field {
+  /** As the device names it; nested names are joined with dots. */
+  source: string;
+  /** The stored name, unless another field of the message wants it too. Default: `source`. */
+  name?: string | undefined;
+  value: unknown;
+  unit?: string | undefined;
+}
+
+/** A vendor's field names with our name and the vendor's unit. */
+export type Quantities = ReadonlyMap<string, readonly [name: string, unit?: string]>;
+
+export function quantities(table: Record<string, readonly [name: string, unit?: string]>): Quantities {
+  return new Map(Object.entries(table));
+}
+
+/** Appends the leaves of a JSON tree to `leaves`. Throws READING_TOO_LARGE. */
+export function leavesOf(value: unknown, source = '', leaves: Field[] = [], depth = 0): Field[] {
+  if (typeof value !== 'object' || value === null) {
+    if (value !== undefined) leaves.push({ source, value });
+    return leaves;
+  }
+  if (depth >= PAYLOAD_LIMITS.depthMax) {
+    throw new LatticeError('READING_TOO_LARGE', `The payload is nested over ${PAYLOAD_LIMITS.depthMax} levels deep.`);
+  }
+  const prefix = source === '' ? '' : `${fieldName(source)}.`;
+  for (const [key, child] of Object.entries(value)) leavesOf(child, prefix + key, leaves, depth + 1);
+  return leaves;
+}
+
+export function mapFields(fields: readonly Field[], table: Quantities): Field[] {
+  return fields.map((field) => {
+    const known = table.get(field.source);
+    return known === undefined ? field : { ...field, name: known[0], unit: known[1] };
+  });
+}
+
+/** One report, or none without fields or issues. Fields that compete for a name keep their source names. */
+export function reportOf(report: Report, fields: readonly Field[]): Report[] {
+  const issues = [...(report.issues ?? [])];
+  if (fields.length === 0 && issues.length === 0) return [];
+  const claims = new Map<string, number>();
+  for (const { source, name = source } of fields) claims.set(name, (claims.get(name) ?? 0) + 1);
+  const values: Record<string, unknown> = Object.create(null);
+  const units: Record<string, string> = Object.create(null);
+  for (const { source, name = source, value, unit } of fields) {
+    const stored = claims.get(name) === 1 ? name : source;
+    if (stored in values) {
+      issues.push({ field: source, reason: 'has the same name as another field' });
+      continue;
+    }
+    values[stored] = value;
+    if (unit !== undefined) units[stored] = unit;
+  }
+  return [{ ...report, values, units, issues }];
+}
