@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { accountSchema } from '../core/auth/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
-import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName } from '../core/protocol/index.ts';
+import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
 import { agreementSchema } from './cluster/bootstrap/index.ts';
@@ -37,6 +37,8 @@ export const gatewayConfigSchema = z.strictObject({
     .describe('Brokers to consume from; more are discovered through them.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
+  timeZone: z.string().refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin').optional().describe("Zone of timestamps that name none; the same on all gateways. Default: the machine's."),
+  trustedAccounts: z.array(z.string()).default([]).describe('Accounts whose decoded devices get no account prefix, and that can therefore write as any device.'),
   store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
   inputs: inputsSchema,

@@ -15,7 +15,7 @@ export const storeLimitsSchema = z.strictObject({
     .describe('Writes waiting for the disk; more get HTTP 503.'),
   seriesMax: z.int().min(1).default(100_000).describe('Series (about 500 B of RAM each); more are quarantined.'),
   newSeriesPerHourMax: z.int().min(1).default(100_000).describe('New series per hour; more are quarantined.'),
-  fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(1_000).describe('Fields per measurement.'),
+  fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(25_000).describe('Fields per measurement.'),
   headBytesMax: z
     .int()
     .min(64 * 1024)

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { countedIssueSchema } from '../../core/protocol/index.ts';
 import { duration } from '../../core/command/output.ts';
 import { EXIT, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
@@ -52,6 +53,10 @@ const liveDeviceSchema = z.object({
   lastSeenMs: z.number().optional(),
   meta: z.record(z.string(), z.unknown()).optional(),
   metrics: z.record(z.string(), z.unknown()),
+  input: z.string().optional(),
+  units: z.record(z.string(), z.string()).optional(),
+  labels: z.record(z.string(), z.string()).optional(),
+  issues: z.array(countedIssueSchema).optional(),
 });
 export type LiveDevice = z.infer<typeof liveDeviceSchema>;
 

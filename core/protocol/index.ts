@@ -123,7 +123,8 @@ export {
 } from './payload/types.ts';
 export { convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
-export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetrics } from './points.ts';
+export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetrics, shardOfReading, textField } from './points.ts';
+export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './decoded.ts';
 export {
   assertPayloadSize,
   encodeReading,

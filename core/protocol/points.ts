@@ -1,4 +1,6 @@
 import type { MetricValue, Reading, TimeQuality } from './reading.ts';
+import type { NormalReading } from './payload/types.ts';
+import { shardOf } from './shards.ts';
 import { isProbe } from './topics.ts';
 
 /**
@@ -43,14 +45,33 @@ export interface StampedReading {
   tieBreak?: number | undefined;
   /** Counted by the feed's cursors alone, since it has no usable sequence number. */
   isPlain?: true | undefined;
+  /** The shard of its message, where that differs from its device's. */
+  shard?: number | undefined;
   metrics: Record<string, MetricValue>;
 }
 
 const NS_PER_MS = 1_000_000;
 
+/** Starts the key of a string that is stored beside the number parsed from it. No metric name contains it. */
+const TEXT_MARK = '"';
+
 /** The metrics of a reading as they are kept for the store. */
-export function storedMetrics({ metrics, unavailable }: Pick<Reading, 'metrics' | 'unavailable'>): Reading['metrics'] {
-  return unavailable === undefined ? metrics : { ...metrics, unavailable: unavailable.join(' ') };
+export function storedMetrics({ metrics, unavailable, texts }: Pick<NormalReading, 'metrics' | 'unavailable' | 'texts'>): Reading['metrics'] {
+  if (unavailable === undefined && texts === undefined) return metrics;
+  const stored = { ...metrics };
+  for (const [name, text] of Object.entries(texts ?? {})) stored[TEXT_MARK + name] = text;
+  if (unavailable !== undefined) stored[Object.hasOwn(metrics, 'unavailable') ? `${TEXT_MARK}unavailable` : 'unavailable'] = unavailable.join(' ');
+  return stored;
+}
+
+/** The field that stores a string of `storedMetrics`. */
+export function textField(name: string): string {
+  return `${name.startsWith(TEXT_MARK) ? name.slice(1) : name}_text`;
+}
+
+/** The shard whose owner ingests and accounts for a reading. */
+export function shardOfReading({ site, device, shard }: Pick<StampedReading, 'site' | 'device' | 'shard'>): number {
+  return shard ?? shardOf(site, device);
 }
 
 /** The point of a reading, made when it is looked at: a store that is written to as text only needs the reading. */
@@ -74,7 +95,7 @@ export class ReadingPoint implements Point {
     const fields: Point['fields'] = {};
     for (const name of Object.keys(metrics)) {
       const value = metrics[name];
-      if (typeof value === 'string') fields[`${name}_text`] = value;
+      if (typeof value === 'string') fields[textField(name)] = value;
       else fields[name] = Number(value);
     }
     if (seq !== undefined) fields['seq'] = BigInt(seq);

@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import { addCounter } from '../../core/net/http/index.ts';
 import {
   type DeviceMeta,
   isShadowKind,
@@ -19,7 +20,7 @@ import type { DeviceEntry } from '../devices/registry/index.ts';
 import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import type { GatewayDeps } from './deps.ts';
-import type { DeviceNotes } from './readings.ts';
+import type { DeviceNotes } from './device-notes.ts';
 import type { SiteParts } from './site.ts';
 
 export interface FleetPartsOptions {
@@ -56,6 +57,10 @@ export class FleetParts implements DeviceNotes {
   /** Topics on which other sites speak to this one. */
   get topics(): string[] {
     return this.#siteLink.topics;
+  }
+
+  get state(): FleetState | undefined {
+    return this.#state;
   }
 
   get shared(): SharedState | undefined {
@@ -137,12 +142,17 @@ export class FleetParts implements DeviceNotes {
   devices(own: Iterable<DeviceEntry>): DeviceEntry[] {
     const entries = new Map<string, DeviceEntry>();
     for (const entry of this.#state?.devices.entries() ?? []) entries.set(`${entry.site}/${entry.device}`, entry);
-    for (const entry of own) entries.set(`${entry.site}/${entry.device}`, entry);
+    for (const each of own) {
+      const entry = this.device(each.site, each.device, each);
+      if (entry !== undefined) entries.set(`${entry.site}/${entry.device}`, entry);
+    }
     return [...entries.values()].sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
   }
 
-  device(site: string, device: string): DeviceEntry | undefined {
-    return this.#state?.devices.get(site, device);
+  /** `own`: its entry in this gateway's registry. */
+  device(site: string, device: string, own: DeviceEntry | undefined): DeviceEntry | undefined {
+    if (this.#state === undefined) return own;
+    return own === undefined ? this.#state.devices.get(site, device) : this.#state.devices.complete(own);
   }
 
   /** Answers a question about the whole fleet. Throws QUERY_INVALID. */
@@ -153,6 +163,8 @@ export class FleetParts implements DeviceNotes {
   }
 
   fillMetrics(registry: Registry): void {
+    const help = 'Fields that were not stored as they were sent';
+    addCounter(registry, 'lattice_field_issues_total', help).inc(this.#state?.fieldIssues ?? 0);
     if (this.#gatherer !== undefined) fillStatisticsMetrics(registry, this.#gatherer.leftOut);
   }
 

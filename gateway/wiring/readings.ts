@@ -6,16 +6,14 @@ import {
   type GatewayStatus,
   type ReadingAccount,
   sumAccounts,
-  valuesOf,
+  type InputDecoder,
 } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
-import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { FleetState } from '../devices/live-state/index.ts';
-import { DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { wholeAccount } from '../pipeline/accounting/index.ts';
 import {
@@ -36,7 +34,7 @@ import {
   replay,
 } from '../pipeline/dead-letters/index.ts';
 import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
-import { Intake, type IntakeOptions, keyOf } from '../pipeline/ingest/index.ts';
+import { Intake, keyOf } from '../pipeline/ingest/index.ts';
 import {
   BehindNotices,
   type BehindNoticesOptions,
@@ -47,6 +45,7 @@ import {
 } from '../pipeline/replication/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
+import { decodeOptionsOf, type DeviceNotes, liveStateSink } from './device-notes.ts';
 import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
@@ -59,6 +58,7 @@ const PACES = {
   low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
+const DECODED_INTERVAL_MS = 500;
 const BEHIND_INTERVAL_MS = 5_000;
 
 export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, 'progress.json');
@@ -79,18 +79,16 @@ export interface ReadingsOptions {
   /** These as one, when they are a group. */
   group?: BehindNoticesOptions['group'] | undefined;
   letters: DeadLetterStore;
-  /** QoS 1; rejects while the broker is away. */
-  publish: (topic: string, payload: string, retain: boolean) => Promise<void>;
+  /** QoS 1 by default; rejects while the broker is away. */
+  publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
   /** Told what devices say that this gateway owns. */
   devices: DeviceNotes;
+  /** Decodes topics outside `mesh/v1`. */
+  inputs?: InputDecoder;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
   /** See FeedConsumerOptions. */
   beforeCommit: () => void;
-}
-
-export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
-  readonly gatherer: Pick<Gatherer, 'note' | 'add' | 'forget'> | undefined;
 }
 
 /** The way of a reading through a gateway: taken in, kept in the buffer, copied to the store; and the account of it. */
@@ -104,6 +102,7 @@ export class Readings {
   readonly alerts: Alerts;
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
+  readonly #decoded: DecodedPublisher;
   readonly #progress: ProgressSaver;
   readonly #care: BufferCare;
   readonly #rewrites: RewriteProbes;
@@ -133,9 +132,16 @@ export class Readings {
       ...{ gatewayId: config.id, config: config.anomalies },
       publish: (topic, payload) => publish(topic, payload, false),
     });
+    this.#decoded = new DecodedPublisher({
+      deviceOf: (site, device) => devices.state?.devices.get(site, device),
+      // A live view catches up with the device's next reading.
+      publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
+    });
     this.intake = new Intake(
       {
-        ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally, registry: this.#notes() },
+        ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally },
+        registry: liveStateSink({ registry: this.registry, discovery: this.discovery, decoded: this.#decoded, devices }),
+        decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         assertRoom: () => this.#care.bounds.assertRoom(),
         chunkBytes: segmentBytesOf(config.buffer) / 4,
         onRefused: (refusal) => this.#unstored.invalid(refusal),
@@ -207,6 +213,7 @@ export class Readings {
     this.#care.start();
     this.discovery.start();
     this.#timers.push(
+      repeat(clock, DECODED_INTERVAL_MS, () => this.#decoded.flush()),
       repeat(clock, PROGRESS_CHECK_MS, () => this.#saveIfDue()),
       repeat(clock, LATENCY_PERIOD_MS, () => this.latency.rotate()),
     );
@@ -326,33 +333,6 @@ export class Readings {
     const { dedupIndex, tally, delivery } = this.recovered;
     const plain = shards.map((shard) => delivery.plainAccount(shard));
     return sumAccounts([wholeAccount(dedupIndex, tally, this.intake.counters), ...plain]);
-  }
-
-  /** What devices say goes to those who announce them, and to the state that all gateways share. */
-  #notes(): IntakeOptions['registry'] {
-    const { registry } = this;
-    const { devices } = this.#options;
-    return {
-      remove: (site, device) => {
-        const entry = registry.get(site, device);
-        if (entry !== undefined) this.discovery.noteRemoved(entry);
-        registry.remove(site, device);
-        devices.remove(site, device);
-      },
-      noteReading: (reading, receivedMs, unavailable, how) => {
-        const { site, device, metrics } = reading;
-        const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);
-        if (isNewest) devices.noteReading(site, device, valuesOf({ metrics, unavailable }), receivedMs);
-      },
-      noteAvailability: (site, device, availability) => {
-        registry.noteAvailability(site, device, availability);
-        devices.noteAvailability(site, device, availability);
-      },
-      noteMeta: (site, device, meta) => {
-        registry.noteMeta(site, device, meta);
-        devices.noteMeta(site, device, meta);
-      },
-    };
   }
 
   #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {

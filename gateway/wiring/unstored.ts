@@ -14,7 +14,7 @@ import type { Intake, Refusal } from '../pipeline/ingest/index.ts';
 import type { RejectedRecord } from '../pipeline/replication/index.ts';
 import type { GatewayDeps } from './deps.ts';
 
-type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain'>;
+type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>;
 type Cause = Pick<DeviceOutcome, 'outcome' | 'code' | 'reason'>;
 
 const CAUSES = {
@@ -68,9 +68,10 @@ export class Unstored {
       payloadBase64,
       payloadBytes: payload.length,
       tieBreak,
+      account: refusal.account,
       isCounted: refusal.isCounted,
     };
-    if (refusal.isCounted) this.#noteDevice(sourceOfTopic(topic), { outcome: 'rejected', code, reason });
+    if (refusal.isCounted) this.#noteDevice(refusal.source ?? sourceOfTopic(topic), { outcome: 'rejected', code, reason });
     await this.#keep([{ atMs: receivedMs, reason, message }]);
     this.#options.notices.refused(refusal);
   }
@@ -91,10 +92,10 @@ export class Unstored {
     isStoreUp: boolean,
   ): Promise<string | undefined> {
     if (!isStoreUp) throw new LatticeError('STORE_UNREACHABLE', 'The store does not accept writes.');
-    const { topic, tieBreak, payloadBase64, payloadBytes } = message;
+    const { topic, tieBreak, account = '', payloadBase64, payloadBytes } = message;
     if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
     const [refusal] = await intake.takeOne({
-      ...{ topic, tieBreak, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
+      ...{ topic, tieBreak, account, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
       ...{ isLive: false, isInherited: false, mayBeReplay: false, counts: undefined },
     });
     if (refusal === undefined && message.isCounted) this.#options.recovered.delivery.noteReplayed('gateway');

@@ -58,7 +58,7 @@ it("counts a device's retry as a duplicate, and a second reading at one timestam
 });
 
 it('counts and keeps 49 rejected messages of 65, and names the device and the reasons', async () => {
-  const kinds = ['{v:1}', '21.5', '{"v":NaN}', '{"temperature":"warm"}', '{"v":[1]}', '{"ts":1,"v":1}', '{}'];
+  const kinds = ['{"v":1', '[]', '{"v":{}}', '{"temperature":"warm"}', '{"v":[]}', '{"ts":1}', '{}'];
   const invalid = kinds.flatMap((payload) => Array<string>(7).fill(payload));
   const valid = [...Array(16).keys()];
   await publish('sloppy', [...invalid, ...valid.map((v) => ({ v }))]);

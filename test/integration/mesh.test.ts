@@ -250,9 +250,8 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     createInterface({ input: subscriber.stdout }).on('line', (line) => letters.push(JSON.parse(line)));
     const bad: [string, string][] = [
       ['hello', 'READING_NOT_JSON'],
-      ['{"temperature":{"value":1}}', 'READING_SCHEMA'],
+      ['{"temperature":"warm"}', 'READING_SCHEMA'],
       [JSON.stringify({ ts: Date.now() + 86_400_000, temperature: 1 }), 'READING_STAMP_FUTURE'],
-      ['{"temperature":NaN}', 'READING_NOT_FINITE'],
     ];
     for (const [payload, code] of bad) {
       await eventually(async () => {
@@ -325,7 +324,7 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
       page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
       await page.getByText('Mote 1').first().waitFor();
-      await lattice('pub', 'mesh/v1/home/sloppy/state', '21.5', '--data', mesh.dataDir);
+      await lattice('pub', 'mesh/v1/home/sloppy/state', '{}', '--data', mesh.dataDir);
       await page.getByText('sloppy: 1 rejected (READING_SCHEMA)').waitFor();
       await page.getByText('Rejected readings: see').waitFor();
       await lattice('dead-letter', 'discard', '--all', '--data', mesh.dataDir);

@@ -1,7 +1,7 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
 import { deviceId } from './names.ts';
-import { normaliseSample } from './normalise.ts';
+import { normaliseSample, statePayload } from './normalise.ts';
 import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
 import { payloadText } from './parse.ts';
 import type { DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
@@ -50,7 +50,7 @@ function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext)
   else if (availability === 'online' || availability === 'offline') updates = [{ ...source, availability }];
   else if (metric !== undefined) updates = decodeMetric(source, metric, payload, context);
   else throw new LatticeError('TOPIC_INVALID', `${topic} is not a Lattice topic.`);
-  return name === source.device ? updates : updates.map((update) => ({ ...update, meta: metaOf({ name }) }));
+  return name === source.device ? updates : updates.map((update) => ({ ...update, input: 'lattice', label: labelOf(name) }));
 }
 
 /** An untrusted account writes only as itself or as `account.name`. */
@@ -63,15 +63,20 @@ function updateOf(
   const { device: name, input, availability } = observation;
   const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
   const site = deviceId(observation.site ?? options.site);
-  const device = deviceId(isTrusted || (name === account && site === options.site) ? name : `${account}.${name}`);
-  const described = device === name ? observation.meta : { ...observation.meta, name: observation.meta?.name ?? name };
-  const meta = described && metaOf(described);
+  const device = deviceId(isTrusted || (name === account && site === options.site) ? name : `${account.replace(/^\$/, '_')}.${name}`);
+  const label = device === name ? undefined : labelOf(name);
+  const meta = observation.meta && metaOf(observation.meta);
+  const toPayload = (): string => statePayload({ time: observation.time, ...observation.values }, observation.units);
   try {
-    return { site, device, input, availability, meta, reading: normaliseSample(observation, context) };
+    return { site, device, input, label, availability, meta, toPayload, reading: normaliseSample(observation, context) };
   } catch (error) {
     if (!(error instanceof LatticeError)) throw error;
-    return { site, device, input, availability, meta, error };
+    return { site, device, input, label, availability, meta, toPayload, error };
   }
+}
+
+function labelOf(name: string): string | undefined {
+  return name.slice(0, META_LENGTH_MAX.name) || undefined;
 }
 
 function metaOf(meta: NonNullable<Observation['meta']>): DeviceUpdate['meta'] {

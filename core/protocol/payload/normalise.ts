@@ -4,6 +4,7 @@ import { addIssue, Fields, pathOf } from './fields.ts';
 import { deviceId } from './names.ts';
 import { parseTimestamp, timeKeysOf } from './timestamps.ts';
 import { type NormalReading, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
+import { inTableUnits } from './units.ts';
 import { parseQuantity, parseValue } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -98,6 +99,15 @@ export function normaliseSample(
   return fields.count === 0 ? undefined : reading;
 }
 
+/** Raw values as a `state` payload; `{}` if they are nested too deeply to serialize. */
+export function statePayload(json: Json, units: Sample['units']): string {
+  try {
+    return JSON.stringify(inTableUnits(json, units));
+  } catch {
+    return '{}';
+  }
+}
+
 function noMetrics({ issues }: NormalReading): LatticeError {
   const issue = issues?.at(-1);
   return new LatticeError('READING_SCHEMA', issue ? `${issue.field} ${issue.reason}.` : 'The reading has no metrics.');
@@ -125,7 +135,7 @@ function takeTime(
   reading: NormalReading,
   key: string,
   raw: unknown,
-  { timeZone, receivedMs, nowMs }: TimeContext,
+  { timeZone, receivedMs }: TimeContext,
 ): boolean {
   if (raw === undefined || raw === null) return false;
   const tsMs = parseTimestamp(raw, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
@@ -133,8 +143,8 @@ function takeTime(
   if (tsMs === undefined) problem = 'is neither Unix time nor ISO 8601';
   else if (tsMs < UNSET_CLOCK_END_MS) return false;
   else if (typeof raw === 'string' && DATE_ONLY.test(raw)) problem = 'has no time of day';
-  else if (tsMs > nowMs + READING_LIMITS.futureMsMax) {
-    problem = `is ${Math.round((tsMs - nowMs) / 60_000)} min in the future (site time zone: ${timeZone})`;
+  else if (tsMs > receivedMs + READING_LIMITS.futureMsMax) {
+    problem = `is ${Math.round((tsMs - receivedMs) / 60_000)} min in the future (site time zone: ${timeZone})`;
   } else if (tsMs < receivedMs - SECONDS_AGE_MS_MAX && Number(raw) * 1_000 === tsMs) problem = 'looks like an uptime';
   else {
     reading.tsMs = tsMs;

@@ -1,12 +1,11 @@
 import { LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
-import { canonicalReading, normaliseObject } from './normalise.ts';
+import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePayload } from './parse.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, senmlSamples } from './senml-records.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
-import { inTableUnits } from './units.ts';
 import { isObject, parseQuantity, parseValue } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -42,7 +41,9 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
 /** `mesh/v1/{site}/{device}/backfill` */
 export function decodeBackfill(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
   const isLarge = payload.length > READING_LIMITS.payloadBytesMax;
-  return decodeSenml(source, isLarge ? parseSenmlJson(payload) : parsePayload(payload), context);
+  const json = isLarge ? parseSenmlJson(payload) : parsePayload(payload);
+  if (typeof json === 'string') throw new LatticeError('READING_NOT_JSON', 'The payload is not a SenML pack.');
+  return decodeSenml(source, json, context);
 }
 
 /** `mesh/v1/{site}/{device}/{metric}`. An empty payload only clears a retained message. */
@@ -123,15 +124,16 @@ function decodeParts(
   }
   const times = new Set<number | undefined>();
   return parts.map((part) => {
+    const toPayload = (): string => statePayload(part.json, part.units);
     try {
       const reading = normaliseObject(part.json, context, part);
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;
       times.add(reading.tsMs);
-      return { site, device, reading };
+      return { site, device, reading, toPayload };
     } catch (error) {
       if (!(error instanceof LatticeError) || (parts.length === 1 && part.issues === undefined)) throw error;
-      return { site, device, error, rejected: JSON.stringify(inTableUnits(part.json, part.units)) };
+      return { site, device, error, toPayload };
     }
   });
 }

@@ -68,19 +68,21 @@ export interface DeviceUpdate {
   device: string;
   /** The decoder's name; undefined on Lattice's own topics. */
   input?: string | undefined;
+  /** The device's original name, if its id differs. */
+  label?: string | undefined;
   reading?: NormalReading | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: Partial<DeviceMeta> | undefined;
   /** Rejects one of a message's readings. */
   error?: LatticeError | undefined;
-  /** The rejected reading as a `state` payload, so that it can be replayed without the others. */
-  rejected?: string | undefined;
+  /** The raw reading as a `state` payload, for its dead letter. */
+  toPayload?: (() => string) | undefined;
 }
 
 export interface TimeContext {
   /** IANA name, for timestamps without a zone. */
   timeZone: string;
   receivedMs: number;
-  /** A timestamp is in the future if it is ahead of this. */
+  /** A canonical `ts` that is ahead of this is rejected. It affects no point's content. */
   nowMs: number;
 }

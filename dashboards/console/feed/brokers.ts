@@ -5,7 +5,7 @@ import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
 /** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
-const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'deadletter', 'removed'];
+const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'decoded', 'deadletter', 'removed'];
 const RECONNECT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 5_000;
 const KEEPALIVE_S = 15;

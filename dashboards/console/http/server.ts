@@ -2,7 +2,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { isMeshName, isMetricName } from '../../../core/protocol/index.ts';
+import { isMeshName, isFieldName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
@@ -31,7 +31,7 @@ const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
 export const historyQuery = z.object({
   device: deviceName,
-  metric: z.string().refine(isMetricName, 'not a valid metric name'),
+  metric: z.string().refine(isFieldName, 'not a valid metric name'),
   sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
   points: z.coerce.number().int().min(10).max(2_000).default(300),
 });

@@ -1,4 +1,4 @@
-import { type DeviceMeta, type MetricValue, type Reading, valuesOf } from '../../../core/protocol/index.ts';
+import { type Decoded, PAYLOAD_LIMITS, type DeviceMeta, type MetricValue, type Reading, valuesOf } from '../../../core/protocol/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceShow, DeviceState } from './types.ts';
@@ -28,6 +28,7 @@ interface Device {
   intervalMs: number | undefined;
   readings: number;
   values: Record<string, MetricValue | null>;
+  units?: Record<string, string>;
   sparkMetric: string | undefined;
   spark: Spark;
   /** Lower case text that a search looks into. */
@@ -54,8 +55,15 @@ export class DeviceTable {
   }
 
   reading(id: string, reading: Reading, now: Instant): void {
+    this.decoded(id, { readings: 1, ts: reading.tsMs, values: valuesOf(reading) }, now);
+  }
+
+  decoded(id: string, { readings, ts, values, units, availability, meta }: Decoded, now: Instant): void {
+    if (meta !== undefined) this.meta(id, meta, now);
+    if (availability !== undefined) this.availability(id, availability, now);
+    if (readings === 0) return;
     const device = this.#device(id, now);
-    this.#rate.add(now.monotonicMs);
+    this.#rate.add(now.monotonicMs, readings);
     if (device.seen !== undefined) {
       const intervalMs = now.monotonicMs - device.seen.monotonicMs;
       device.intervalMs =
@@ -64,12 +72,11 @@ export class DeviceTable {
           : device.intervalMs + INTERVAL_WEIGHT * (intervalMs - device.intervalMs);
     }
     device.seen = now;
-    device.tsMs = reading.tsMs;
-    device.readings++;
-    // A reading names the metrics that it has; the others keep their last value.
-    Object.assign(device.values, valuesOf(reading));
-    device.sparkMetric ??= Object.keys(reading.metrics).find((name) => typeof reading.metrics[name] === 'number');
-    const sparkValue = device.sparkMetric === undefined ? undefined : reading.metrics[device.sparkMetric];
+    device.tsMs = ts;
+    device.readings += readings;
+    mergeValues(device, values, units);
+    device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
+    const sparkValue = device.sparkMetric === undefined ? undefined : values[device.sparkMetric];
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
   }
 
@@ -167,6 +174,16 @@ export class DeviceTable {
   }
 }
 
+/** Metrics that a reading omits keep their last value. */
+function mergeValues(device: Device, values: Decoded['values'], units: Decoded['units']): void {
+  for (const name in values) {
+    if (!Object.hasOwn(device.values, name) && Object.keys(device.values).length >= PAYLOAD_LIMITS.fieldsMax) continue;
+    device.values[name] = values[name] ?? null;
+    const unit = units?.[name];
+    if (typeof unit === 'string' && unit !== device.units?.[name]) device.units = { ...device.units, [name]: unit };
+  }
+}
+
 const BY_ID = new Intl.Collator('en', { numeric: true });
 
 function searchText(id: string, meta: DeviceMeta | undefined): string {
@@ -193,6 +210,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     intervalMs: device.intervalMs ?? null,
     readings: device.readings,
     values: device.values,
+    ...(device.units && { units: device.units }),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },
   };
 }

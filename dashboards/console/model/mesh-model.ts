@@ -10,7 +10,8 @@ import {
   isProbe,
   meshAccount,
   parseMeshTopic,
-  parseReading,
+  decodedSchema,
+  decodeMessage,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { DeadLetterList } from './dead-letters.ts';
@@ -133,7 +134,10 @@ export class MeshModel {
     try {
       switch (parsed.kind) {
         case 'state':
-          this.devices.reading(parsed.device, parseReading(payload, now.wallMs), now);
+          this.#state(topic, payload, now);
+          return;
+        case 'decoded':
+          this.devices.decoded(parsed.device, decodedSchema.parse(decodeJson(payload)), now);
           return;
         case 'meta':
           this.devices.meta(parsed.device, deviceMetaSchema.parse(decodeJson(payload)), now);
@@ -163,6 +167,13 @@ export class MeshModel {
       // Gateways write the dead letter that tells the sender; the console only shows that there was something.
       this.#unreadable++;
     }
+  }
+
+  /** Payloads that are not canonical arrive again under `decoded`, from the gateway that knows the site's settings. */
+  #state(topic: string, payload: Uint8Array, now: Instant): void {
+    const message = { topic, payload, receivedMs: now.wallMs, account: '' };
+    const [update] = decodeMessage(message, { site: this.#site, timeZone: 'UTC' });
+    if (update?.reading?.isCanonical) this.devices.reading(update.device, update.reading, now);
   }
 
   #availability(id: string, text: string, now: Instant): void {

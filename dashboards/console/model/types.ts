@@ -164,6 +164,8 @@ export interface DeviceRow {
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;
+  /** Of metrics outside the metric table. */
+  units?: Readonly<Record<string, string>>;
   /** The course of one metric over the last minutes, oldest first. */
   spark: { metric: string; values: number[] } | null;
 }

@@ -113,7 +113,7 @@ function showValues(box: HTMLElement, row: DeviceRow): void {
   while (box.childElementCount > wanted) box.lastElementChild?.remove();
   while (box.childElementCount < wanted) box.append(el('span', { class: 'value' }, el('b'), el('small')));
   for (const [index, [metric, value]] of visible.entries()) {
-    const { label, text, symbol } = shown(metric, value);
+    const { label, text, symbol } = shown(metric, value, row.units?.[metric]);
     showValue(
       box.children[index] as Element,
       text,

@@ -54,11 +54,11 @@ export interface ShownValue {
 }
 
 /** A value as a person reads it, with the label and the unit of the metric table. */
-export function shown(metric: string, value: number | boolean | string | null): ShownValue {
+export function shown(metric: string, value: number | boolean | string | null, unit = ''): ShownValue {
   const row: Metric | undefined = metricOf(metric);
   const suffix = /_(\d+)$/.exec(metric)?.[1];
   const label =
-    row === undefined ? metric.replaceAll('_', ' ') : `${row.label}${suffix === undefined ? '' : ` ${suffix}`}`;
+    row === undefined || /[./]/.test(metric) ? metric.replaceAll('_', ' ') : `${row.label}${suffix === undefined ? '' : ` ${suffix}`}`;
   if (value === null) return { label, text: 'unavailable', symbol: '' };
   if (metric === 'uptime' && typeof value === 'number') return { label, text: duration(value * 1_000), symbol: '' };
   if (typeof value === 'boolean') return { label, text: value ? 'on' : 'off', symbol: '' };
@@ -67,7 +67,7 @@ export function shown(metric: string, value: number | boolean | string | null): 
   const text = new Intl.NumberFormat('en', { minimumFractionDigits: decimals, maximumFractionDigits: decimals }).format(
     value,
   );
-  return { label, text, symbol: row?.symbol ?? '' };
+  return { label, text, symbol: row?.symbol ?? unit };
 }
 
 /** The time of day in 24 hours, as on the charts. */

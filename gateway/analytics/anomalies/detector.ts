@@ -1,4 +1,4 @@
-import { type Alert, deviceKey, type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { type Alert, deviceKey, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
 import { type Series, startSeries, step } from './series.ts';
 
 export interface DetectorOptions {
@@ -36,9 +36,9 @@ export class Detector {
     return this.#devices.size;
   }
 
-  note({ site, device, tsMs, metrics }: StampedReading): void {
+  note({ site, device, shard, tsMs, metrics }: StampedReading): void {
     if (this.#metrics.length === 0) return;
-    const watched = this.#watched(site, device);
+    const watched = this.#watched(site, device, shard);
     // What comes late, as after an outage, would look like a jump there and one back.
     if (watched === undefined || tsMs < watched.lastMs) return;
     watched.lastMs = tsMs;
@@ -64,7 +64,7 @@ export class Detector {
     for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(key);
   }
 
-  #watched(site: string, device: string): Watched | undefined {
+  #watched(site: string, device: string, shard: number | undefined): Watched | undefined {
     const key = deviceKey(site, device);
     const known = this.#devices.get(key);
     if (known !== undefined) return known;
@@ -72,7 +72,7 @@ export class Detector {
       this.unwatched++;
       return undefined;
     }
-    const watched = { shard: shardOf(site, device), lastMs: Number.NEGATIVE_INFINITY, series: new Map() };
+    const watched = { shard: shardOfReading({ site, device, shard }), lastMs: Number.NEGATIVE_INFINITY, series: new Map() };
     this.#devices.set(key, watched);
     return watched;
   }

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isMetricName } from '../../../core/protocol/index.ts';
+import { isFieldName } from '../../../core/protocol/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, TOTAL_NAMES, type TotalName } from '../statistics/index.ts';
 import { type Condition, GROUPS, type Group, type Query, type Source } from './query.ts';
 import { type Token, tokensOf } from './tokens.ts';
@@ -101,8 +101,11 @@ class Parser {
   }
 
   #metric(): string {
-    if (!isMetricName(this.#token.text)) this.#fail('the name of a metric, such as temperature');
-    return this.#take().text;
+    const { kind, text } = this.#token;
+    const name = kind === 'quoted' ? text.slice(1, -1) : text;
+    if ((kind !== 'word' && kind !== 'quoted') || !isFieldName(name)) this.#fail('the name of a metric, such as temperature');
+    this.#next++;
+    return name;
   }
 
   #part(): number {
@@ -125,7 +128,7 @@ class Parser {
     const group = this.#group(known);
     const isEqual = this.#oneOf(['=', '!=']) === '=';
     if (this.#token.kind === 'sign' || this.#token.kind === 'end') this.#fail(`the name of a ${group}`);
-    return { group, isEqual, value: this.#take().text };
+    return { group, isEqual, value: this.#take().text.replaceAll('"', '') };
   }
 
   #span(source: Source): number {

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 
 export interface Token {
-  kind: 'word' | 'number' | 'duration' | 'sign' | 'end';
+  kind: 'word' | 'quoted' | 'number' | 'duration' | 'sign' | 'end';
   text: string;
   /** Of its first character, from 1. */
   at: number;
@@ -9,7 +9,7 @@ export interface Token {
 
 const TEXT_MAX = 1_000;
 const TOKEN =
-  /\s*(?:(?<duration>\d+(?:ms|[smhd])(?![\w./-]))|(?<number>\d+(?:\.\d+)?(?![\w./-]))|(?<word>[\w.-][\w./-]*)|(?<sign>!=|[(),=*]))/y;
+  /\s*(?:(?<duration>\d+(?:ms|[smhd])(?![\w./-]))|(?<number>\d+(?:\.\d+)?(?![\w./-]))|(?<word>[\p{L}\w.-][\p{L}\p{M}\w./-]*)|(?<quoted>"[^"]+")|(?<sign>!=|[(),=*]))/uy;
 
 /** Throws QUERY_INVALID, which says where. */
 export function tokensOf(text: string): Token[] {

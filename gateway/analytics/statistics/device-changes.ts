@@ -1,4 +1,4 @@
-import { shardOf } from '../../../core/protocol/index.ts';
+import { shardOfReading } from '../../../core/protocol/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
 
 const MINUTE_MS = 60_000;
@@ -34,7 +34,7 @@ export class DeviceChanges {
   unfollowed = 0;
 
   /** `key`: the series that the value belongs to. */
-  note(key: string, { site, device }: { site: string; device: string }, value: number, nowMs: number): void {
+  note(key: string, { site, device, shard }: Parameters<typeof shardOfReading>[0], value: number, nowMs: number): void {
     let devices = this.#followed.get(key);
     if (devices === undefined) {
       devices = new Map();
@@ -46,7 +46,7 @@ export class DeviceChanges {
         this.unfollowed++;
         return;
       }
-      followed = { shard: shardOf(site, device), place: this.#newPlace(), heardMinute: 0 };
+      followed = { shard: shardOfReading({ site, device, shard }), place: this.#newPlace(), heardMinute: 0 };
       devices.set(device, followed);
       this.#count++;
     }

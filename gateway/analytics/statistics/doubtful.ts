@@ -1,4 +1,4 @@
-import { type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
 
 /** Readings that wait at once; beyond, the oldest is decided on by what is known. */
 const DOUBTFUL_MAX = 20_000;
@@ -56,9 +56,9 @@ export class DoubtfulReadings {
     }
   }
 
-  #isCounted({ site, device }: StampedReading, doubt: Doubt): boolean {
+  #isCounted(reading: StampedReading, doubt: Doubt): boolean {
     const { othersMs, ownMs } = this.#options;
-    const shard = shardOf(site, device);
+    const shard = shardOfReading(reading);
     // Who has counted any later than this gateway has taken over what it had not told.
     if (doubt === 'recovered') return othersMs(shard) > ownMs(shard) + SLACK_MS;
     return othersMs(shard) + SLACK_MS >= doubt.receivedMs;

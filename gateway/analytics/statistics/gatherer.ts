@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { encodeChanges } from './changes.ts';
@@ -29,8 +29,8 @@ import { windowOf } from './windows.ts';
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
 const LATE_MS = 60_000;
-/** Metrics of all sites together; those that come beyond are not gathered. */
-const SERIES_MAX = 500;
+/** Metrics of all sites together; above the default `state.metricNamesMax`, so that no device can crowd out another's. */
+const SERIES_MAX = 5_000;
 
 export interface GathererOptions {
   /** Monotonic time is the machine's, wall time that of the mesh. */
@@ -114,7 +114,7 @@ export class Gatherer {
     const { clock, owns } = this.#options;
     // What waited while it stood still came at any time since.
     const waitedMs = keptMs ?? this.#stallDetector.sinceMs();
-    if (waitedMs === undefined && owns(shardOf(reading.site, reading.device))) {
+    if (waitedMs === undefined && owns(shardOfReading(reading))) {
       const nowMs = clock.wallMs();
       this.#noteThrough(reading, nowMs);
       this.#count(reading, nowMs);
@@ -124,8 +124,8 @@ export class Gatherer {
   }
 
   /** What came for the shard until then is counted here; others are told so. */
-  #noteThrough({ site, device }: StampedReading, receivedMs: number): void {
-    const shard = shardOf(site, device);
+  #noteThrough(reading: StampedReading, receivedMs: number): void {
+    const shard = shardOfReading(reading);
     const { throughMs } = this.#counted;
     if (this.#options.owns(shard)) throughMs[shard] = Math.max(receivedMs, throughMs[shard] ?? 0);
   }

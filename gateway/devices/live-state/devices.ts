@@ -1,7 +1,8 @@
 import { type DeviceMeta, deviceMetaSchema, isProbe, type MetricValue } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
-import { AVAILABILITY_LEAF, DEVICES, META_LEAF, metricLeaf, metricOf, SEEN_LEAF } from './places.ts';
+import { issuesOf } from './field-notes.ts';
+import { INPUT_LEAF, ISSUES_LEAF, LABEL_PREFIX, UNIT_PREFIX, AVAILABILITY_LEAF, DEVICES, META_LEAF, metricLeaf, metricOf, SEEN_LEAF } from './places.ts';
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
@@ -35,6 +36,20 @@ export class SharedDevices {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc);
   }
+
+  meta(site: string, device: string): DeviceMeta | undefined {
+    return metaOf(this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(META_LEAF)?.value);
+  }
+
+  /** Adds to a registry entry, which is fresher but knows only what this process has ingested. */
+  complete(own: DeviceEntry): DeviceEntry | undefined {
+    const shared = this.get(own.site, own.device);
+    // Other gateways may ingest or remove a decoded device too, since its topics select the shards.
+    if (shared === undefined) return own.input === undefined ? own : undefined;
+    if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
+    const { lastSeenMs = shared.lastSeenMs } = own;
+    return { ...shared, lastSeenMs, metrics: { ...shared.metrics, ...own.metrics } };
+  }
 }
 
 function entryOf(doc: Doc): DeviceEntry | undefined {
@@ -54,7 +69,20 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
     meta: metaOf(doc.leaf(META_LEAF)?.value),
     lastSeenMs: seenMsOf(doc),
     metrics,
+    ...notesOf(doc),
   };
+}
+
+function notesOf(doc: Doc): Partial<DeviceEntry> {
+  const issues = issuesOf(doc.leaf(ISSUES_LEAF)?.value);
+  const notes: Partial<DeviceEntry> = issues === undefined ? {} : { issues };
+  for (const { leaf, value } of doc.leaves()) {
+    if (typeof value !== 'string') continue;
+    if (leaf === INPUT_LEAF) notes.input = value;
+    else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
+    else if (leaf.startsWith(LABEL_PREFIX)) notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
+  }
+  return notes;
 }
 
 function nameOf({ key }: Doc): { site: string; device: string } {

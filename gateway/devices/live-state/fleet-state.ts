@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
-import { type DeviceMeta, deviceKey, type StateStatus, type Values } from '../../../core/protocol/index.ts';
+import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
 import type { Agreement } from '../../cluster/bootstrap/index.ts';
@@ -10,7 +10,9 @@ import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
-import { AVAILABILITY_LEAF, DEVICES, META_LEAF } from './places.ts';
+import { type FieldNote, FieldNotes } from './field-notes.ts';
+import { MetricBudget } from './metric-budget.ts';
+import { INPUT_LEAF, metricLeaf, SEEN_LEAF, AVAILABILITY_LEAF, DEVICES, META_LEAF } from './places.ts';
 import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
@@ -42,6 +44,11 @@ export class FleetState {
   readonly devices: SharedDevices;
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
+  readonly #budget: MetricBudget;
+  readonly #fieldNotes = new FieldNotes({
+    get: (key, leaf) => this.#get(key, leaf),
+    set: (key, leaf, value) => this.#set(key, leaf, value),
+  });
   readonly #link: GatewayLink | undefined;
   readonly #stops: (() => void)[] = [];
   #members: string[] = [];
@@ -54,12 +61,14 @@ export class FleetState {
     this.shared = shared;
     this.#link = link;
     this.devices = new SharedDevices(shared.state);
+    this.#budget = new MetricBudget(shared.state, options.clock, options.config.metricNamesMax);
     this.#lastValues = new LastValues({
       clock: options.clock,
       intervalMs: options.config.lastValueIntervalMs * (options.isLowWear ? LOW_WEAR_FACTOR : 1),
       write: (place, value) => {
         if (shared.state.leaf(place)?.value !== value) shared.write(place, value);
       },
+      onFlushed: () => this.#fieldNotes.flush(),
       onRefused: (error) => this.#noteFull(error),
     });
   }
@@ -140,19 +149,44 @@ export class FleetState {
     this.#lastValues.note(deviceKey(site, device), values, seenMs);
   }
 
+  /** Records the first value of each new metric, which reserves its name. Returns the reasons for refused names. */
+  admit(site: string, device: string, values: Values, seenMs: number): Map<string, string> | undefined {
+    const key = deviceKey(site, device);
+    const names = Object.keys(values).filter((name) => this.#get(key, metricLeaf(name)) === undefined);
+    if (names.length === 0 || isProbe(device)) return undefined;
+    const refused = this.#budget.admit(key, names);
+    for (const name of names) if (!refused.has(name)) this.#set(key, metricLeaf(name), values[name]);
+    if (this.#get(key, SEEN_LEAF) === undefined) this.#set(key, SEEN_LEAF, Math.round(seenMs));
+    return refused;
+  }
+
+  noteFields(site: string, device: string, note: FieldNote, seenMs: number): void {
+    this.#fieldNotes.note(deviceKey(site, device), note, seenMs);
+  }
+
+  /** Fields that were not stored as they were sent, since startup. */
+  get fieldIssues(): number {
+    return this.#fieldNotes.issueCount;
+  }
+
+  noteInput(site: string, device: string, input: string): void {
+    const key = deviceKey(site, device);
+    if (this.#get(key, INPUT_LEAF) === undefined) this.#set(key, INPUT_LEAF, input);
+  }
+
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
-    this.#set(site, device, AVAILABILITY_LEAF, availability);
+    this.#set(deviceKey(site, device), AVAILABILITY_LEAF, availability);
   }
 
   noteMeta(site: string, device: string, meta: DeviceMeta): void {
-    this.#set(site, device, META_LEAF, meta as StateValue);
+    this.#set(deviceKey(site, device), META_LEAF, meta as StateValue);
   }
 
   /** Deletes the device's last values, availability and description on every gateway. */
   remove(site: string, device: string): void {
     this.#lastValues.flush();
     const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
-    for (const { leaf } of leaves) this.#set(site, device, leaf, undefined);
+    for (const { leaf } of leaves) this.#set(deviceKey(site, device), leaf, undefined);
   }
 
   status(): StateStatus {
@@ -171,8 +205,12 @@ export class FleetState {
     };
   }
 
-  #set(site: string, device: string, leaf: string, value: StateValue | undefined): void {
-    const place: Place = { collection: DEVICES, key: `${site}/${device}`, leaf };
+  #get(key: string, leaf: string): unknown {
+    return this.shared.state.doc(DEVICES, key)?.leaf(leaf)?.value;
+  }
+
+  #set(key: string, leaf: string, value: StateValue | undefined): void {
+    const place: Place = { collection: DEVICES, key, leaf };
     // Retained messages come again with each connection.
     if (JSON.stringify(this.shared.state.leaf(place)?.value) === JSON.stringify(value)) return;
     try {

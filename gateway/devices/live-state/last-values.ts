@@ -10,6 +10,8 @@ export interface LastValuesOptions {
   clock: Clock;
   intervalMs: number;
   write: (place: Place, value: StateValue) => void;
+  /** Called after each flush. */
+  onFlushed?: () => void;
   /** The state did not take it. */
   onRefused: (error: unknown) => void;
 }
@@ -65,6 +67,7 @@ export class LastValues {
         this.#options.onRefused(error);
       }
     }
+    this.#options.onFlushed?.();
   }
 
   #write(key: string, leaf: string, value: MetricValue | null): void {

@@ -10,6 +10,10 @@ export const META_LEAF = '=meta';
 export const AVAILABILITY_LEAF = '=availability';
 /** When its last reading came, in ms since 1970. */
 export const SEEN_LEAF = '=seen';
+export const INPUT_LEAF = '=input';
+export const ISSUES_LEAF = '=issues';
+export const UNIT_PREFIX = '=u.';
+export const LABEL_PREFIX = '=l.';
 
 const METRIC_PREFIX = '=m.';
 const names = new Map<string, string>();

@@ -1,5 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
+  type CountedIssue,
+  type NormalReading,
   type DeviceMeta,
   deviceKey,
   isProbe,
@@ -19,17 +21,27 @@ export interface DeviceEntry {
   lastSeenMs: number | undefined;
   /** The newest value of every metric seen; null while its sensor is unavailable. */
   metrics: Record<string, MetricValue | null>;
+  /** The input decoder of a device that publishes outside its Lattice topics. */
+  input?: string;
+  /** Of metrics outside the metric table. */
+  units?: Record<string, string>;
+  /** The original names of renamed metrics. */
+  labels?: Record<string, string>;
+  /** Fields that were not stored as they were sent, the latest first. */
+  issues?: CountedIssue[];
 }
 
 /** A mesh may be sent readings of any number of made-up devices; beyond this those silent for longest are forgotten. */
 const DEVICES_MAX = 20_000;
 const FORGOTTEN_AT_ONCE = 1_000;
-/** Names of metrics that a device may use in all; each becomes a field of the store and a sensor in Home Assistant. */
-const METRICS_PER_DEVICE_MAX = 128;
+/** Limits memory while the CRDT state, on which the lower limits of MetricBudget depend, is not writable. */
+const METRICS_PER_DEVICE_MAX = 1_024;
 
 /** The devices of a gateway, in memory; retained messages and the next readings fill it again after a restart. */
 export class DeviceRegistry {
   readonly #devices = new Map<string, DeviceEntry>();
+  /** The shards on which decoded devices arrive. */
+  readonly #shards = new WeakMap<DeviceEntry, number>();
   readonly #onChanged: (entry: DeviceEntry) => void;
 
   /** onChanged is called when what Home Assistant's discovery shows of a device has changed. */
@@ -82,6 +94,20 @@ export class DeviceRegistry {
     return isNewest;
   }
 
+  /** Whether the device has used all of the reading's names before. */
+  knowsNames(site: string, device: string, { metrics, unavailable, texts }: NormalReading): boolean {
+    const known = this.get(site, device)?.metrics;
+    if (known === undefined || unavailable !== undefined || texts !== undefined) return false;
+    for (const name in metrics) if (!Object.hasOwn(known, name)) return false;
+    return true;
+  }
+
+  noteInput(site: string, device: string, input: string, shard: number | undefined): void {
+    const entry = this.#entry(site, device);
+    entry.input = input;
+    if (shard !== undefined) this.#shards.set(entry, shard);
+  }
+
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
     const entry = this.#entry(site, device);
     const isFirst = entry.availability === undefined;
@@ -102,8 +128,8 @@ export class DeviceRegistry {
 
   /** Forgets the devices of shards that are another gateway's now. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [key, { site, device }] of this.#devices) {
-      if (shards.has(shardOf(site, device))) this.#devices.delete(key);
+    for (const [key, entry] of this.#devices) {
+      if (shards.has(this.#shards.get(entry) ?? shardOf(entry.site, entry.device))) this.#devices.delete(key);
     }
   }
 

@@ -42,7 +42,8 @@ export class Discovery {
   }
 
   noteChanged(entry: DeviceEntry): void {
-    if (isProbe(entry.device)) return;
+    // Third-party firmware announces itself.
+    if (isProbe(entry.device) || entry.input !== undefined) return;
     const samples = this.#samples.get(entry) ?? {};
     for (const [name, value] of Object.entries(entry.metrics)) if (value !== null) samples[name] = value;
     this.#samples.set(entry, samples);

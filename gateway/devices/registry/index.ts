@@ -1,2 +1,3 @@
 export { type DeviceEntry, DeviceRegistry } from './device-registry.ts';
 export { Discovery } from './discovery.ts';
+export { DecodedPublisher } from './decoded-publisher.ts';

@@ -1,17 +1,30 @@
 import type { ByteWriter } from '../../../core/bytes/index.ts';
-import type { ReadingPoint } from '../../../core/protocol/index.ts';
+import { type MetricValue, type ReadingPoint, textField } from '../../../core/protocol/index.ts';
 
 const DIGITS_BELOW_MS = 6;
+const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
 
 /**
  * Writes the line of a reading, in a fraction of the time that a point takes that could be anything. False, and nothing is written, for a reading that
- * has something in it to be escaped or looked at; none is that whose metrics are numbers.
+ * has something in it to be escaped or looked at.
  */
 export function writeReading(writer: ByteWriter, point: ReadingPoint): boolean {
   const start = writer.at;
   const isWritten = writeParts(writer, point);
   if (!isWritten) writer.reset(start);
   return isWritten;
+}
+
+function writeField(writer: ByteWriter, name: string, value: MetricValue): boolean {
+  if (typeof value === 'string') {
+    if (!PLAIN_TEXT.test(value) || !writer.name(textField(name))) return false;
+    writer.ascii(`="${value}"`);
+    return true;
+  }
+  if (!Number.isFinite(Number(value)) || !writer.name(name)) return false;
+  writer.ascii('=');
+  writer.ascii(String(Number(value)));
+  return true;
 }
 
 function writeParts(writer: ByteWriter, point: ReadingPoint): boolean {
@@ -24,10 +37,7 @@ function writeParts(writer: ByteWriter, point: ReadingPoint): boolean {
   if (!writer.name(site)) return false;
   writer.ascii(' ');
   for (const name in metrics) {
-    const value = metrics[name];
-    if (typeof value !== 'number' || !Number.isFinite(value) || !writer.name(name)) return false;
-    writer.ascii('=');
-    writer.ascii(String(value));
+    if (!writeField(writer, name, metrics[name] as MetricValue)) return false;
     writer.ascii(',');
   }
   if (seq !== undefined) {

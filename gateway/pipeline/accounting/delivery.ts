@@ -8,7 +8,7 @@ import {
   type OriginDelivery,
   type ReadingAccount,
   type StampedReading,
-  shardOf,
+  shardOfReading,
   sumAccounts,
   sumDelivery,
 } from '../../../core/protocol/index.ts';
@@ -62,11 +62,11 @@ export class Delivery {
 
   /** Corrects the counts for a buffered reading that will not be stored. Returns false if no uncommitted batch has it. */
   noteUnstored(
-    { site, device, isPlain }: Pick<StampedReading, 'site' | 'device' | 'isPlain'>,
+    { site, device, isPlain, shard }: Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>,
     position: number,
     outcome: 'rejected' | 'dropped',
   ): boolean {
-    for (const partition of this.journals.partitions(shardOf(site, device))) {
+    for (const partition of this.journals.partitions(shardOfReading({ site, device, shard }))) {
       const counts = partition.stretchAt(position)?.counts;
       if (counts === undefined || (isPlain ? counts.plain : counts.stored - counts.plain) === 0) continue;
       counts.stored--;

@@ -4,8 +4,8 @@ import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from 
 /*
  * Readings and gaps in half the bytes of their JSON, and in less time. Numbers are varints; `text` is UTF-8 behind its length.
  *
- *   reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   number of metrics   (name   value)…
- *            flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain
+ *   reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   number of metrics   (name   value)…
+ *            flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard
  *            name: its place in NAMES from 1 on, or 0 and a text
  *            value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
  *   gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
@@ -36,6 +36,7 @@ const PLACES = new Map(NAMES.map((name, at) => [name, at + 1]));
 
 const VALUE = { text: 0, false: 1, true: 2, double: 3, decimal: 4 } as const;
 const PLAIN = 32;
+const HAS_SHARD = 64;
 const DECIMALS_MAX = 4;
 const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
 /** Beyond it a varint is no shorter than a double. */
@@ -46,18 +47,19 @@ const writer = new ByteWriter();
 
 /** Undefined for one that has no such form: a stamp before 1970. */
 export function encodeReading(reading: StampedReading): Uint8Array | undefined {
-  const { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics } = reading;
+  const { site, device, boot, seq, tsMs, timeQuality, tieBreak, shard, metrics } = reading;
   if (tsMs < 0) return undefined;
   const has = Number(boot !== undefined) + 2 * Number(seq !== undefined) + 4 * Number(tieBreak !== undefined);
   writer.reset();
   writer.byte(READING_MARK);
-  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality) + (reading.isPlain ? PLAIN : 0));
+  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality) + (reading.isPlain ? PLAIN : 0) + (shard === undefined ? 0 : HAS_SHARD));
   writer.text(site);
   writer.text(device);
   if (boot !== undefined) writer.text(boot);
   if (seq !== undefined) writer.varint(seq);
   writer.varint(tsMs);
   if (tieBreak !== undefined) writer.varint(tieBreak);
+  if (shard !== undefined) writer.byte(shard);
   const names = Object.keys(metrics);
   writer.varint(names.length);
   for (const name of names) {
@@ -73,7 +75,7 @@ export function encodeReading(reading: StampedReading): Uint8Array | undefined {
 export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
-  const timeQuality = TIME_QUALITIES[(flags & ~PLAIN) >> 3];
+  const timeQuality = TIME_QUALITIES[(flags & ~(PLAIN | HAS_SHARD)) >> 3];
   if (timeQuality === undefined) throw fault('Unknown time quality.');
   const site = reader.text(TEXT_BYTES_MAX);
   const device = reader.text(TEXT_BYTES_MAX);
@@ -81,6 +83,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
   const seq = (flags & 2) === 0 ? undefined : reader.varint();
   const tsMs = reader.varint();
   const tieBreak = (flags & 4) === 0 ? undefined : reader.varint();
+  const shard = (flags & HAS_SHARD) === 0 ? undefined : reader.byte();
   const metrics: StampedReading['metrics'] = {};
   for (let left = reader.varint(); left > 0; left--) {
     const place = reader.varint();
@@ -99,6 +102,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
     tieBreak,
     metrics,
     isPlain: (flags & PLAIN) === 0 ? undefined : true,
+    shard,
   };
 }
 

@@ -25,6 +25,7 @@ const messageSchema = z.object({
   payloadBase64: z.string(),
   payloadBytes: z.int(),
   tieBreak: z.int(),
+  account: z.string().optional(),
   /** Whether it counts as a rejected reading. */
   isCounted: z.boolean(),
 });

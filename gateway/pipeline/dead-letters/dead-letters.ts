@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { ERROR_CODES, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { deadLetter, meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { deadLetter, meshTopic, parseMeshTopic, parseMetricTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type Readable, recordText } from '../buffer/index.ts';
 
@@ -26,7 +26,7 @@ export class DeadLetters {
 
   /** A message that is no reading. */
   refused({ topic, payload, error }: { topic: string; payload: Uint8Array; error: LatticeError }): void {
-    const { site, device } = parseMeshTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
+    const { site, device } = parseMeshTopic(topic) ?? parseMetricTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
     this.#options.log.warn({ code: error.code, topic, reason: error.message }, ERROR_CODES[error.code].what);
     this.#publish(site, device, topic, payload, error);
   }

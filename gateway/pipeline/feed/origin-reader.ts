@@ -168,12 +168,14 @@ export class OriginReader {
     try {
       // Shard by shard, so that each device's state stays in the CPU cache through all stages.
       const messages = [...Map.groupBy(batch.messages, ({ shard }) => shard).values()].flat();
-      const arrivals = messages.map(({ shard, offset, sequence, topic, payload, receivedMs }): Arrival => {
+      const arrivals = messages.map(({ shard, offset, sequence, topic, payload, receivedMs, account }): Arrival => {
         const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
         return {
           topic,
           payload,
           receivedMs,
+          account,
+          shard,
           tieBreak: salt + sequence,
           isLive: nowMs - receivedMs < LIVE_MS,
           isInherited: offset < inheritedEnd,

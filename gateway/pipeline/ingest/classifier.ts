@@ -1,4 +1,4 @@
-import { deviceKey, isProbe, type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { deviceKey, isProbe, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
 import { type DedupIndex, fingerprintOf, type ReadingKey } from '../accounting/index.ts';
 
 export type Verdict =
@@ -83,12 +83,12 @@ export class Classifier {
     return false;
   }
 
-  #historyOf({ site, device }: StampedReading): History {
+  #historyOf({ site, device, shard }: StampedReading): History {
     const key = deviceKey(site, device);
     const known = this.#histories.get(key);
     if (known !== undefined) return known;
     if (this.#histories.size >= DEVICES_MAX) this.#histories.delete(this.#histories.keys().next().value as string);
-    const history = { shard: shardOf(site, device), stamps: [], count: 0, newest: 0 };
+    const history = { shard: shardOfReading({ site, device, shard }), stamps: [], count: 0, newest: 0 };
     this.#histories.set(key, history);
     return history;
   }

@@ -10,8 +10,7 @@ import {
   type MeshTopic,
   meshTopic,
   parseMeshTopic,
-  parseReading,
-  parseSenml,
+  decodeMessage, type DecodeOptions, type DeviceUpdate, type InputMessage, type NormalReading, shardOf,
   type StampedReading,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
@@ -20,11 +19,12 @@ import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import { Classifier, keyOf, type Verdict } from './classifier.ts';
 
+type Source = Pick<DeviceUpdate, 'site' | 'device'>;
+
 /** A message with its time and identity, which alone decide its points. */
-export interface Arrival {
-  topic: string;
-  payload: Uint8Array;
-  receivedMs: number;
+export interface Arrival extends InputMessage {
+  /** Of the feed. */
+  shard?: number;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
   /** Whether it shows the device's present state, even if the clock was set back. */
@@ -36,7 +36,10 @@ export interface Arrival {
   counts: Outcomes | undefined;
 }
 
-export interface Refusal extends Pick<Arrival, 'topic' | 'payload' | 'receivedMs' | 'tieBreak'> {
+export interface Refusal extends InputMessage {
+  tieBreak: number;
+  /** Undefined if the message names no valid device. */
+  source?: Source | undefined;
   error: LatticeError;
   /** Whether it counts as a rejected reading. */
   isCounted: boolean;
@@ -55,16 +58,21 @@ export interface Decoded {
 
 export interface DecoderOptions {
   dedupIndex: DedupIndex;
+  /** Default: only Lattice's own topics, in UTC. */
+  decoding?: DecodeOptions;
   /** Receives the devices' live state; may throw READING_SCHEMA. */
-  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
-    noteReading: (...args: Parameters<DeviceRegistry['noteReading']>) => void;
+  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'noteReading' | 'remove'> & {
+    /** Called first. Removes the reading's fields that exceed a limit on names, and adds an issue for each. */
+    noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
+    /** Called for a device's newest reading, unless its message was canonical or a backfill. */
+    noteDecoded?: (site: string, device: string, reading: NormalReading) => void;
   };
   onRepeated?: (reading: StampedReading, verdict: 'duplicate' | 'overwrite') => void;
 }
 
 const TIE_BREAKS = 1_000_000;
-/** Spreads the readings of a backfill message, so that they do not meet those of the next 100 messages. */
-const BACKFILL_STRIDE = 101;
+/** Spreads the readings of one message, so that they do not meet those of the next 100 messages. */
+const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
 
 /** Turns messages into buffer records and refusals, and updates the devices' live state. */
@@ -75,10 +83,11 @@ export class Decoder {
   /** Another broker's feed may still bring earlier readings of a removed device. */
   readonly #removedMs = new Map<string, number>();
   #decoded: Decoded = { records: [], refusals: [] };
-  #nowMs = 0;
+  readonly #decoding: DecodeOptions;
 
   constructor(options: DecoderOptions) {
     this.#options = options;
+    this.#decoding = { site: '', timeZone: 'UTC', ...options.decoding };
     this.classifier = new Classifier(options.dedupIndex);
   }
 
@@ -86,31 +95,31 @@ export class Decoder {
   decode(arrivals: readonly Arrival[], nowMs: number): Decoded {
     const decoded: Decoded = { records: [], refusals: [] };
     this.#decoded = decoded;
-    this.#nowMs = nowMs;
-    for (const arrival of arrivals) this.#decodeOne(arrival, false);
+    this.#decoding.nowMs = nowMs;
+    for (const arrival of arrivals) this.#decodeOne(arrival);
     return decoded;
   }
 
-  #decodeOne(arrival: Arrival, isBackfill: boolean): void {
+  #decodeOne(arrival: Arrival): void {
     const topic = parseMeshTopic(arrival.topic);
+    const isBackfill = topic?.kind === 'backfill';
     try {
-      if (topic === undefined) throw new LatticeError('TOPIC_INVALID', `${arrival.topic} is not a Lattice topic.`);
-      if (topic.kind === 'state') this.#decodeReading(topic, arrival, isBackfill);
+      if (topic === undefined || topic.kind === 'state' || isBackfill) this.#decodeUpdates(arrival, isBackfill);
       else this.#decodeOther(topic, arrival);
     } catch (error) {
-      // Any failure rejects the message: a retry would fail again and block its broker's feed.
-      const fault =
-        error instanceof LatticeError ? error : new LatticeError('READING_SCHEMA', messageOf(error), { cause: error });
-      this.#refuse(topic, arrival, fault);
+      this.#refuse(topic, arrival, error);
     }
   }
 
-  #refuse(source: MeshTopic | undefined, arrival: Arrival, error: LatticeError): void {
-    const { topic, payload, receivedMs, tieBreak, counts } = arrival;
+  /** Any failure rejects the message: a retry would fail again and block its broker's feed. */
+  #refuse(source: Source | undefined, arrival: Arrival, cause: unknown): void {
+    const { topic, payload, receivedMs, tieBreak, account, counts } = arrival;
+    const error = cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
+    const isCounted = counts !== undefined;
     this.counters.refused++;
-    if (counts !== undefined) counts.rejected++;
-    this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, error, isCounted: counts !== undefined });
-    const identity = source?.kind === 'state' ? identityOf(payload) : undefined;
+    if (isCounted) counts.rejected++;
+    this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, account, source, error, isCounted });
+    const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
     if (source === undefined || identity === undefined) return;
     const { site, device } = source;
     const { boot, seq } = identity;
@@ -125,9 +134,6 @@ export class Decoder {
     const { payload, receivedMs } = arrival;
     const { registry } = this.#options;
     switch (topic.kind) {
-      case 'backfill':
-        this.#decodeBackfill(topic, arrival);
-        return;
       case 'availability': {
         const text = Buffer.from(payload).toString('utf8');
         if (text === 'online' || text === 'offline') registry.noteAvailability(site, device, text);
@@ -152,44 +158,69 @@ export class Decoder {
   }
 
   /** One by one, so that a rejected reading costs no other. */
-  #decodeBackfill({ site, device }: MeshTopic, arrival: Arrival): void {
-    const topic = meshTopic(site, device, 'state');
-    for (const [index, json] of parseSenml(arrival.payload, arrival.receivedMs).entries()) {
-      const tieBreak = arrival.tieBreak + index * BACKFILL_STRIDE;
-      this.#decodeOne({ ...arrival, topic, payload: Buffer.from(JSON.stringify(json)), tieBreak, isLive: false }, true);
+  #decodeUpdates(message: Arrival, isBackfill: boolean): void {
+    this.counters.received++;
+    const updates = decodeMessage(message, this.#decoding);
+    this.counters.received += Math.max(0, updates.length - 1);
+    const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
+    let arrival = message;
+    for (const update of updates) {
+      const tsMs = update.reading?.tsMs ?? message.receivedMs;
+      const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
+      if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
+      try {
+        this.#takeUpdate(update, arrival, isBackfill || isOlder);
+      } catch (error) {
+        this.#refuse(update, updates.length > 1 || isBackfill ? partOf(arrival, update) : arrival, error);
+      }
+      if (updates.length > 1) arrival = { ...arrival, tieBreak: arrival.tieBreak + READING_STRIDE };
     }
   }
 
-  #decodeReading({ site, device }: MeshTopic, arrival: Arrival, isBackfill: boolean): void {
-    const { payload, receivedMs, counts } = arrival;
-    this.counters.received++;
-    const parsed = parseReading(payload, Math.max(receivedMs, this.#nowMs));
-    const { tsMs = receivedMs, unavailable, seq, boot, timeQuality, metrics } = parsed;
-    const tieBreak =
-      parsed.tsMs === undefined || (timeQuality === 'none' && seq === undefined)
-        ? arrival.tieBreak % TIE_BREAKS
-        : undefined;
-    const reading: StampedReading = {
-      site,
-      device,
-      boot,
-      seq,
-      tsMs,
-      timeQuality,
-      tieBreak,
-      metrics,
-      isPlain: undefined,
-    };
-    if (this.#removedMs.size === 0 || receivedMs >= (this.#removedMs.get(deviceKey(site, device)) ?? 0)) {
-      this.#options.registry.noteReading(reading, isBackfill ? tsMs : receivedMs, unavailable, arrival);
-    }
-    if (unavailable !== undefined) reading.metrics = storedMetrics(parsed);
+  /** `isHistory`: the reading describes the device at its timestamp, not at its receipt. */
+  #takeUpdate(update: DeviceUpdate, arrival: Arrival, isHistory: boolean): void {
+    const { site, device, reading: parsed } = update;
+    const { registry } = this.#options;
+    const isRemoved = this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);
+    if (!isRemoved) registry.noteUpdate?.(update, arrival);
+    if (update.error !== undefined) throw update.error;
+    if (parsed === undefined) return;
+    const reading = stamped(update, parsed, arrival);
+    const seenMs = isHistory ? reading.tsMs : arrival.receivedMs;
+    const isNewest = !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
+    if (isNewest && !isHistory && (!parsed.isCanonical || update.input)) registry.noteDecoded?.(site, device, parsed);
+    reading.metrics = storedMetrics(parsed);
+    this.#takeReading(reading, arrival);
+  }
+
+  #takeReading(reading: StampedReading, arrival: Arrival): void {
+    const { counts } = arrival;
     const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
-    if (counts !== undefined && !isProbe(device)) count(counts, reading, verdict);
+    if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
     if (verdict === 'duplicate') this.#options.dedupIndex.countDuplicate();
     else this.#decoded.records.push({ record: { type: 'reading', reading }, keptMs: keptMsOf(arrival) });
   }
+}
+
+/** Throws READING_SCHEMA if a limit has left the reading no field. */
+function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, arrival: Arrival): StampedReading {
+  const { tsMs = arrival.receivedMs, seq, boot, timeQuality, metrics } = parsed;
+  const issue = parsed.issues?.at(-1);
+  if (issue !== undefined && parsed.unavailable === undefined && Object.keys(metrics).length === 0) {
+    throw new LatticeError('READING_SCHEMA', `${issue.field} ${issue.reason}.`);
+  }
+  const hasIdentity = seq === undefined ? parsed.isKeyedByTime && timeQuality !== 'none' : parsed.tsMs !== undefined;
+  const tieBreak = hasIdentity ? undefined : arrival.tieBreak % TIE_BREAKS;
+  const shard = input === undefined || arrival.shard === shardOf(site, device) ? undefined : arrival.shard;
+  // The dedup index files a device under the device's own shard.
+  const isPlain = shard === undefined ? undefined : true;
+  return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, isPlain, shard };
+}
+
+/** One reading of a message as a message of its own, so that replaying its dead letter does not store the others again. */
+function partOf(arrival: Arrival, { site, device, toPayload }: DeviceUpdate): Arrival {
+  return { ...arrival, topic: meshTopic(site, device, 'state'), payload: Buffer.from(toPayload?.() ?? '{}') };
 }
 
 function keptMsOf({ isInherited, receivedMs }: Arrival): number | undefined {

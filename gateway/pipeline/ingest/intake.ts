@@ -1,4 +1,4 @@
-import { parseShardTopic, type StampedReading, shardOfTopic } from '../../../core/protocol/index.ts';
+import { parseShardTopic, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
@@ -104,7 +104,7 @@ export class Intake {
     const isLive = keptMs === undefined;
     const refusals = await this.takeOne({
       ...{ topic, payload, receivedMs: Math.round(keptMs ?? this.#options.clock.wallMs()), tieBreak },
-      ...{ isLive, isInherited: !isLive, mayBeReplay: false, counts: undefined },
+      ...{ account: '', isLive, isInherited: !isLive, mayBeReplay: false, counts: undefined },
     });
     await Promise.all(refusals.map(this.#options.onRefused));
   }
@@ -116,8 +116,7 @@ export class Intake {
       const taken = this.#append(records).then(({ error }) => {
         if (this.#lastTaken === taken) this.#lastTaken = undefined;
         if (error === undefined) return;
-        const hasReadings = records.some(({ record }) => record.type === 'reading');
-        if (hasReadings) this.forget(new Set([shardOfTopic(arrival.topic) as number]));
+        this.forget(new Set(records.flatMap(({ record }) => (record.type === 'reading' ? shardOfReading(record.reading) : []))));
         throw error;
       });
       this.#lastTaken = taken;

@@ -6,7 +6,7 @@ const CAUSE = 'BUFFER_BOUND';
 /** Who did not get them, in the gaps of what has no number. */
 const TO = 'store';
 
-export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain'> {
+export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'> {
   position: number;
   /** Undefined for a reading without a number. */
   life: Life | undefined;
@@ -79,13 +79,13 @@ export class DroppedReadings {
   }
 
   #addReading(position: number, record: Extract<BufferRecord, { type: 'reading' }>): void {
-    const { site, device, boot, seq, tsMs, isPlain } = record.reading;
+    const { site, device, boot, seq, tsMs, isPlain, shard } = record.reading;
     const isNumbered = boot !== undefined && seq !== undefined && !isPlain;
     const life = isNumbered
       ? this.#unite({ site, device, boot, cause: CAUSE, atMs: tsMs, fromSeq: seq, toSeq: seq, count: 1 })
       : undefined;
     if (life === undefined) this.#addUnnumbered(site, tsMs);
-    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0, site, device, isPlain });
+    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0, site, device, isPlain, shard });
     else this.others++;
   }
 

@@ -134,7 +134,7 @@ describe('devices', () => {
 
   it('that send nonsense change nothing but a count', () => {
     const { say, overview, list } = modelWithClock();
-    for (const payload of ['{', '[]', '{"temperature":NaN}', '{}']) say('d1', 'state', payload);
+    for (const payload of ['{', '[]', '{"temperature":"warm"}', '{}']) say('d1', 'state', payload);
     say('d1', 'meta', '{"name":5}');
     say('b1', 'health', '{"kind":"broker"}');
     expect(overview().unreadable).toBe(6);

@@ -40,6 +40,10 @@ const device = outline<DeviceEntry>({
   meta: 'object',
   lastSeenMs: 'number',
   metrics: 'object',
+  input: 'string',
+  units: 'object',
+  labels: 'object',
+  issues: 'array',
 });
 const rollout = outline<RolloutView>({
   id: 'string',

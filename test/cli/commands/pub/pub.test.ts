@@ -13,11 +13,10 @@ const BACKFILL = encodeSenml(
 
 it.each([
   [STATE, '{"v":1}', []],
-  [STATE, '{v:1}', ['READING_NOT_JSON']],
-  [STATE, '21.5', ['READING_SCHEMA']],
-  [STATE, '{"temperature":"21.5"}', ['READING_SCHEMA']],
-  [STATE, '{"ts":1800000000,"v":1}', ['READING_STAMP_PAST']],
-  ['mesh/v1/home/front door/state', '{"v":1}', ['TOPIC_INVALID']],
+  [STATE, '{"v":1', ['READING_NOT_JSON']],
+  [STATE, '21.5', []],
+  [STATE, '{"temperature":"warm"}', ['READING_SCHEMA']],
+  ['mesh/v1/my home/porch/state', '{"v":1}', ['TOPIC_INVALID']],
   ['mesh/v1/home/porch/backfill', BACKFILL, ['READING_STAMP_FUTURE']],
   ['mesh/v1/home/porch/cmd', 'reboot', []],
 ])('predicts the rejections of %s %s', (topic, message, codes) => {
@@ -28,7 +27,7 @@ it('publishes an invalid reading with a warning, and deletes a retained one with
   const broker = await new PlainBroker().start();
   onTestFinished(() => broker.kill());
   const pub = (...args: string[]) => lattice('pub', STATE, ...args, '--broker', broker.url, '--username', 'porch');
-  expect(await pub('21.5')).toEqual({ code: 0, stdout: '', stderr: expect.stringMatching(/reject.*READING_SCHEMA/) });
+  expect(await pub('{}')).toEqual({ code: 0, stdout: '', stderr: expect.stringMatching(/reject.*READING_SCHEMA/) });
   expect(await pub('', '--retain')).toEqual({ code: 0, stdout: '', stderr: '' });
-  expect(broker.received.map(({ payload }) => payload)).toEqual(['21.5', '']);
+  expect(broker.received.map(({ payload }) => payload)).toEqual(['{}', '']);
 });

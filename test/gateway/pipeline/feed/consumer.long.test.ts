@@ -141,8 +141,8 @@ describe('readings that give no new point', () => {
   it('keeps rejected messages over a restart, and replays those that have become valid', async () => {
     const { origin, points, start } = testSite();
     const laterMs = Date.now() + 3_600_000;
-    origin.publish(['text', { ts: laterMs, v: 1 }]);
-    origin.publish(plain(1), { kind: 'stat' });
+    origin.publish([{}, { ts: laterMs, v: 1 }]);
+    origin.publish(plain(1), { kind: 'state/x' });
     const first = await start();
     await counted(first, { received: 3, rejected: 3 });
     await first.stop();

@@ -1,0 +1,73 @@
+import { type CountedIssue, countedIssueSchema, type NormalReading } from '../../../core/protocol/index.ts';
+import type { StateValue } from '../../cluster/crdt/index.ts';
+import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, UNIT_PREFIX } from './places.ts';
+
+/** Per device; at the limit the least recent field goes. */
+const ISSUES_MAX = 20;
+const TEXT_LENGTH_MAX = 200;
+/** At the limit the notes are written at once. */
+const PENDING_MAX = 10_000;
+const issuesSchema = countedIssueSchema.array();
+
+export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'issues'>;
+
+interface Leaves {
+  get: (key: string, leaf: string) => unknown;
+  set: (key: string, leaf: string, value: StateValue) => void;
+}
+
+interface Pending {
+  units: Record<string, string>;
+  labels: Record<string, string>;
+  issues: CountedIssue[] | undefined;
+}
+
+/** Batches the units, labels and issues of devices' fields for the CRDT state. */
+export class FieldNotes {
+  /** Issues since startup. */
+  issueCount = 0;
+  readonly #leaves: Leaves;
+  readonly #pending = new Map<string, Pending>();
+
+  constructor(leaves: Leaves) {
+    this.#leaves = leaves;
+  }
+
+  /** `key`: site/device. */
+  note(key: string, { units, labels, issues = [] }: FieldNote, lastMs: number): void {
+    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, issues: undefined };
+    this.#pending.set(key, pending);
+    Object.assign(pending.units, units);
+    Object.assign(pending.labels, labels);
+    this.issueCount += issues.length;
+    for (const issue of issues.slice(0, ISSUES_MAX)) {
+      const field = issue.field.slice(0, TEXT_LENGTH_MAX);
+      const known = pending.issues ?? issuesOf(this.#leaves.get(key, ISSUES_LEAF)) ?? [];
+      const count = (known.find((each) => each.field === field)?.count ?? 0) + 1;
+      const others = known.filter((each) => each.field !== field).slice(0, ISSUES_MAX - 1);
+      pending.issues = [{ field, reason: issue.reason.slice(0, TEXT_LENGTH_MAX), count, lastMs }, ...others];
+    }
+    if (this.#pending.size >= PENDING_MAX) this.flush();
+  }
+
+  flush(): void {
+    for (const [key, { units, labels, issues }] of this.#pending) {
+      this.#describe(key, UNIT_PREFIX, units);
+      this.#describe(key, LABEL_PREFIX, labels);
+      if (issues !== undefined) this.#leaves.set(key, ISSUES_LEAF, issues);
+    }
+    this.#pending.clear();
+  }
+
+  /** Skips names that the metric budget refused. */
+  #describe(key: string, prefix: string, texts: Record<string, string>): void {
+    const { get, set } = this.#leaves;
+    for (const [name, text] of Object.entries(texts)) {
+      if (get(key, metricLeaf(name)) !== undefined) set(key, prefix + name, text);
+    }
+  }
+}
+
+export function issuesOf(value: unknown): CountedIssue[] | undefined {
+  return value === undefined ? undefined : issuesSchema.safeParse(value).data;
+}

@@ -1,0 +1,88 @@
+import { ADMIN_USERNAME } from '../../core/auth/index.ts';
+import { type DecodeOptions, type DeviceMeta, deviceMetaSchema, type NormalReading, valuesOf } from '../../core/protocol/index.ts';
+import type { Gatherer } from '../analytics/statistics/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import type { FleetState } from '../devices/live-state/index.ts';
+import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import type { IntakeOptions } from '../pipeline/ingest/index.ts';
+
+export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
+  readonly gatherer: Pick<Gatherer, 'note' | 'add' | 'forget'> | undefined;
+  readonly state?: Pick<FleetState, 'admit' | 'noteFields' | 'noteInput' | 'devices'> | undefined;
+}
+
+interface Parts {
+  registry: DeviceRegistry;
+  discovery: Discovery;
+  decoded: DecodedPublisher;
+  devices: DeviceNotes;
+}
+
+export function decodeOptionsOf({ site, timeZone, accounts, trustedAccounts }: GatewayConfig): DecodeOptions {
+  const operators = accounts.filter(({ role }) => role === 'operator').map(({ username }) => username);
+  return {
+    site,
+    timeZone: timeZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC',
+    trustedAccounts: [...operators, ADMIN_USERNAME, ...trustedAccounts],
+  };
+}
+
+/** Passes the devices' live state to the registry, Home Assistant's discovery, live views and the CRDT state. */
+export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
+  const { registry, discovery, decoded, devices } = parts;
+  const describe = (site: string, device: string, defaults: { name: string }, part: Partial<DeviceMeta> = {}): void => {
+    const known = devices.state?.devices.meta(site, device);
+    if (known && Object.entries(part).every(([key, text]) => known[key as keyof DeviceMeta] === text)) return;
+    sink.noteMeta(site, device, deviceMetaSchema.parse({ ...defaults, ...known, ...part }));
+  };
+  const sink: IntakeOptions['registry'] = {
+    remove: (site, device) => {
+      const entry = registry.get(site, device);
+      if (entry !== undefined && entry.input === undefined) discovery.noteRemoved(entry);
+      registry.remove(site, device);
+      devices.remove(site, device);
+    },
+    noteUpdate: ({ site, device, input, label, meta, availability, reading }, { shard, receivedMs }) => {
+      if (input !== undefined) {
+        registry.noteInput(site, device, input, shard);
+        devices.state?.noteInput(site, device, input);
+      }
+      if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
+      if (availability !== undefined) sink.noteAvailability(site, device, availability);
+      if (meta !== undefined || availability !== undefined) decoded.note(site, device);
+      if (reading === undefined) return;
+      if (!registry.knowsNames(site, device, reading)) {
+        dropFields(reading, devices.state?.admit(site, device, { ...reading.texts, ...valuesOf(reading) }, receivedMs));
+      }
+      if (reading.issues ?? reading.units ?? reading.labels) devices.state?.noteFields(site, device, reading, receivedMs);
+    },
+    noteReading: (reading, receivedMs, unavailable, how) => {
+      const { site, device, metrics } = reading;
+      const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);
+      if (isNewest) devices.noteReading(site, device, valuesOf({ metrics, unavailable }), receivedMs);
+      return isNewest;
+    },
+    noteDecoded: (site, device, reading) => decoded.note(site, device, reading),
+    noteAvailability: (site, device, availability) => {
+      registry.noteAvailability(site, device, availability);
+      devices.noteAvailability(site, device, availability);
+    },
+    noteMeta: (site, device, meta) => {
+      registry.noteMeta(site, device, meta);
+      devices.noteMeta(site, device, meta);
+    },
+  };
+  return sink;
+}
+
+function dropFields(reading: NormalReading, reasons: ReadonlyMap<string, string> | undefined): void {
+  if (reasons === undefined || reasons.size === 0) return;
+  reading.issues ??= [];
+  for (const [field, reason] of reasons) {
+    delete reading.metrics[field];
+    delete reading.texts?.[field];
+    reading.issues.push({ field, reason });
+  }
+  const unavailable = reading.unavailable?.filter((name) => !reasons.has(name));
+  reading.unavailable = unavailable?.length === 0 ? undefined : unavailable;
+}
