@@ -37,8 +37,15 @@ export const gatewayConfigSchema = z.strictObject({
     .describe('Brokers to consume from; more are discovered through them.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
-  timeZone: z.string().refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin').optional().describe("Zone of timestamps that name none; the same on all gateways. Default: the machine's."),
-  trustedAccounts: z.array(z.string()).default([]).describe('Accounts whose decoded devices get no account prefix, and that can therefore write as any device.'),
+  timeZone: z
+    .string()
+    .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
+    .optional()
+    .describe("Zone of timestamps that name none; the same on all gateways. Default: the machine's."),
+  trustedAccounts: z
+    .array(z.string())
+    .default([])
+    .describe('Accounts whose decoded devices get no account prefix, and that can therefore write as any device.'),
   store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
   inputs: inputsSchema,

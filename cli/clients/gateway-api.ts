@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { countedIssueSchema } from '../../core/protocol/index.ts';
 import { duration } from '../../core/command/output.ts';
 import { EXIT, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
@@ -7,6 +6,7 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 import {
   type ClockStatus,
   clockStatusSchema,
+  countedIssueSchema,
   type GatewayStatus,
   gatewayStatusSchema,
   type ShardsView,

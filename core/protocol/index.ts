@@ -27,6 +27,7 @@ export {
   type NamedClock,
 } from './clock-table.ts';
 export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './dead-letter.ts';
+export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './decoded.ts';
 export {
   type DeliveryCounts,
   type DeliveryGap,
@@ -123,8 +124,15 @@ export {
 } from './payload/types.ts';
 export { convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
-export { MEASUREMENTS, type Point, ReadingPoint, type StampedReading, storedMetrics, shardOfReading, textField } from './points.ts';
-export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './decoded.ts';
+export {
+  MEASUREMENTS,
+  type Point,
+  ReadingPoint,
+  type StampedReading,
+  shardOfReading,
+  storedMetrics,
+  textField,
+} from './points.ts';
 export {
   assertPayloadSize,
   encodeReading,

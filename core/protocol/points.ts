@@ -1,5 +1,5 @@
-import type { MetricValue, Reading, TimeQuality } from './reading.ts';
 import type { NormalReading } from './payload/types.ts';
+import type { MetricValue, Reading, TimeQuality } from './reading.ts';
 import { shardOf } from './shards.ts';
 import { isProbe } from './topics.ts';
 
@@ -56,11 +56,16 @@ const NS_PER_MS = 1_000_000;
 const TEXT_MARK = '"';
 
 /** The metrics of a reading as they are kept for the store. */
-export function storedMetrics({ metrics, unavailable, texts }: Pick<NormalReading, 'metrics' | 'unavailable' | 'texts'>): Reading['metrics'] {
+export function storedMetrics({
+  metrics,
+  unavailable,
+  texts,
+}: Pick<NormalReading, 'metrics' | 'unavailable' | 'texts'>): Reading['metrics'] {
   if (unavailable === undefined && texts === undefined) return metrics;
   const stored = { ...metrics };
   for (const [name, text] of Object.entries(texts ?? {})) stored[TEXT_MARK + name] = text;
-  if (unavailable !== undefined) stored[Object.hasOwn(metrics, 'unavailable') ? `${TEXT_MARK}unavailable` : 'unavailable'] = unavailable.join(' ');
+  if (unavailable !== undefined)
+    stored[Object.hasOwn(metrics, 'unavailable') ? `${TEXT_MARK}unavailable` : 'unavailable'] = unavailable.join(' ');
   return stored;
 }
 

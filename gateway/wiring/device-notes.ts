@@ -1,5 +1,11 @@
 import { ADMIN_USERNAME } from '../../core/auth/index.ts';
-import { type DecodeOptions, type DeviceMeta, deviceMetaSchema, type NormalReading, valuesOf } from '../../core/protocol/index.ts';
+import {
+  type DecodeOptions,
+  type DeviceMeta,
+  deviceMetaSchema,
+  type NormalReading,
+  valuesOf,
+} from '../../core/protocol/index.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -52,9 +58,11 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if (meta !== undefined || availability !== undefined) decoded.note(site, device);
       if (reading === undefined) return;
       if (!registry.knowsNames(site, device, reading)) {
-        dropFields(reading, devices.state?.admit(site, device, { ...reading.texts, ...valuesOf(reading) }, receivedMs));
+        const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
+        dropFields(reading, devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs));
       }
-      if (reading.issues ?? reading.units ?? reading.labels) devices.state?.noteFields(site, device, reading, receivedMs);
+      if (reading.issues ?? reading.units ?? reading.labels)
+        devices.state?.noteFields(site, device, reading, receivedMs);
     },
     noteReading: (reading, receivedMs, unavailable, how) => {
       const { site, device, metrics } = reading;

@@ -4,9 +4,9 @@ import {
   type DeliveryGap,
   type DeliveryStatus,
   type GatewayStatus,
+  type InputDecoder,
   type ReadingAccount,
   sumAccounts,
-  type InputDecoder,
 } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
@@ -45,7 +45,7 @@ import {
 } from '../pipeline/replication/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
-import { decodeOptionsOf, type DeviceNotes, liveStateSink } from './device-notes.ts';
+import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
 import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
@@ -140,7 +140,12 @@ export class Readings {
     this.intake = new Intake(
       {
         ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally },
-        registry: liveStateSink({ registry: this.registry, discovery: this.discovery, decoded: this.#decoded, devices }),
+        registry: liveStateSink({
+          registry: this.registry,
+          discovery: this.discovery,
+          decoded: this.#decoded,
+          devices,
+        }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         assertRoom: () => this.#care.bounds.assertRoom(),
         chunkBytes: segmentBytesOf(config.buffer) / 4,

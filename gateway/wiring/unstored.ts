@@ -71,7 +71,8 @@ export class Unstored {
       account: refusal.account,
       isCounted: refusal.isCounted,
     };
-    if (refusal.isCounted) this.#noteDevice(refusal.source ?? sourceOfTopic(topic), { outcome: 'rejected', code, reason });
+    if (refusal.isCounted)
+      this.#noteDevice(refusal.source ?? sourceOfTopic(topic), { outcome: 'rejected', code, reason });
     await this.#keep([{ atMs: receivedMs, reason, message }]);
     this.#options.notices.refused(refusal);
   }

@@ -6,8 +6,8 @@ import { AccountAdmin, type AccountOptions, assertName } from '../../clients/acc
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 
 interface Device extends LiveDevice {
-  /** `derived`: flashed or simulated, with a password derived from the site key and no record. */
-  account: 'registered' | 'derived' | 'locked-out';
+  /** `derived`: flashed or simulated, with a password derived from the site key and no record. `none`: published by another account. */
+  account: 'none' | 'registered' | 'derived' | 'locked-out';
   topic: string;
 }
 
@@ -24,15 +24,49 @@ export function deviceList(options: AccountOptions): Promise<number> {
 
 export function deviceShow(name: string, options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const device = (await devicesOf(admin)).find((each) => each.device === name);
-    if (device === undefined) throw notFound(name);
-    const sections = [table([...HEADINGS, 'TOPIC'], [[...rowOf(device), device.topic]])];
-    for (const [heading, values] of Object.entries({ metric: device.metrics, property: device.meta ?? {} })) {
-      const rows = Object.entries(values).map(([key, value]) => [key, JSON.stringify(value)].map(printable));
-      if (rows.length > 0) sections.push(table([heading.toUpperCase(), 'VALUE'], rows));
+    const device = named(await devicesOf(admin), name);
+    const sections = [
+      table(
+        [...HEADINGS, 'TOPIC'],
+        [[...rowOf(device), device.input === undefined ? device.topic : `(${printable(device.input)} input)`]],
+      ),
+    ];
+    for (const [headings, rows] of detailsOf(device)) {
+      if (rows.length > 0)
+        sections.push(
+          table(
+            headings,
+            rows.map((row) => row.map(printable)),
+          ),
+        );
     }
     return { json: device, text: sections.join('\n\n') };
   });
+}
+
+/** By id, or else by label. Throws ACCOUNT_NOT_FOUND, USAGE. */
+function named(devices: Device[], name: string): Device {
+  const exact = devices.filter(({ device }) => device === name);
+  const found = exact.length > 0 ? exact : devices.filter(({ meta }) => meta?.['name'] === name);
+  if (found[0] === undefined) throw notFound(name);
+  if (found.length === 1) return found[0];
+  throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
+}
+
+function detailsOf({ metrics, units = {}, labels = {}, meta = {}, issues = [] }: Device): [string[], string[][]][] {
+  const values = Object.entries(metrics).map(([name, value]) => {
+    const unit = Object.hasOwn(units, name) ? ` ${units[name]}` : '';
+    return [name, JSON.stringify(value) + unit];
+  });
+  return [
+    [['METRIC', 'VALUE'], values],
+    [['METRIC', 'SENT AS'], Object.entries(labels)],
+    [['PROPERTY', 'VALUE'], Object.entries(meta).map(([key, value]) => [key, JSON.stringify(value)])],
+    [
+      ['FIELD', 'COUNT', 'LAST', 'ISSUE'],
+      issues.map(({ field, count, lastMs, reason }) => [field, String(count), ago(lastMs), reason]),
+    ],
+  ];
 }
 
 /** Whether the name is that of a registered device or of one that has published. Asks the gateways only as a last resort. */
@@ -70,14 +104,18 @@ async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device
     // A card that is flashed after a removal or a lock-out brings the device back.
     if (isProbe(device) || (record !== undefined && !isRegistered && seenMs <= record.updatedMs)) return [];
     const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
-    const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : 'derived';
+    const unregistered = live.get(device)?.input === undefined ? 'derived' : 'none';
+    const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
     return [{ site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device) }];
   });
 }
 
 function rowOf({ device, account, availability = '-', lastSeenMs }: Device): string[] {
-  const age = lastSeenMs === undefined ? '-' : `${duration(Math.max(0, systemClock.wallMs() - lastSeenMs))} ago`;
-  return [device, account, availability, age];
+  return [device, account, availability, lastSeenMs === undefined ? '-' : ago(lastSeenMs)];
+}
+
+function ago(wallMs: number): string {
+  return `${duration(Math.max(0, systemClock.wallMs() - wallMs))} ago`;
 }
 
 /** A device's text must not control the terminal. */

@@ -50,7 +50,9 @@ function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext)
   else if (availability === 'online' || availability === 'offline') updates = [{ ...source, availability }];
   else if (metric !== undefined) updates = decodeMetric(source, metric, payload, context);
   else throw new LatticeError('TOPIC_INVALID', `${topic} is not a Lattice topic.`);
-  return name === source.device ? updates : updates.map((update) => ({ ...update, input: 'lattice', label: labelOf(name) }));
+  return name === source.device
+    ? updates
+    : updates.map((update) => ({ ...update, input: 'lattice', label: labelOf(name) }));
 }
 
 /** An untrusted account writes only as itself or as `account.name`. */
@@ -63,12 +65,23 @@ function updateOf(
   const { device: name, input, availability } = observation;
   const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
   const site = deviceId(observation.site ?? options.site);
-  const device = deviceId(isTrusted || (name === account && site === options.site) ? name : `${account.replace(/^\$/, '_')}.${name}`);
+  const device = deviceId(
+    isTrusted || (name === account && site === options.site) ? name : `${account.replace(/^\$/, '_')}.${name}`,
+  );
   const label = device === name ? undefined : labelOf(name);
   const meta = observation.meta && metaOf(observation.meta);
   const toPayload = (): string => statePayload({ time: observation.time, ...observation.values }, observation.units);
   try {
-    return { site, device, input, label, availability, meta, toPayload, reading: normaliseSample(observation, context) };
+    return {
+      site,
+      device,
+      input,
+      label,
+      availability,
+      meta,
+      toPayload,
+      reading: normaliseSample(observation, context),
+    };
   } catch (error) {
     if (!(error instanceof LatticeError)) throw error;
     return { site, device, input, label, availability, meta, toPayload, error };

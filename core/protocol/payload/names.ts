@@ -10,7 +10,11 @@ const DEVICE_LENGTH_MAX = 64;
 /** Whether a metric can be stored under this name. */
 export function isFieldName(text: string): boolean {
   return (
-    text !== '' && text !== '*' && text.length <= PAYLOAD_LIMITS.nameLengthMax && text !== '__proto__' && text.search(UNSTORABLE) < 0
+    text !== '' &&
+    text !== '*' &&
+    text.length <= PAYLOAD_LIMITS.nameLengthMax &&
+    text !== '__proto__' &&
+    text.search(UNSTORABLE) < 0
   );
 }
 

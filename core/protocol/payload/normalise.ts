@@ -131,12 +131,7 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
 }
 
 /** Returns whether the value is a usable timestamp. An uptime or an unset clock is no issue: `tq` marks it. */
-function takeTime(
-  reading: NormalReading,
-  key: string,
-  raw: unknown,
-  { timeZone, receivedMs }: TimeContext,
-): boolean {
+function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
   if (raw === undefined || raw === null) return false;
   const tsMs = parseTimestamp(raw, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
   let problem: string;

@@ -4,6 +4,7 @@ import { LooseJson } from './loose-json.ts';
 import type { FieldIssue } from './types.ts';
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
+const UTF8_SEQUENCE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}/g;
 const EXCERPT_LENGTH = 40;
 
 /** The payload up to its NUL terminator, trimmed. Throws READING_TOO_LARGE. */
@@ -53,11 +54,13 @@ function noteIgnored(text: string, issues: FieldIssue[]): void {
   issues.push({ field: '(payload)', reason: `has ${excerpt} after its end` });
 }
 
-/** Invalid UTF-8 is read as Latin-1, the usual source of a lone degree sign. */
+/** Bytes that are invalid in UTF-8 are read as Latin-1, the usual source of a lone degree sign. */
 function decode(bytes: Uint8Array): string {
   try {
     return utf8.decode(bytes);
   } catch {
-    return Buffer.from(bytes).toString('latin1');
+    return Buffer.from(bytes)
+      .toString('latin1')
+      .replace(UTF8_SEQUENCE, (valid) => Buffer.from(valid, 'latin1').toString());
   }
 }

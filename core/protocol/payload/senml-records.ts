@@ -43,7 +43,15 @@ const QUANTITIES = new Map<string | undefined, string>([
   ...Object.entries<Metric>(METRICS)
     .map(([name, { senmlUnit }]) => [senmlUnit, name] as const)
     .reverse(),
-  ...Object.entries({ K: 'temperature', Pa: 'pressure', lat: 'latitude', lon: 'longitude', s: 'duration', ppm: 'ppm' }),
+  ...Object.entries({
+    '/': 'ratio',
+    K: 'temperature',
+    Pa: 'pressure',
+    lat: 'latitude',
+    lon: 'longitude',
+    s: 'duration',
+    ppm: 'ppm',
+  }),
   [undefined, 'value'],
 ]);
 

@@ -2,7 +2,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { isMeshName, isFieldName } from '../../../core/protocol/index.ts';
+import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';

@@ -1,4 +1,11 @@
-import { type Decoded, PAYLOAD_LIMITS, type DeviceMeta, type MetricValue, type Reading, valuesOf } from '../../../core/protocol/index.ts';
+import {
+  type Decoded,
+  type DeviceMeta,
+  type MetricValue,
+  PAYLOAD_LIMITS,
+  type Reading,
+  valuesOf,
+} from '../../../core/protocol/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceShow, DeviceState } from './types.ts';

@@ -3,6 +3,8 @@ import {
   type BrokerHealth,
   type ClockStatus,
   deadLetterSchema,
+  decodedSchema,
+  decodeMessage,
   deviceMetaSchema,
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
@@ -10,8 +12,6 @@ import {
   isProbe,
   meshAccount,
   parseMeshTopic,
-  decodedSchema,
-  decodeMessage,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { DeadLetterList } from './dead-letters.ts';

@@ -7,11 +7,11 @@ export class RateMeter {
   #bucket: number | undefined;
   #firstBucket = 0;
 
-  add(nowMs: number): void {
+  add(nowMs: number, count = 1): void {
     const bucket = Math.floor(nowMs / BUCKET_MS);
     this.#advance(bucket);
     const slot = bucket % this.#counts.length;
-    this.#counts[slot] = (this.#counts[slot] ?? 0) + 1;
+    this.#counts[slot] = (this.#counts[slot] ?? 0) + count;
   }
 
   perS(nowMs: number): number {

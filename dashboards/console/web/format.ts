@@ -58,7 +58,9 @@ export function shown(metric: string, value: number | boolean | string | null, u
   const row: Metric | undefined = metricOf(metric);
   const suffix = /_(\d+)$/.exec(metric)?.[1];
   const label =
-    row === undefined || /[./]/.test(metric) ? metric.replaceAll('_', ' ') : `${row.label}${suffix === undefined ? '' : ` ${suffix}`}`;
+    row === undefined || /[./]/.test(metric)
+      ? metric.replaceAll('_', ' ')
+      : `${row.label}${suffix === undefined ? '' : ` ${suffix}`}`;
   if (value === null) return { label, text: 'unavailable', symbol: '' };
   if (metric === 'uptime' && typeof value === 'number') return { label, text: duration(value * 1_000), symbol: '' };
   if (typeof value === 'boolean') return { label, text: value ? 'on' : 'off', symbol: '' };

@@ -72,7 +72,11 @@ export class Detector {
       this.unwatched++;
       return undefined;
     }
-    const watched = { shard: shardOfReading({ site, device, shard }), lastMs: Number.NEGATIVE_INFINITY, series: new Map() };
+    const watched = {
+      shard: shardOfReading({ site, device, shard }),
+      lastMs: Number.NEGATIVE_INFINITY,
+      series: new Map(),
+    };
     this.#devices.set(key, watched);
     return watched;
   }

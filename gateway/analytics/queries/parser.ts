@@ -103,7 +103,8 @@ class Parser {
   #metric(): string {
     const { kind, text } = this.#token;
     const name = kind === 'quoted' ? text.slice(1, -1) : text;
-    if ((kind !== 'word' && kind !== 'quoted') || !isFieldName(name)) this.#fail('the name of a metric, such as temperature');
+    if ((kind !== 'word' && kind !== 'quoted') || !isFieldName(name))
+      this.#fail('the name of a metric, such as temperature');
     this.#next++;
     return name;
   }

@@ -10,7 +10,12 @@ export const stateConfigSchema = z.strictObject({
     .max(600_000)
     .default(1_000)
     .describe('Interval for sharing changed last values; ten times as long with `buffer.wear: low`.'),
-  metricNamesMax: z.int().min(100).max(13_000).default(4_000).describe("Distinct metric names in the fleet; at most a fifth of the store's field limit."),
+  metricNamesMax: z
+    .int()
+    .min(100)
+    .max(13_000)
+    .default(4_000)
+    .describe("Distinct metric names in the fleet; at most a fifth of the store's field limit."),
   docsMax: z.int().min(1_000).max(2_000_000).default(250_000).describe('Document limit; new ones are rejected.'),
 });
 export type StateConfig = z.output<typeof stateConfigSchema>;

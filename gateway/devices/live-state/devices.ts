@@ -2,7 +2,18 @@ import { type DeviceMeta, deviceMetaSchema, isProbe, type MetricValue } from '..
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
 import { issuesOf } from './field-notes.ts';
-import { INPUT_LEAF, ISSUES_LEAF, LABEL_PREFIX, UNIT_PREFIX, AVAILABILITY_LEAF, DEVICES, META_LEAF, metricLeaf, metricOf, SEEN_LEAF } from './places.ts';
+import {
+  AVAILABILITY_LEAF,
+  DEVICES,
+  INPUT_LEAF,
+  ISSUES_LEAF,
+  LABEL_PREFIX,
+  META_LEAF,
+  metricLeaf,
+  metricOf,
+  SEEN_LEAF,
+  UNIT_PREFIX,
+} from './places.ts';
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
@@ -80,7 +91,8 @@ function notesOf(doc: Doc): Partial<DeviceEntry> {
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
-    else if (leaf.startsWith(LABEL_PREFIX)) notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
+    else if (leaf.startsWith(LABEL_PREFIX))
+      notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
   return notes;
 }

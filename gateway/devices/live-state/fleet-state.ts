@@ -8,11 +8,11 @@ import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
+import { type FieldNote, FieldNotes } from './field-notes.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
-import { type FieldNote, FieldNotes } from './field-notes.ts';
 import { MetricBudget } from './metric-budget.ts';
-import { INPUT_LEAF, metricLeaf, SEEN_LEAF, AVAILABILITY_LEAF, DEVICES, META_LEAF } from './places.ts';
+import { AVAILABILITY_LEAF, DEVICES, INPUT_LEAF, META_LEAF, metricLeaf, SEEN_LEAF } from './places.ts';
 import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {

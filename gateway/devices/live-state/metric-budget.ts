@@ -43,7 +43,8 @@ export class MetricBudget {
   }
 
   #refusal(name: string, used: number): string | undefined {
-    if (used >= PAYLOAD_LIMITS.fieldsMax) return `exceeds the limit of ${PAYLOAD_LIMITS.fieldsMax} metric names per device`;
+    if (used >= PAYLOAD_LIMITS.fieldsMax)
+      return `exceeds the limit of ${PAYLOAD_LIMITS.fieldsMax} metric names per device`;
     if (!this.#names.has(name)) this.#recount();
     const limit = used < SMALL_DEVICE_NAMES ? this.#namesMax : this.#namesMax / 2;
     if (this.#names.has(name) || this.#names.size < limit) return undefined;

@@ -1,11 +1,11 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
   type CountedIssue,
-  type NormalReading,
   type DeviceMeta,
   deviceKey,
   isProbe,
   type MetricValue,
+  type NormalReading,
   type StampedReading,
   shardOf,
 } from '../../../core/protocol/index.ts';

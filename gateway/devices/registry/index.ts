@@ -1,3 +1,3 @@
+export { DecodedPublisher } from './decoded-publisher.ts';
 export { type DeviceEntry, DeviceRegistry } from './device-registry.ts';
 export { Discovery } from './discovery.ts';
-export { DecodedPublisher } from './decoded-publisher.ts';

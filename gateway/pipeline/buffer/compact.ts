@@ -52,7 +52,12 @@ export function encodeReading(reading: StampedReading): Uint8Array | undefined {
   const has = Number(boot !== undefined) + 2 * Number(seq !== undefined) + 4 * Number(tieBreak !== undefined);
   writer.reset();
   writer.byte(READING_MARK);
-  writer.byte(has + 8 * TIME_QUALITIES.indexOf(timeQuality) + (reading.isPlain ? PLAIN : 0) + (shard === undefined ? 0 : HAS_SHARD));
+  writer.byte(
+    has +
+      8 * TIME_QUALITIES.indexOf(timeQuality) +
+      (reading.isPlain ? PLAIN : 0) +
+      (shard === undefined ? 0 : HAS_SHARD),
+  );
   writer.text(site);
   writer.text(device);
   if (boot !== undefined) writer.text(boot);

@@ -26,7 +26,8 @@ export class DeadLetters {
 
   /** A message that is no reading. */
   refused({ topic, payload, error }: { topic: string; payload: Uint8Array; error: LatticeError }): void {
-    const { site, device } = parseMeshTopic(topic) ?? parseMetricTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
+    const { site, device } = parseMeshTopic(topic) ??
+      parseMetricTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
     this.#options.log.warn({ code: error.code, topic, reason: error.message }, ERROR_CODES[error.code].what);
     this.#publish(site, device, topic, payload, error);
   }

@@ -1,17 +1,22 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
+  type DecodeOptions,
+  type DeviceUpdate,
+  decodeMessage,
   deviceKey,
   deviceMetaSchema,
   gapSchema,
   healthSchema,
+  type InputMessage,
   identityOf,
   isProbe,
   linkGapSchema,
   type MeshTopic,
   meshTopic,
+  type NormalReading,
   parseMeshTopic,
-  decodeMessage, type DecodeOptions, type DeviceUpdate, type InputMessage, type NormalReading, shardOf,
   type StampedReading,
+  shardOf,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
@@ -114,7 +119,8 @@ export class Decoder {
   /** Any failure rejects the message: a retry would fail again and block its broker's feed. */
   #refuse(source: Source | undefined, arrival: Arrival, cause: unknown): void {
     const { topic, payload, receivedMs, tieBreak, account, counts } = arrival;
-    const error = cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
+    const error =
+      cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
     const isCounted = counts !== undefined;
     this.counters.refused++;
     if (isCounted) counts.rejected++;
@@ -181,13 +187,15 @@ export class Decoder {
   #takeUpdate(update: DeviceUpdate, arrival: Arrival, isHistory: boolean): void {
     const { site, device, reading: parsed } = update;
     const { registry } = this.#options;
-    const isRemoved = this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);
+    const isRemoved =
+      this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);
     if (!isRemoved) registry.noteUpdate?.(update, arrival);
     if (update.error !== undefined) throw update.error;
     if (parsed === undefined) return;
     const reading = stamped(update, parsed, arrival);
     const seenMs = isHistory ? reading.tsMs : arrival.receivedMs;
-    const isNewest = !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
+    const isNewest =
+      !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
     if (isNewest && !isHistory && (!parsed.isCanonical || update.input)) registry.noteDecoded?.(site, device, parsed);
     reading.metrics = storedMetrics(parsed);
     this.#takeReading(reading, arrival);

@@ -116,7 +116,9 @@ export class Intake {
       const taken = this.#append(records).then(({ error }) => {
         if (this.#lastTaken === taken) this.#lastTaken = undefined;
         if (error === undefined) return;
-        this.forget(new Set(records.flatMap(({ record }) => (record.type === 'reading' ? shardOfReading(record.reading) : []))));
+        this.forget(
+          new Set(records.flatMap(({ record }) => (record.type === 'reading' ? shardOfReading(record.reading) : []))),
+        );
         throw error;
       });
       this.#lastTaken = taken;

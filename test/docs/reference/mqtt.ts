@@ -6,6 +6,7 @@ import { alertSchema } from '../../../core/protocol/alert.ts';
 import { brokerCommandSchema, brokerReplySchema } from '../../../core/protocol/broker-command.ts';
 import { BROKERS_TOPIC, brokerListSchema } from '../../../core/protocol/broker-list.ts';
 import { deadLetterSchema } from '../../../core/protocol/dead-letter.ts';
+import { decodedSchema } from '../../../core/protocol/decoded.ts';
 import { deviceAccessSchema } from '../../../core/protocol/device-access.ts';
 import { deviceCommandSchema, deviceReplySchema } from '../../../core/protocol/device-command.ts';
 import { deviceMetaSchema } from '../../../core/protocol/device-meta.ts';
@@ -29,6 +30,7 @@ const PAYLOADS = {
     headerSchema,
     `For example \`{"ts":1763800000000,"boot":"k3f9","seq":17,"temperature":21.5}\`. \`ts\` is Unix time in ms, \`seq\` counts readings within one \`boot\`, and \`tq\` is the timestamp quality. Up to ${metricsMax} other keys are [metrics](#sensor-metrics): a number, a boolean, a string of up to ${textLengthMax} characters, or \`null\` for unavailable. The payload limit is ${payloadBytesMax} bytes.`,
   ],
+  Decoded: [decodedSchema, 'At most two per second and device.'],
   'SenML pack': [
     packSchema,
     'A list of [RFC 8428](https://www.rfc-editor.org/rfc/rfc8428) records, with times in seconds. A record with `seq` or a different time starts a new reading; `boot` and `tq` apply until they are set again.',
@@ -82,7 +84,7 @@ const ACCEPTED: Topic = ['gateway', 'The update succeeded. Holds the submitted p
 const KINDS: Record<TopicKind, Topic> = {
   state: ['device', 'A current reading. QoS 1.', 'Reading'],
   backfill: ['device', 'A batch of buffered readings. QoS 1.', 'SenML pack'],
-  decoded: ['gateway', 'A flat copy of a message that needed decoding, for live views. QoS 0.'],
+  decoded: ['gateway', 'A flat copy of a message that needed decoding, for live views. QoS 0.', 'Decoded'],
   availability: ['device', 'The text `online`, or `offline` as the last will. QoS 1, retained.'],
   meta: ['device', 'Describes the device. QoS 1, retained.', 'Metadata'],
   gap: ['device', 'Declares readings that were dropped at a limit. QoS 1.', 'Gap'],

@@ -69,7 +69,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const path = join(directory, 'progress.json');
   const recovered = await recover(path, log, SILENT);
   const { dedupIndex, tally } = recovered;
-  const registry = { noteReading: () => {}, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
+  const registry = { noteReading: () => true, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
   const intake: Intake = new Intake(
     { clock, log, dedupIndex, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
     recovered.takenPosition,
