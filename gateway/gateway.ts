@@ -26,6 +26,7 @@ import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig } from './config.ts';
 import { gatewayHealth } from './health.ts';
+import { createInputs, sharedStore } from './inputs/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
@@ -134,6 +135,10 @@ class Gateway {
       knowsTime: () => this.#site.knowsTime,
       publish: (topic, payload, retain, qos = 1) => this.#client.publish(topic, payload, { qos, retain }),
       devices: this.#fleet,
+      inputs: createInputs(
+        config.inputs,
+        sharedStore(() => this.#fleet.shared),
+      ),
       feedClient: this.#feedClient,
       owns: (shard) => this.#owns(shard),
       beforeCommit: () => this.#shards?.watermarks.publish(),
