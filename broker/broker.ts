@@ -53,6 +53,8 @@ export interface Broker {
   readonly addresses: BrokerAddresses;
   /** The other brokers that can be reached now. */
   reachable(): readonly string[];
+  /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
+  setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
   /** What its bridges do, in the order of the configuration. */
   bridges(): BridgeState[];
   /** Throws PORT_TAKEN, DATA_LOCKED or DISK_FAILED. */
@@ -285,6 +287,10 @@ class RunningBroker implements Broker {
 
   reachable(): readonly string[] {
     return this.#federation.reachable();
+  }
+
+  setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void {
+    this.#federation.setPeers?.(peers, removed);
   }
 
   bridges(): BridgeState[] {

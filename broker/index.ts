@@ -1,4 +1,4 @@
 export type { BridgeState } from '../core/protocol/index.ts';
 export { type Broker, type BrokerAddresses, type BrokerDeps, createBroker } from './broker.ts';
 export { type BrokerConfig, type BrokerLimits, brokerConfigSchema } from './config/config.ts';
-export { runBroker } from './main.ts';
+export { runBroker, startBroker } from './main.ts';

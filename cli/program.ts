@@ -18,9 +18,11 @@ import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
+import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
 import { addRolloutCommands } from './commands/rollout/command.ts';
+import { addConfigCommands, addServeCommand } from './commands/serve/command.ts';
 import { addShadowCommands } from './commands/shadow/command.ts';
 import { addShardsCommands } from './commands/shards/command.ts';
 import { addShimCommand } from './commands/shim.ts';
@@ -58,6 +60,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);
+  addServeCommand(program);
   addStatusCommand(program);
   addDeviceCommands(program, entered);
   addSubCommand(program);
@@ -82,6 +85,9 @@ export function createProgram(entry: string): Command {
   addDetectCommand(program);
 
   program.commandsGroup('Administration:');
+  addNodeCommands(program);
+  addTokenCommands(program);
+  addConfigCommands(program);
   addUserCommands(program, entered);
   addAuditCommands(program);
   addJobsCommands(program);

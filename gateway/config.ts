@@ -32,6 +32,10 @@ export const gatewayConfigSchema = z.strictObject({
     .strictObject({
       url: brokerUrlSchema.optional().describe('Preferred broker. Default: the first of `urls`.'),
       urls: z.array(brokerUrlSchema).max(64).default([]).describe('Failover brokers.'),
+      removed: z
+        .array(meshName)
+        .optional()
+        .describe('Ids of brokers that are gone for good; their journals count as lost.'),
     })
     .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls must name a broker')
     .describe('Brokers to consume from; more are discovered through them.'),

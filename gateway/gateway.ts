@@ -48,8 +48,12 @@ const SUBSCRIBE_TIMEOUT_MS = 5_000;
 /** These come through the feed. Only those that a broker journalled in format 1 come through the session. */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
 
+export interface GatewayService extends Service {
+  agreement: SiteParts['agreement'];
+}
+
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
-export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<Service> {
+export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
   await makePrivateDirectory(config.dataDir);
   await checkGatewayFormats(config);
   const buffer = await openLog(
@@ -159,7 +163,7 @@ class Gateway {
     });
   }
 
-  async start(): Promise<Service> {
+  async start(): Promise<GatewayService> {
     const { clock } = this.#deps;
     await this.#readings.saveProgress();
     const { recovered, replicator } = this.#readings;
@@ -182,6 +186,7 @@ class Gateway {
     await Promise.race([this.#client.subscribed, delay(clock, SUBSCRIBE_TIMEOUT_MS)]);
     return {
       detail: { id: this.#config.id, http: url },
+      agreement: this.#site.agreement,
       stop: () => {
         this.#stopping ??= this.#stop(api);
         return this.#stopping;

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
 import { PreAuthConnections } from '../../core/net/connections/index.ts';
@@ -47,6 +48,8 @@ export interface FederationOptions {
 export interface LinkFederation extends Federation {
   /** Undefined when the broker is unreachable. Without this method, feeds are not relayed. */
   hopTo?(node: string): Hop | undefined;
+  /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
+  setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
   /** Undefined when it does not listen. */
   listening(): { host: string; port: number } | undefined;
 }
@@ -76,12 +79,14 @@ class LinkedFederation implements LinkFederation {
   readonly #links = new Map<string, Link>();
   readonly #preAuth = new PreAuthConnections<Connection, Connection>(PRE_AUTH_MAX);
   readonly #strangeLogged = new Set<string>();
+  #peers: readonly LinkPeer[];
   #listener: LinkListener | undefined;
   #isStopped = false;
 
   constructor(options: FederationOptions) {
     const { port, config, clock, log } = options;
     this.#options = options;
+    this.#peers = config.peers;
     this.#limits = linkLimits(options.limits);
     this.#key = linkKey(options.siteKey);
     const boot = randomBytes(8).toString('hex');
@@ -123,6 +128,21 @@ class LinkedFederation implements LinkFederation {
     for (const unauthenticated of this.#preAuth.all()) unauthenticated.close();
     for (const link of this.#links.values()) link.stop();
     await this.#node.stop();
+  }
+
+  setPeers(peers: readonly LinkPeer[], removed: readonly string[]): void {
+    for (const old of this.#peers) {
+      if (peers.some((peer) => isDeepStrictEqual(peer, old))) continue;
+      this.#links.get(old.id)?.stop();
+      this.#links.delete(old.id);
+    }
+    this.#peers = peers;
+    this.#node.setAwaited(this.#configured, removed);
+    for (const peer of peers) if (!this.#links.has(peer.id)) this.#addLink(peer, this.brokerId < peer.id).start();
+  }
+
+  get #configured(): string[] {
+    return [...this.#peers, ...this.#options.config.uplinks].map(({ id }) => id);
   }
 
   states(): LinkState[] {
@@ -238,8 +258,7 @@ class LinkedFederation implements LinkFederation {
 
   /** Leaves that are gone make room for others. */
   #forgetLeaves(): void {
-    const { peers, uplinks } = this.#options.config;
-    const configured = new Set([...peers, ...uplinks].map(({ id }) => id));
+    const configured = new Set(this.#configured);
     for (const [id, link] of this.#links) {
       if (configured.has(id) || link.state().state === 'up') continue;
       link.stop();

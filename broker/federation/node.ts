@@ -176,6 +176,10 @@ export class FederationNode {
     ];
   }
 
+  setAwaited(nodes: readonly string[], removed: readonly string[]): void {
+    this.#streams.outflow.setAwaited(nodes, removed);
+  }
+
   /** Resolves when the broker has settled what it was handed. */
   async stop(): Promise<void> {
     this.#isStopped = true;

@@ -18,7 +18,7 @@ const CACHE_FILE = 'accounts.json';
 const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.string(), z.string()) });
 
 export interface FollowerOptions extends AccountScope {
-  /** Broker URLs, tried in turn. */
+  /** Broker URLs, tried in turn, and read again for each attempt. */
   brokers: readonly string[];
   /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
   dataDir: string | undefined;
@@ -27,7 +27,7 @@ export interface FollowerOptions extends AccountScope {
 
 /** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE, FORMAT_UNSUPPORTED. */
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
-  const { site, siteKey, directory, brokers, dataDir, clock, log } = options;
+  const { site, siteKey, directory, dataDir, clock, log } = options;
   const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
   for (const [topic, text] of Object.entries(messages))
     applyAccountMessage(options, topic, Buffer.from(text, 'base64'));
@@ -52,6 +52,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   };
 
   const connect = (attempt: number): void => {
+    const { brokers } = options;
     const url = brokers[attempt % brokers.length];
     if (url === undefined) return;
     const current = mqtt.connect(url, {

@@ -466,6 +466,23 @@ export const ERROR_CODES = {
     what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',
     remedy: 'Retry shortly.',
   },
+  TOKEN_INVALID: {
+    what: 'The join token is malformed, unknown, or for another site.',
+    remedy: 'Copy the whole token, or create another with `lattice token create`.',
+  },
+  TOKEN_EXPIRED: { what: 'The join token has expired.', remedy: 'Create another with `lattice token create`.' },
+  TOKEN_USED: {
+    what: 'The join token has been used.',
+    remedy: 'Create one token for each node with `lattice token create`.',
+  },
+  NODE_UNREACHABLE: {
+    what: 'The API of a node did not respond.',
+    remedy: 'Check that `lattice serve` runs there with --listen, and that the firewall allows the port.',
+  },
+  NODE_REMOVED: {
+    what: 'This node was removed from its site.',
+    remedy: 'To add the machine again, run `lattice serve --join` with a new token and an empty data folder.',
+  },
   MEMBER_CHANGE_REFUSED: {
     what: 'The cluster membership change was rejected.',
     remedy: 'Check the current members with `lattice gateway list`.',

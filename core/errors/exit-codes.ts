@@ -21,12 +21,17 @@ export function exitCodeOf(error: unknown): number {
     case 'COORDINATION_UNAVAILABLE':
     case 'COORDINATION_TIMEOUT':
     case 'AUTH_FAILED':
+    case 'TOKEN_INVALID':
+    case 'TOKEN_EXPIRED':
+    case 'TOKEN_USED':
+    case 'NODE_UNREACHABLE':
     case 'DEVICE_UNKNOWN':
     case 'DEVICE_OFFLINE':
     case 'DEVICE_CALL_LATE':
       return EXIT.unreachable;
     case 'LOCK_TIMEOUT':
     case 'REFUSED_FOR_SAFETY':
+    case 'NODE_REMOVED':
     case 'DATA_LOCKED':
     case 'FORMAT_UNSUPPORTED':
     case 'ACCOUNT_EXISTS':

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { derivedPassword } from '../auth/index.ts';
+import { type Account, derivedPassword } from '../auth/index.ts';
 import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
-import { type MeshLayout, networkOf } from './layout.ts';
+import { addressOf, type MeshLayout, networkOf } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
@@ -28,18 +28,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   const isOpen = !isLoopback(bindAddress);
   const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
   const { siteKey } = secrets;
-  const people = {
-    operator: secrets.operator,
-    ...(secrets.reader && !secrets.reader.isRemoved && { reader: secrets.reader }),
-  };
-  const accounts = Object.entries(people).map(([role, { username, passwordHash, updatedMs }]) => ({
-    username,
-    passwordHash,
-    role,
-    ...(updatedMs && { updatedMs }),
-  }));
-  const common = { site, siteKey, accounts };
-  const storeUrl = `http://${hostPort(host, layout.stores[0].port)}`;
+  const common = { site, siteKey, accounts: accountsOf(secrets) };
+  const storeUrl = `http://${addressOf(layout, layout.stores[0])}`;
   const { database, keepDays } = layout.store;
   const brokerUrls = brokerUrlsOf(layout);
   const members = layout.gateways.map(({ id }) => id);
@@ -80,9 +70,9 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           listen: { host: LOOPBACK, port: linkPort },
           peers: layout.brokers
             .filter((peer) => peer.id !== id)
-            .map((peer) => ({ id: peer.id, host: LOOPBACK, port: peer.linkPort })),
+            .map((peer) => ({ id: peer.id, host: peer.remoteHost ?? LOOPBACK, port: peer.linkPort })),
         },
-        time: { servers: layout.gateways.map((gateway) => hostPort(host, gateway.port)) },
+        time: { servers: layout.gateways.map((gateway) => addressOf(layout, gateway)) },
       },
     }),
   );
@@ -127,16 +117,30 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       listen: { host: bindAddress, port: layout.console.port, ...(isOpen && { names: consoleNames }) },
       dataDir: join(dataDir, 'console'),
       accessToken: secrets.consoleToken,
-      brokers: layout.brokers.map(({ id, port: brokerPort }) => ({ id, host, port: brokerPort })),
-      gateways: layout.gateways.map(({ id, port: httpPort }) => ({ id, http: `http://${hostPort(host, httpPort)}` })),
+      brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
+      gateways: layout.gateways.map((part) => ({ id: part.id, http: `http://${addressOf(layout, part)}` })),
       store: {
         url: storeUrl,
-        others: layout.stores.slice(1).map(({ port }) => `http://${hostPort(host, port)}`),
+        others: layout.stores.slice(1).map((part) => `http://${addressOf(layout, part)}`),
         database,
       },
     },
   };
   return [...stores, ...brokers, ...gateways, console];
+}
+
+/** The built-in users, as the `accounts` of a configuration. */
+export function accountsOf(secrets: MeshSecrets): Account[] {
+  const people = {
+    operator: secrets.operator,
+    ...(secrets.reader && !secrets.reader.isRemoved && { reader: secrets.reader }),
+  };
+  return Object.entries(people).map(([role, { username, passwordHash, updatedMs }]) => ({
+    username,
+    passwordHash,
+    role: role as Account['role'],
+    ...(updatedMs && { updatedMs }),
+  }));
 }
 
 /** A broker's entry in the broker list, by which devices fail over and leave a draining broker. */
@@ -147,9 +151,13 @@ function advertisedUrls(hosts: readonly string[], port: number, wsPort: number):
 }
 
 /** The stores that share the data; undefined when there is one. */
-function groupOf({ host, stores }: MeshLayout): Record<string, unknown> | undefined {
+function groupOf(layout: MeshLayout): Record<string, unknown> | undefined {
+  const { stores, store } = layout;
   if (stores.length === 1) return undefined;
-  return { members: stores.map(({ id, port }) => ({ name: id, url: `http://${hostPort(host, port)}` })), copies: 2 };
+  return {
+    members: stores.map((part) => ({ name: part.id, url: `http://${addressOf(layout, part)}` })),
+    copies: store.copies ?? 2,
+  };
 }
 
 /** The shim of the machine that the mesh runs on: the demo's real sensors. */
@@ -170,8 +178,8 @@ export function shimConfig(layout: MeshLayout, secrets: MeshSecrets, dataDir: st
   };
 }
 
-function brokerUrlsOf({ host, brokers }: MeshLayout): string[] {
-  return brokers.map(({ port }) => `mqtt://${hostPort(host, port)}`);
+export function brokerUrlsOf(layout: MeshLayout): string[] {
+  return layout.brokers.map((part) => `mqtt://${addressOf(layout, part)}`);
 }
 
 const WRITTEN_ANEW = `# Regenerated at every start of the mesh. Put overrides in ../settings.yaml,

@@ -15,6 +15,8 @@ export const endpointsSchema = z.object({
       host: z.string(),
       /** The address that it is bound to, after settings.yaml. */
       listen: z.string().optional(),
+      /** It runs on another node, and devices use `host`. */
+      isRemote: z.boolean().optional(),
       port: z.int(),
       wsPort: z.int(),
       /** /metrics and /health; a folder of an older version does not have it. */
@@ -36,6 +38,9 @@ export const endpointsSchema = z.object({
   password: z.string(),
   /** The account that may only read. */
   reader: z.object({ username: z.string(), password: z.string() }).optional(),
+  /** Under `lattice serve`: the API of each node, and the site's CA certificate as PEM. */
+  nodes: z.array(z.object({ name: z.string(), url: z.string() })).optional(),
+  ca: z.string().optional(),
   site: z.string(),
   dataDir: z.string(),
 });
@@ -44,7 +49,9 @@ export type Endpoints = z.infer<typeof endpointsSchema>;
 
 /** The mqtt:// URL of each broker as a device should use it; loopback URLs while the mesh is closed to the network. */
 export function deviceBrokerUrls({ brokers, deviceHosts }: Pick<Endpoints, 'brokers' | 'deviceHosts'>): string[] {
-  return brokers.map(({ host, port }) => `mqtt://${hostPort(deviceHosts?.[0] ?? host, port)}`);
+  return brokers.map(
+    ({ host, port, isRemote }) => `mqtt://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
+  );
 }
 
 function endpointsPath(dataDir: string): string {

@@ -1,8 +1,17 @@
 export { credentialsOf, updateBuiltInUser } from './built-in-users.ts';
-export { meshConfigs, type ProcessConfig, type ProcessKind, shimConfig, writeConfig } from './configs.ts';
+export {
+  accountsOf,
+  brokerUrlsOf,
+  meshConfigs,
+  type ProcessConfig,
+  type ProcessKind,
+  shimConfig,
+  writeConfig,
+} from './configs.ts';
 export { deviceBrokerUrls, type Endpoints, endpointsSchema, loadEndpoints, saveEndpoints } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
 export { type MeshChoice, type MeshLayout, networkOf, planMesh, portsOf, SITE } from './layout.ts';
+export { endpointsOf } from './layout-endpoints.ts';
 export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachine } from './network.ts';
 export { checkPorts } from './ports.ts';
 export {
@@ -14,5 +23,5 @@ export {
   type WantedCounts,
 } from './saved-counts.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
-export { loadSecrets, type MeshSecrets, readSecrets } from './secrets.ts';
-export { listenHostOf, readSettings, withSettings } from './settings.ts';
+export { loadSecrets, type MeshSecrets, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
+export { listenHostOf, loadSettings, merged, readSettings, type SettingsFile, withSettings } from './settings.ts';

@@ -1,5 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
-import { isWildcard } from '../net/index.ts';
+import { hostPort, isWildcard } from '../net/index.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 /** What a person chooses when starting a mesh on one machine. */
@@ -19,18 +19,25 @@ export interface MeshChoice {
   network?: MeshNetwork | undefined;
 }
 
+export interface MeshPart {
+  id: string;
+  port: number;
+  /** Set for a part on another node. */
+  remoteHost?: string | undefined;
+}
+
 export interface MeshLayout {
   site: string;
   /** Where programs on this machine connect to the ports for clients. */
   host: string;
   /** Default: `host` alone. */
   network?: MeshNetwork | undefined;
-  brokers: { id: string; port: number; wsPort: number; linkPort: number; metricsPort: number }[];
-  gateways: { id: string; port: number; peerPort: number }[];
+  brokers: (MeshPart & { wsPort: number; linkPort: number; metricsPort: number })[];
+  gateways: (MeshPart & { peerPort: number })[];
   /** Each answers for all; the first is the one that people are told of. */
-  stores: [{ id: string; port: number }, ...{ id: string; port: number }[]];
-  store: { database: string; keepDays?: number | undefined };
-  console: { port: number };
+  stores: [MeshPart, ...MeshPart[]];
+  store: { database: string; keepDays?: number | undefined; copies?: number };
+  console: Omit<MeshPart, 'id'>;
 }
 
 export const SITE = 'home';
@@ -90,6 +97,11 @@ export function planMesh(choice: MeshChoice): MeshLayout {
 /** Where the ports for clients listen, and where devices find them. */
 export function networkOf({ host, network }: MeshLayout): MeshNetwork {
   return network ?? { listen: host, bindAddress: host, deviceHosts: [host] };
+}
+
+/** The host:port at which this machine reaches a part. */
+export function addressOf({ host }: MeshLayout, { remoteHost, port }: Omit<MeshPart, 'id'>): string {
+  return hostPort(remoteHost ?? host, port);
 }
 
 /** Every port that a mesh listens on, with what it is for. Internal ports always stay on loopback. */

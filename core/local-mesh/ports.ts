@@ -7,9 +7,9 @@ import { LOOPBACK } from './network.ts';
  * Checks that every port of a mesh can be listened on before anything is started; the message names each that cannot, and
  * why. Throws PORT_TAKEN, or PORT_UNUSABLE when none is taken but one cannot be had for another reason.
  */
-export async function checkPorts(layout: MeshLayout): Promise<void> {
+export async function checkPorts(layout: MeshLayout, ports = portsOf(layout)): Promise<void> {
   const faults: { error: unknown; host: string; port: string }[] = [];
-  for (const { port, purpose, isInternal } of portsOf(layout)) {
+  for (const { port, purpose, isInternal } of ports) {
     const host = isInternal ? LOOPBACK : networkOf(layout).bindAddress;
     const error = await listenFault(host, port);
     if (error !== undefined) faults.push({ error, host, port: `${port} (${purpose})` });

@@ -14,7 +14,7 @@ const accountSchema = z.object({
   isRemoved: z.boolean().optional(),
 });
 
-const secretsSchema = z.object({
+export const secretsSchema = z.object({
   /** The passwords of machines are derived from it. */
   siteKey: z.string().min(16),
   operator: accountSchema,

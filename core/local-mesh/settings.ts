@@ -12,14 +12,27 @@ const settingsSchema = z
   .object({ inputs: inputsSchema.unwrap().optional() })
   .catchall(z.record(z.string(), z.unknown()));
 
+export interface SettingsFile {
+  file: string;
+  sections: z.output<typeof settingsSchema>;
+}
+
+/** Reads `file`, or else the data folder's settings.yaml, which need not exist. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
+export function loadSettings(dataDir: string, file?: string): SettingsFile {
+  if (file !== undefined) return { file, sections: loadConfig(file, settingsSchema) };
+  return { file: join(dataDir, 'settings.yaml'), sections: readSettings(dataDir) };
+}
+
 /**
  * The configurations as a person wants them: `settings.yaml` in the data folder has a section for each kind of process (`gateway`), or for one of them by
  * its name (`gateway-2`), which goes before that. Groups of settings are merged; what else is said takes the place of what was. Throws CONFIG_INVALID,
  * CONFIG_UNREADABLE.
  */
-export function withSettings(dataDir: string, configs: readonly ProcessConfig[]): ProcessConfig[] {
-  const file = join(dataDir, 'settings.yaml');
-  const sections = readSettings(dataDir);
+export function withSettings(
+  dataDir: string,
+  configs: readonly ProcessConfig[],
+  { file, sections } = loadSettings(dataDir),
+): ProcessConfig[] {
   const { inputs } = sections;
   const known = new Set([...configs.flatMap(({ kind, name }) => [kind, name]), 'inputs']);
   const unknown = Object.keys(sections).find((section) => !known.has(section));

@@ -196,6 +196,7 @@ export class Readings {
       ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer },
       ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
       intervalMs: PACES[config.buffer.wear].fetchMs,
+      removed: config.broker.removed,
       settledPosition: () => this.replicator.position,
       save: () => this.#progress.save(),
     });

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
+import type { Timer } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
 import type { MeshClient } from '../pipeline/ingest/index.ts';
@@ -11,6 +12,7 @@ import {
   migrateStandbyLog,
   ShardService,
   Watermarks,
+  watchUnreachable,
 } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
@@ -33,6 +35,7 @@ export class ShardParts {
   readonly #readings: Readings;
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
+  readonly #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
   /** The agreement has to be open; undefined where there is none. */
@@ -81,6 +84,13 @@ export class ShardParts {
       ...{ transport, dedupIndex: recovered.dedupIndex, journals: recovered.delivery.journals },
       recipients: (shard) => roles.othersOf(shard),
     });
+    const { takeoverAfterMs: afterMs } = config.membership;
+    if (afterMs !== undefined) {
+      const unreachable = (): string[] => peers.filter((name) => !transport.isUp(name));
+      this.#covering = watchUnreachable({ clock: deps.clock, afterMs, unreachable }, (names) =>
+        this.service.cover(names),
+      );
+    }
     let isMember = false;
     this.#stopListening = agreement.onMembers((names) => {
       peers = names.filter((name) => name !== config.id);
@@ -99,6 +109,7 @@ export class ShardParts {
 
   /** The connection to the broker has to be closed before, and the buffer and the agreement afterwards. */
   async stop(): Promise<void> {
+    this.#covering?.cancel();
     this.#stopListening();
     this.#losses.stop();
     this.watermarks.stop();

@@ -49,6 +49,7 @@ export class TestMesh {
   env: Record<string, string> = {};
   /** The program that is started; another checkout's for compatibility tests. */
   entry = ENTRY;
+  command: 'up' | 'serve' = 'up';
   /** The Node.js that runs it. */
   node = process.execPath;
   #child: ChildProcess | undefined;
@@ -78,7 +79,7 @@ export class TestMesh {
   async up(...args: string[]): Promise<void> {
     const child = spawn(
       this.node,
-      [this.entry, 'up', '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
+      [this.entry, this.command, '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
       { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...this.env } },
     );
     this.#child = child;
@@ -90,7 +91,7 @@ export class TestMesh {
     const [line] = (await Promise.race([
       firstLine,
       once(child, 'exit').then(([code]) => {
-        throw new Error(`lattice up ended with code ${code}: ${stderr}`);
+        throw new Error(`lattice ${this.command} ended with code ${code}: ${stderr}`);
       }),
     ])) as [string];
     this.endpoints = endpointsSchema.parse(JSON.parse(line));

@@ -63,6 +63,13 @@ export class Outflow {
     this.onInterest();
   }
 
+  /** Replaces the brokers given to `start`, and discards the backlog of the `removed` ones. */
+  setAwaited(nodes: readonly string[], removed: readonly string[]): void {
+    this.#awaited = new Set(nodes);
+    for (const node of removed) if (this.#destinations.has(node)) this.#forget(node);
+    for (const node of nodes) if (!this.#destinations.has(node)) this.#tryToOpen(node);
+  }
+
   async stop(): Promise<void> {
     this.#aborter.abort();
     this.wake();

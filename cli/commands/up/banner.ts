@@ -1,25 +1,30 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { deviceBrokerUrls, type Endpoints } from '../../../core/local-mesh/index.ts';
-import { hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
+import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
 export function banner(endpoints: Endpoints, command = pasteableCommand(endpoints.dataDir)): string {
-  const { brokers, store, stores = [store], console, username, password, reader, site, dataDir } = endpoints;
+  const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
+  // Parts of other nodes have their public address already.
+  const shown = (url: string): string => {
+    const own = hostOf(url);
+    return nodes === undefined || isLoopback(own) || own === endpoints.listen ? withHost(url, host) : url;
+  };
   return `
-  Lattice is running.
+  Lattice is running${nodes ? ` as ${nodes[0]?.name}` : ''}.
 
-  Console      ${withHost(console, host)}
+  Console      ${shown(console)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}
-  WebSocket    ${brokers.map(({ wsPort }) => `ws://${hostPort(host, wsPort)}`).join('   ')}
-  Store        ${stores.map(({ url }) => withHost(url, host)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
+  WebSocket    ${brokers.map((each) => `ws://${hostPort(each.isRemote ? each.host : host, each.wsPort)}`).join('   ')}
+  Store        ${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
   Username     ${username}
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
-  Data         ${dataDir}   (logs are in logs/)
+  Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
   Network      ${networkLines(endpoints, command).join('\n               ')}
 
-  Add device:  ${command('device add NAME')}
+  Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
                mosquitto_sub -h ${host} -p ${brokers[0]?.port} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
   Check:       ${command('status')}     ${command('doctor')}
@@ -27,13 +32,14 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
 `;
 }
 
-function networkLines({ listen, deviceHosts = [] }: Endpoints, command: (args: string) => string): string[] {
+function networkLines({ listen, deviceHosts = [], nodes }: Endpoints, command: (args: string) => string): string[] {
+  const start = nodes ? 'serve' : 'up';
   if (listen === undefined || isLoopback(listen)) {
-    return [`This machine only. To accept devices on the LAN: ${command('up --listen 0.0.0.0')}`];
+    return [`This machine only. To accept devices on the LAN: ${command(`${start} --listen 0.0.0.0`)}`];
   }
   return [
     'Open to other machines. Traffic is unencrypted, passwords included: use a trusted network.',
     ...(deviceHosts.length > 1 ? [`Also reachable at ${deviceHosts.slice(1).join(', ')}`] : []),
-    `To close it: ${command('up --listen localhost')}`,
+    ...(nodes?.[1] ? [] : [`To close it: ${command(`${start} --listen localhost`)}`]),
   ];
 }

@@ -5,6 +5,7 @@ import {
   credentialsOf,
   type Endpoints,
   EndpointsFile,
+  endpointsOf,
   LOOPBACK,
   listenHostOf,
   loadEndpoints,
@@ -22,7 +23,7 @@ import {
   shimConfig,
   withSettings,
 } from '../../../core/local-mesh/index.ts';
-import { hostPort, isLoopback } from '../../../core/net/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
@@ -111,43 +112,14 @@ export class MeshRun {
   }
 
   endpoints(): Endpoints {
-    const { site, host, brokers, gateways, store, stores, console } = this.#layout;
     const secrets = this.#secrets as MeshSecrets;
-    const { bindAddress, advertise, deviceHosts } = networkOf(this.#layout);
-    return {
-      ready: true,
-      brokers: brokers.map(({ id, port, wsPort, metricsPort }) => ({
-        id,
-        host,
-        listen: this.#listenHosts.get(id) ?? bindAddress,
-        port,
-        wsPort,
-        http: `http://${LOOPBACK}:${metricsPort}`,
-        pid: this.#supervisor.pidOf(id),
-      })),
-      gateways: gateways.map(({ id, port }) => ({
-        id,
-        http: `http://${hostPort(host, port)}`,
-        pid: this.#supervisor.pidOf(id),
-      })),
-      store: {
-        url: `http://${hostPort(host, stores[0].port)}`,
-        db: store.database,
-        pid: this.#supervisor.pidOf('store'),
-      },
-      stores: stores.map(({ id, port }) => ({
-        id,
-        url: `http://${hostPort(host, port)}`,
-        pid: this.#supervisor.pidOf(id),
-      })),
-      console: `http://${hostPort(host, console.port)}/?token=${secrets.consoleToken}`,
-      listen: bindAddress,
-      ...(advertise === undefined ? {} : { advertise }),
-      deviceHosts,
-      ...this.#credentials(secrets),
-      site,
+    const endpoints = endpointsOf(this.#layout, {
+      secrets,
       dataDir: this.#options.dataDir,
-    };
+      pidOf: (id) => this.#supervisor.pidOf(id),
+      listenHosts: this.#listenHosts,
+    });
+    return { ...endpoints, ...this.#credentials(secrets) };
   }
 
   /** `lattice user` updates them in mesh.json while the mesh runs. */

@@ -1,7 +1,7 @@
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
   type MeshChoice,
   type NetworkChoice,
@@ -16,6 +16,7 @@ import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
+import { inDataFolder, untilToldToEnd } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
 /** Numbers that are left out are those of the data folder. */
@@ -34,24 +35,10 @@ const LIVE_INTERVAL_MS = { terminal: 1_000, file: 10_000 };
 /** Runs a mesh until Ctrl-C. Throws DATA_LOCKED, REFUSED_FOR_SAFETY, USAGE, and what MeshRun.start throws. */
 export async function up(options: UpOptions): Promise<number> {
   const dataDir = resolve(options.data);
-  const unlock = await takeDirectory(dataDir);
-  try {
-    for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
-    return await runMesh(options, dataDir);
-  } finally {
-    await unlock();
+  if (existsSync(join(dataDir, 'node', 'node.json'))) {
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${dataDir} belongs to a node; start it with \`lattice serve\`.`);
   }
-}
-
-/** Makes the folder if need be, and takes it for this mesh alone. Throws DATA_LOCKED, DATA_UNUSABLE. */
-async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
-  try {
-    await makePrivateDirectory(dataDir);
-    return await lockDirectory(dataDir);
-  } catch (cause) {
-    if (cause instanceof LatticeError) throw cause;
-    throw new LatticeError('DATA_UNUSABLE', `${messageOf(cause)}.`, { cause });
-  }
+  return inDataFolder(dataDir, () => runMesh(options, dataDir));
 }
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
@@ -109,17 +96,4 @@ function liveLine(run: MeshRun): { cancel(): void } {
   };
   void show();
   return repeat(systemClock, isTerminal ? LIVE_INTERVAL_MS.terminal : LIVE_INTERVAL_MS.file, show);
-}
-
-/** Resolves on Ctrl-C, SIGTERM or SIGHUP. A second Ctrl-C ends the process at once, and the children with it. */
-function untilToldToEnd(): Promise<void> {
-  return new Promise((resolveEnd) => {
-    let times = 0;
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-      process.on(signal, () => {
-        if (++times > 1) process.exit(EXIT.failed);
-        resolveEnd();
-      });
-    }
-  });
 }

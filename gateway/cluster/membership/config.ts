@@ -48,6 +48,13 @@ export const membershipConfigSchema = z
       .max(60_000)
       .default(SWIM_DEFAULTS.refusedTimeoutMs)
       .describe('Suspicion timeout for a gateway whose port refuses connections.'),
+    takeoverAfterMs: z
+      .int()
+      .min(1_000)
+      .optional()
+      .describe(
+        'Without a quorum, also ingest the shards of a gateway that is unreachable for this long. Default: never.',
+      ),
     discovery: z
       .strictObject({
         mdns: z.boolean().default(false).describe('Use multicast DNS, as `_lattice-gw._tcp`.'),

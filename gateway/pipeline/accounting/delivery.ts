@@ -112,6 +112,13 @@ export class Delivery {
     else if (known?.devices.length === 0) known.devices = devices.slice(0, GAP_DEVICES_MAX);
   }
 
+  /** Opens a gap of unknown size. */
+  noteJournalLost(journal: Journal, atMs: number): void {
+    journal.state = 'lost';
+    const id = `${journalId(journal)}/lost`;
+    this.addLoss({ id, node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] }, atMs);
+  }
+
   lostJournals(): LostJournal[] {
     return this.journals.snapshot().flatMap((journal) => {
       const gap = this.#gaps.get(`${journalId(journal)}/lost`);

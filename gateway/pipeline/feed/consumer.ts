@@ -10,6 +10,8 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   settledPosition: () => number;
   /** Sends the standby the sequence numbers that a commit covers, since it will not read their messages. */
   beforeCommit: () => void;
+  /** Brokers that are gone for good. */
+  removed?: readonly string[] | undefined;
 }
 
 /** Links come up in the first seconds of a mesh; later, new brokers are rare. */
@@ -38,7 +40,10 @@ export class FeedConsumer {
   }
 
   start(): void {
-    const { clock, delivery } = this.#options;
+    const { clock, delivery, removed = [] } = this.#options;
+    for (const journal of removed.flatMap((broker) => delivery.journals.current(broker) ?? [])) {
+      delivery.noteJournalLost(journal, Math.round(clock.wallMs()));
+    }
     for (const { broker, state } of delivery.journals.all) if (state !== 'lost') this.#read(broker);
     this.#running.push(this.#commitRegularly());
     let round = 0;
@@ -109,7 +114,7 @@ export class FeedConsumer {
   }
 
   #read(origin: string): void {
-    if (this.#readers.has(origin)) return;
+    if (this.#readers.has(origin) || this.#options.removed?.includes(origin)) return;
     const onInherited = (messages: number): void => {
       this.takeovers.readings += messages;
       this.takeovers.lastMs = Math.round(this.#options.clock.monotonicMs() - this.#gainedMs);

@@ -3,7 +3,7 @@ import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
 import { deviceKey, type FeedResult, fnv1a, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
-import { type Delivery, type Journal, journalId, type Partition, type Stretch } from '../accounting/index.ts';
+import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Arrival, Intake } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
@@ -109,8 +109,7 @@ export class OriginReader {
     const journal = delivery.journals.open(this.#origin, epoch);
     if (lost !== undefined) {
       const cause = 'FEED_JOURNAL_LOST';
-      const loss = { id: `${journalId(lost)}/lost`, node: this.#origin, cause, count: null, devices: [] };
-      delivery.addLoss(loss, Math.round(clock.wallMs()), lost.caughtUpMs);
+      delivery.noteJournalLost(lost, Math.round(clock.wallMs()));
       log.error({ code: cause, origin: this.#origin }, ERROR_CODES[cause].what);
       this.interrupt();
     }

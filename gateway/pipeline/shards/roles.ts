@@ -58,11 +58,13 @@ export class Roles {
     return [...new Set(named as string[])];
   }
 
-  /** Goes by this map from now on. */
-  change(map: ShardMap): RoleChange {
+  /** Goes by this map from now on, but owns the shards of the `covered` gateways too. */
+  change(map: ShardMap, covered: readonly string[] = []): RoleChange {
     const before = this.#entries;
     this.#map = map;
-    this.#entries = map.shards.length > 0 ? map.shards : firstShards(this.#members);
+    this.#entries = (map.shards.length > 0 ? map.shards : firstShards(this.#members)).map((entry) =>
+      covered.includes(entry.owner) ? { owner: this.#gateway, standBy: entry.owner } : entry,
+    );
     const change: RoleChange = { gained: new Set(), fromDead: new Set(), lost: new Set() };
     for (const shard of Array(SHARD_COUNT).keys()) {
       const was = before[shard]?.owner === this.#gateway;

@@ -41,6 +41,7 @@ export class ShardService {
   #staying: AbortController | undefined;
   /** The newest map of the group. */
   #told: ShardMap | undefined;
+  #covered: readonly string[] = [];
   readonly #reporter: Reporter;
   readonly #stopped = new AbortController();
   #watching: Promise<void> = Promise.resolve();
@@ -120,6 +121,14 @@ export class ShardService {
     if (this.#told !== undefined && this.#told.epoch > this.#roles.epoch) this.#goBy(this.#told);
   }
 
+  /** Owns the shards that the map gives to these unreachable gateways, until the next call. The saved map is unaffected. */
+  cover(gateways: readonly string[]): void {
+    const { map } = this.#roles;
+    if (map === undefined || gateways.join() === this.#covered.join()) return;
+    this.#covered = gateways;
+    this.#goBy(map);
+  }
+
   /** Asks the leader to give a gateway that weight; it stands in the next map. Rejects as the group does. */
   async setWeight(gateway: string, weight: number): Promise<void> {
     await this.#options.group.put(weightKey(gateway), String(weight));
@@ -144,7 +153,7 @@ export class ShardService {
 
   #goBy(map: ShardMap): void {
     const { clock, log, mapFile, subscribe, onLost } = this.#options;
-    const change = this.#roles.change(map);
+    const change = this.#roles.change(map, this.#covered);
     const { gained, lost, fromDead } = change;
     this.takenOver += fromDead.size;
     if (lost.size > 0) {

@@ -69,3 +69,5 @@ export class Discovery {
     if (address !== undefined) sendHere(to, { address, isAsking });
   }
 }
+
+export { MdnsDiscovery };

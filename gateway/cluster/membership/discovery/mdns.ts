@@ -46,7 +46,8 @@ export class MdnsDiscovery {
       this.#toldMs = nowMs;
       onError(messageOf(error));
     };
-    const options = networkInterface === undefined ? {} : { interface: networkInterface };
+    // On Linux, a socket that is bound to the interface's address receives no multicast.
+    const options = networkInterface === undefined ? {} : { interface: networkInterface, bind: '0.0.0.0' };
     const bonjour = new Bonjour(options as ConstructorParameters<typeof Bonjour>[0], tell);
     keepUp(bonjour, tell);
     this.#bonjour = bonjour;

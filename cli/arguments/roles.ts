@@ -1,0 +1,12 @@
+import { InvalidArgumentError } from 'commander';
+
+export const ROLES = ['broker', 'gateway', 'store', 'console'] as const;
+export type Role = (typeof ROLES)[number];
+
+/** Parses a comma-separated list of a node's roles. */
+export function parseRoles(text: string): Role[] {
+  const named = new Set(text.split(',').map((name) => name.trim()));
+  const roles = ROLES.filter((role) => named.has(role));
+  if (roles.length === named.size) return roles;
+  throw new InvalidArgumentError(`It must be a comma-separated list of ${ROLES.join(', ')}.`);
+}

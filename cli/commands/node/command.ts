@@ -1,0 +1,52 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { meshOptions, run } from '../../../core/command/options.ts';
+
+const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+export function addTokenCommands(program: Command): void {
+  const help = `
+A token admits one node, which receives the site's keys: treat it like a password. The node that issued it must be
+online for the join.
+
+Examples:
+  $ lattice token create
+  $ lattice token create --ttl 10m --json`;
+  const token = program.command('token').description('create tokens for joining a site').addHelpText('after', help);
+  meshOptions(token.command('create'))
+    .description('print a single-use token for `lattice serve --join`')
+    .addOption(
+      new Option('--ttl <duration>', 'time until it expires, such as 90s, 10m or 2d')
+        .default(UNIT_MS.h, '1h')
+        .argParser(parseTtl),
+    )
+    .addHelpText('after', help)
+    .action(run(async (options) => (await import('./nodes.ts')).createToken(options)));
+}
+
+export function addNodeCommands(program: Command): void {
+  const node = program
+    .command('node')
+    .description('list or remove the machines of a site')
+    .addHelpText('after', '\nExamples:\n  $ lattice node list\n  $ lattice node remove node-3');
+  meshOptions(node.command('list'))
+    .description("show each node's address, state, Raft role and copy of the readings")
+    .addHelpText('after', '\nExamples:\n  $ lattice node list\n  $ lattice node list --json')
+    .action(run(async (options) => (await import('./nodes.ts')).listNodes(options)));
+  meshOptions(node.command('remove <names...>'))
+    .description('remove dead, wiped or retired nodes for good')
+    .option(
+      '--force',
+      'also if a node is online, is needed for the quorum, or may have the only copy of readings',
+      false,
+    )
+    .addHelpText('after', '\nExamples:\n  $ lattice node remove node-3\n  $ lattice node remove node-1 node-2 --force')
+    .action(run(async (options, names) => (await import('./nodes.ts')).removeNodes({ ...options, names })));
+}
+
+/** In milliseconds. A bare number is seconds. */
+function parseTtl(text: string): number {
+  const [, amount, unit = 's'] = /^(\d+)([smhd])?$/.exec(text) ?? [];
+  const ms = Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  if (ms > 0 && ms <= 30 * UNIT_MS.d) return ms;
+  throw new InvalidArgumentError('It must be a duration from 1s to 30d, such as 10m.');
+}

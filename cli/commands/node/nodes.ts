@@ -1,0 +1,78 @@
+import { resolve } from 'node:path';
+import { oneLine, table } from '../../../core/command/output.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { askNodes } from '../../clients/node-api.ts';
+import { printJson } from '../../clients/site.ts';
+import { nodeListSchema, tokenResponseSchema } from '../../node/messages.ts';
+import { decodeToken, isLocalToken } from '../../node/tokens.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+/** Standard output has the token alone, for `$(lattice token create)`. */
+export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: number }): Promise<number> {
+  const created = await enteredIfHeard(data, { act: 'token.create', details: { ttlMs } }, () =>
+    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
+  );
+  if (json) printJson(created);
+  else {
+    process.stdout.write(`${created.token}\n`);
+    process.stderr.write(`\nValid once, until ${created.expiresAt}. On the new machine: lattice serve --join TOKEN\n`);
+  }
+  if (isLocalToken(decodeToken(created.token))) {
+    process.stderr.write(
+      'This node listens on loopback. For other machines, restart it with --listen 0.0.0.0 and create another token.\n',
+    );
+  }
+  return EXIT.ok;
+}
+
+export async function listNodes({ data, json }: Options): Promise<number> {
+  const { nodes } = await askNodes(gatewayNodes(data), '/v1/nodes', { schema: nodeListSchema });
+  const rows = nodes.map(({ name, hostname, address, online, raft = '–', history = '–', version = '–', roles }) => [
+    name,
+    oneLine(hostname),
+    address,
+    online ? 'online' : 'OFFLINE',
+    raft,
+    history,
+    version,
+    roles.join(),
+  ]);
+  if (json) printJson({ nodes });
+  else
+    process.stdout.write(
+      `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
+    );
+  return EXIT.ok;
+}
+
+export async function removeNodes({
+  data,
+  json,
+  names,
+  force,
+}: Options & { names: string[]; force: boolean }): Promise<number> {
+  const { nodes } = await enteredIfHeard(data, { act: 'node.remove', details: { names, force } }, () =>
+    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: nodeListSchema }),
+  );
+  if (json) printJson({ removed: names, nodes });
+  else {
+    process.stdout.write(`Removed ${names.join(', ')}. Remaining: ${nodes.map(({ name }) => name).join(', ')}.
+A removed broker's journal is reported as a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
+  }
+  return EXIT.ok;
+}
+
+/** The nodes that know the Raft state, with those in `last` at the end. */
+function gatewayNodes(data: string, last: readonly string[] = []): Endpoints {
+  const endpoints = loadEndpoints(resolve(data));
+  const nodes = endpoints.nodes
+    ?.filter(({ name }) => endpoints.gateways.some(({ id }) => id === name.replace('node', 'gateway')))
+    .sort((a, b) => Number(last.includes(a.name)) - Number(last.includes(b.name)));
+  return { ...endpoints, nodes };
+}

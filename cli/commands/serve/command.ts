@@ -1,0 +1,50 @@
+import type { Command } from 'commander';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { parseRoles, ROLES } from '../../arguments/roles.ts';
+
+export function addServeCommand(program: Command): void {
+  meshOptions(program.command('serve'))
+    .description("run this machine's node of a site, in one process")
+    .option('--join <token>', 'join the site that issued this token; see `lattice token create`')
+    .option(
+      '--listen <address>',
+      'accept devices and other nodes on this address; 0.0.0.0 or :: for every interface (default: last used, else 127.0.0.1, or every interface when joining another machine)',
+    )
+    .option(
+      '--advertise <host>',
+      'the address or name to give to devices and other nodes (default: last used, else detected)',
+    )
+    .option(
+      '--port-base <n>',
+      'first of ten consecutive ports (default: last used, else 1883, 8086, 8080 …)',
+      whole(1, 65_000),
+    )
+    .option('--roles <list>', `parts to run (default: last used, else ${ROLES.join()})`, parseRoles)
+    .option('--force-layout', 'take over a `lattice up` folder that has several brokers or gateways', false)
+    .addHelpText(
+      'after',
+      `
+Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
+ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
+Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/deployment.md.
+
+Examples:
+  $ lattice serve --listen 0.0.0.0
+  $ lattice serve --join TOKEN
+  $ lattice serve --join TOKEN --roles broker,gateway
+  $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,
+    )
+    .action(run(async (options) => (await import('./serve.ts')).serve(options)));
+}
+
+export function addConfigCommands(program: Command): void {
+  const examples = '\nExamples:\n  $ lattice config check\n  $ lattice config check new-settings.yaml --json';
+  const config = program
+    .command('config')
+    .description('validate the settings of `lattice serve`')
+    .addHelpText('after', examples);
+  meshOptions(config.command('check [file]'))
+    .description('report every error in a settings file (default: settings.yaml in the data folder)')
+    .addHelpText('after', examples)
+    .action(run(async (options, file) => (await import('./config-check.ts')).checkConfig({ ...options, file })));
+}

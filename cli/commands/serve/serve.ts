@@ -1,0 +1,79 @@
+import { existsSync } from 'node:fs';
+import { rmdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import pino from 'pino';
+import { EXIT } from '../../../core/errors/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { startNodeApi } from '../../node/api.ts';
+import { nodeFile } from '../../node/folder.ts';
+import { LOG_LEVEL } from '../../node/plan.ts';
+import { type NodeChoice, prepareNode } from '../../node/prepare.ts';
+import { nodeName } from '../../node/roster.ts';
+import { SiteNode } from '../../node/site-node.ts';
+import { banner } from '../up/banner.ts';
+import { inDataFolder, untilToldToEnd } from '../up/lifecycle.ts';
+
+interface ServeOptions extends NodeChoice {
+  data: string;
+  json: boolean;
+}
+
+const JOIN_WAIT_MS = 30_000;
+const JOIN_POLL_MS = 500;
+const STOP_TIMEOUT_MS = 20_000;
+
+/** Runs a node until it is signalled, is removed from its site, or a part fails. */
+export async function serve(options: ServeOptions): Promise<number> {
+  const dataDir = resolve(options.data);
+  const existed = existsSync(dataDir);
+  try {
+    await inDataFolder(dataDir, () => runNode(dataDir, options));
+    return EXIT.ok;
+  } catch (error) {
+    // Succeeds only for an empty folder.
+    if (!existed) await rmdir(dataDir).catch(() => {});
+    throw error;
+  }
+}
+
+async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
+  const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
+  const setup = await prepareNode(dataDir, options);
+  const ended = Promise.withResolvers<unknown>();
+  void untilToldToEnd().then(ended.resolve);
+  const node = new SiteNode(setup, pino({ level: LOG_LEVEL, base: null }, pino.destination(2)), ended.resolve);
+  const api = await startNodeApi(node);
+  try {
+    if (isJoining && !options.json)
+      process.stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
+    await node.start();
+    const isReady = await Promise.race([
+      ended.promise.then(() => false),
+      isJoining ? caughtUp(node).then(() => true) : true,
+    ]);
+    if (isReady)
+      process.stdout.write(`${options.json ? JSON.stringify(node.endpoints()) : banner(node.endpoints())}\n`);
+    const failure = await ended.promise;
+    if (failure !== undefined) throw failure;
+  } finally {
+    const deadline = clock.setTimer(STOP_TIMEOUT_MS, () => process.exit(EXIT.failed));
+    await Promise.all([api.stop(), node.stop()]);
+    deadline.cancel();
+  }
+}
+
+/** Waits until a new node could stand in for the others, or warns that it cannot yet. */
+async function caughtUp(node: SiteNode): Promise<void> {
+  for (const deadlineMs = clock.monotonicMs() + JOIN_WAIT_MS; clock.monotonicMs() < deadlineMs; ) {
+    const nodes = await node.list();
+    const gateways = nodes.filter(({ roles }) => roles.includes('gateway'));
+    const voters = gateways.filter(({ raft }) => raft === 'leader' || raft === 'voter');
+    const isInRaft = gateways.every(({ raft }) => raft !== undefined) && (gateways.length < 3 || voters.length >= 3);
+    if ((isInRaft || !node.own.roles.includes('gateway')) && nodes.every(({ history }) => history !== 'copying'))
+      return;
+    await delay(clock, JOIN_POLL_MS);
+  }
+  process.stderr.write(
+    'This node is still catching up. `lattice node list` shows its state; check the firewall if it does not change.\n',
+  );
+}

@@ -1,0 +1,38 @@
+import { join } from 'node:path';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+
+/** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED. */
+export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>): Promise<T> {
+  const unlock = await takeDirectory(dataDir);
+  try {
+    for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
+    return await work();
+  } finally {
+    await unlock();
+  }
+}
+
+/** Makes the folder if need be, and takes it for this mesh alone. Throws DATA_LOCKED, DATA_UNUSABLE. */
+async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
+  try {
+    await makePrivateDirectory(dataDir);
+    return await lockDirectory(dataDir);
+  } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('DATA_UNUSABLE', `${messageOf(cause)}.`, { cause });
+  }
+}
+
+/** Resolves on Ctrl-C, SIGTERM or SIGHUP. A second Ctrl-C ends the process at once, and the children with it. */
+export function untilToldToEnd(): Promise<void> {
+  return new Promise((resolveEnd) => {
+    let times = 0;
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      process.on(signal, () => {
+        if (++times > 1) process.exit(EXIT.failed);
+        resolveEnd();
+      });
+    }
+  });
+}

@@ -1,0 +1,105 @@
+import type { TLSSocket } from 'node:tls';
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { followAccounts } from '../../core/accounts/index.ts';
+import { Authenticator } from '../../core/auth/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { accountsOf, brokerUrlsOf } from '../../core/local-mesh/index.ts';
+import { letReadersIn } from '../../core/net/http/index.ts';
+import { listenError } from '../../core/process/index.ts';
+import { systemClock as clock } from '../../core/time/index.ts';
+import { Admission } from './admission.ts';
+import { nodeFile } from './folder.ts';
+import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
+import { siteLayout } from './plan.ts';
+import { nodeName, portsOf } from './roster.ts';
+import type { SiteNode } from './site-node.ts';
+
+const CONNECTIONS_MAX = 256;
+const REQUEST_TIMEOUT_MS = 10_000;
+
+/** Starts a node's HTTPS API. A joining node authenticates with its token, a peer with its certificate, a user with a password. */
+export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<void> }> {
+  const { setup, tls, log } = node;
+  const { siteKey } = setup.secrets;
+  const layout = siteLayout(setup);
+  const admission = new Admission(node);
+  const authenticator = new Authenticator({ accounts: accountsOf(setup.secrets), siteKey, clock });
+  const accounts = followAccounts({
+    site: layout.site,
+    siteKey,
+    directory: authenticator.directory,
+    get brokers() {
+      return brokerUrlsOf(siteLayout(setup));
+    },
+    dataDir: nodeFile(setup.dataDir, ''),
+    clock,
+    log,
+  });
+  const app = Fastify({
+    https: {
+      ...tls,
+      minVersion: 'TLSv1.3',
+      requestCert: true,
+      rejectUnauthorized: false,
+      handshakeTimeout: REQUEST_TIMEOUT_MS,
+    },
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    forceCloseConnections: true,
+  });
+  app.server.maxConnections = CONNECTIONS_MAX;
+  app.setErrorHandler((error: Error & { statusCode?: number }, _request, reply) => {
+    if (error instanceof z.ZodError) return reply.code(400).send({ code: 'USAGE', detail: z.prettifyError(error) });
+    const status = error instanceof LatticeError ? 403 : (error.statusCode ?? 500);
+    return reply.code(status).send({ code: codeOf(error), detail: messageOf(error) });
+  });
+
+  app.get('/v1/ca', ({ ip }) => ({ ca: tls.ca, clientAddress: unmapped(ip) }));
+  app.post('/v1/join', ({ body, socket }) =>
+    admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
+  );
+  app.post('/v1/sync', (request) => exchangeRoster(node, request));
+  app.register(async (users: FastifyInstance) => {
+    letReadersIn(users, authenticator, '');
+    users.addHook('onRequest', async ({ method, identity }) => {
+      if (method !== 'GET' && identity?.role !== 'operator')
+        throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
+    });
+    users.get('/v1/nodes', async () => ({ nodes: await node.list() }));
+    users.post('/v1/tokens', ({ body }) => admission.createToken(tokenRequestSchema.parse(body).ttlMs));
+    users.post('/v1/nodes/remove', async ({ body }) => {
+      const { names, force } = removeRequestSchema.parse(body);
+      await admission.remove(names, force);
+      return { nodes: await node.list() };
+    });
+  });
+
+  const [host, port] = [setup.network.bindAddress, portsOf(node.own).api];
+  await app.listen({ host, port }).catch((error: unknown) => {
+    throw listenError(error, host, port);
+  });
+  accounts.start();
+  return {
+    async stop() {
+      await Promise.all([accounts.stop(), app.close()]);
+    },
+  };
+}
+
+async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<Sync> {
+  const socket = request.socket as TLSSocket;
+  const subject = socket.authorized ? socket.getPeerCertificate().subject : undefined;
+  if (subject?.OU !== 'nodes') throw new LatticeError('AUTH_FAILED', 'A node certificate of this site is required.');
+  const { siteId, nodes } = syncSchema.parse(request.body);
+  const { state } = node.setup;
+  if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
+  const caller = state.nodes.find((each) => nodeName(each) === subject.CN);
+  if (caller?.isRemoved) return { ...node.status(), nodes: [caller] };
+  await node.merge(nodes);
+  return node.status();
+}
+
+/** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */
+function unmapped(address = ''): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}

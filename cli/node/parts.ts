@@ -1,0 +1,132 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import type { Logger } from 'pino';
+import type { Broker } from '../../broker/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { merged } from '../../core/local-mesh/index.ts';
+import type { ChildMessage } from '../../core/process/index.ts';
+import { systemRandom } from '../../core/random/index.ts';
+import { systemClock as clock } from '../../core/time/index.ts';
+import type { Agreement } from '../../gateway/cluster/bootstrap/index.ts';
+import type { Role } from '../arguments/roles.ts';
+import type { PartConfigs } from './plan.ts';
+import { activeNodes, type Roster, removedParts } from './roster.ts';
+
+/** Each stage uses the one before it. */
+const STAGES: Role[][] = [
+  ['store', 'broker'],
+  ['gateway', 'console'],
+];
+
+interface Part {
+  stop(): Promise<void>;
+  broker?: Broker;
+  agreement?: Agreement | undefined;
+}
+
+/** The broker, gateway, store and console of this process. The code of each is loaded when it first starts. */
+export class Parts {
+  readonly #log: Logger;
+  readonly #onFatal: (error: unknown) => void;
+  readonly #running = new Map<Role, Part>();
+  #configs: PartConfigs = {};
+
+  constructor(log: Logger, onFatal: (error: unknown) => void) {
+    this.#log = log;
+    this.#onFatal = onFatal;
+  }
+
+  /** Undefined without a gateway, and while it restarts. */
+  get agreement(): Agreement | undefined {
+    return this.#running.get('gateway')?.agreement;
+  }
+
+  /** Starts the parts, or restarts those whose configuration differs. The broker changes its peers while it runs. */
+  async apply(configs: PartConfigs, roster: Roster): Promise<void> {
+    const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
+    await this.stop((role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])));
+    this.#configs = configs;
+    const started = Promise.withResolvers<void>();
+    for (const stage of STAGES) {
+      await allFinished(
+        stage.map(async (role) => {
+          if (configs[role] && !this.#running.has(role))
+            this.#running.set(role, await this.#start(role, roster, started.promise));
+        }),
+      );
+    }
+    started.resolve();
+    const broker = this.#running.get('broker')?.broker;
+    if (broker === undefined) return;
+    const { brokerConfigSchema } = await import('../../broker/index.ts');
+    broker.setPeers(brokerConfigSchema.parse(configs.broker).links.peers, removedParts(roster, 'broker'));
+  }
+
+  async stop(isChosen: (role: Role) => boolean = () => true): Promise<void> {
+    for (const role of STAGES.flat().reverse().filter(isChosen)) {
+      const part = this.#running.get(role);
+      this.#running.delete(role);
+      await part
+        ?.stop()
+        .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));
+    }
+  }
+
+  async #start(role: Role, roster: Roster, allStarted: Promise<void>): Promise<Part> {
+    const config = this.#configs[role];
+    const log = this.#log.child({ part: role });
+    switch (role) {
+      case 'store':
+        return startStoreThread({ config, level: log.level }, this.#onFatal);
+      case 'gateway':
+        return startNodeGateway(config, roster, log);
+      case 'broker': {
+        const { brokerConfigSchema, startBroker } = await import('../../broker/index.ts');
+        return startBroker(brokerConfigSchema.parse(config), log, allStarted);
+      }
+      case 'console': {
+        const { consoleConfigSchema, startConsole } = await import('../../dashboards/index.ts');
+        return startConsole(consoleConfigSchema.parse(config), { clock, log });
+      }
+    }
+  }
+}
+
+/** Like Promise.all, but it rejects only once nothing is pending. */
+async function allFinished(work: Promise<void>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
+}
+
+async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Promise<Part> {
+  // gateway/index.ts would load the store too.
+  const { gatewayConfigSchema } = await import('../../gateway/config.ts');
+  const { startGateway } = await import('../../gateway/gateway.ts');
+  const { forceSoleVoter } = await import('../../gateway/cluster/consensus/index.ts');
+  const config = gatewayConfigSchema.parse(raw);
+  log.level = config.log.level;
+  const gone = removedParts(roster, 'gateway');
+  if (gone.length > 0 && activeNodes(roster, 'gateway').length === 1) {
+    // A gateway ingests even with a damaged Raft log.
+    await forceSoleVoter({ directory: join(config.dataDir, 'consensus'), name: config.id, gone }, clock).catch(
+      (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
+    );
+  }
+  return startGateway(config, { clock, random: systemRandom(), log });
+}
+
+async function startStoreThread(workerData: unknown, onFatal: (error: unknown) => void): Promise<Part> {
+  const worker = new Worker(new URL('store-thread.ts', import.meta.url), { name: 'store', workerData });
+  const exited = new Promise((resolve) => worker.once('exit', resolve));
+  const [message] = (await once(worker, 'message')) as [ChildMessage];
+  if (message.type === 'failed') throw new LatticeError(message.code, `store: ${message.detail}`);
+  worker.on('error', onFatal);
+  return {
+    async stop() {
+      worker.postMessage('stop');
+      await exited;
+    },
+  };
+}
