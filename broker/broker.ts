@@ -1,4 +1,4 @@
-import { Authenticator } from '../core/auth/index.ts';
+import type { AccountDirectory } from '../core/auth/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
 import { HLC_COUNTS, repeat, type Timer } from '../core/time/index.ts';
@@ -12,8 +12,10 @@ import { HEALTH_WINDOWS, type HealthSources, measureHealth } from './monitoring/
 import { LinkGaps } from './monitoring/link-gaps.ts';
 import { LossLog } from './monitoring/loss-log.ts';
 import { MetricsServer } from './monitoring/metrics/index.ts';
+import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
+import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
-import { followRetainedAccounts } from './mqtt/auth/index.ts';
+import { storedPermissions } from './mqtt/auth/index.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -27,7 +29,7 @@ import {
 } from './mqtt/server/index.ts';
 import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
 import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
-import type { BatchMessage, Session, ShareTarget } from './persistence/state/index.ts';
+import type { BatchMessage, Session, ShareTarget, Will } from './persistence/state/index.ts';
 import { clientIdOf } from './session-migration/index.ts';
 import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
@@ -90,12 +92,19 @@ class RunningBroker implements Broker {
   readonly #linkGaps: LinkGaps;
   readonly #lossLog: LossLog;
   readonly #systemTopics: SystemTopics;
+  readonly #mosquittoTopics: MosquittoTopics;
+  readonly #traffic = new SocketTraffic();
+  readonly #directory: AccountDirectory;
   readonly #metrics: MetricsServer | undefined;
   readonly #timers: Timer[] = [];
   #listeners: Listeners | undefined;
   #stopping: Promise<void> | undefined;
 
-  constructor(config: BrokerConfig, deps: BrokerDeps, { store, incarnation, drainMark, wasDraining }: BrokerData) {
+  constructor(
+    config: BrokerConfig,
+    deps: BrokerDeps,
+    { store, authenticator, incarnation, drainMark, wasDraining }: BrokerData,
+  ) {
     const { clock, log } = deps;
     this.#config = config;
     this.#deps = deps;
@@ -197,13 +206,7 @@ class RunningBroker implements Broker {
     const incarnationNow = (): string => port.incarnation;
     const moving = { incarnation: incarnationNow, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs };
     this.#roaming = new Roaming({ ...moving, cluster: this.#federation });
-    const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
-    followRetainedAccounts(store.state.retained, {
-      site: config.site,
-      siteKey,
-      directory: authenticator.directory,
-      log,
-    });
+    this.#directory = authenticator.directory;
     this.#server = new MqttServer({
       authenticator,
       config,
@@ -246,6 +249,7 @@ class RunningBroker implements Broker {
     };
     const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
     this.#systemTopics = new SystemTopics(publishSystem);
+    this.#mosquittoTopics = new MosquittoTopics(publishSystem);
     this.#balancer = new Balancer({
       brokerId: config.id,
       site: config.site,
@@ -312,6 +316,7 @@ class RunningBroker implements Broker {
         clock,
         log,
         serve: (stream, address) => this.#server.serve(stream, address),
+        onSocket: (socket) => this.#traffic.watch(socket),
         onRefused: () => {
           this.#counters.refused += 1;
         },
@@ -372,7 +377,7 @@ class RunningBroker implements Broker {
       const wills = [...state.wills.values()];
       for (let at = 0; at < wills.length; at += WILLS_AT_ONCE) {
         const some = wills.slice(at, at + WILLS_AT_ONCE);
-        await Promise.all(some.map((will) => this.#ingress.publishWill(will, stampMs)));
+        await Promise.all(some.map((will) => this.#fireWill(will, stampMs)));
       }
     } catch (error) {
       // They stay in the journal, for the next start. A full disk must not keep the broker from serving those who read.
@@ -380,11 +385,20 @@ class RunningBroker implements Broker {
     }
   }
 
+  async #fireWill(will: Will, stampMs: number): Promise<void> {
+    const { clientId, connection, topic } = will;
+    const permissions = storedPermissions({ ...this.#config, directory: this.#directory }, clientId);
+    if (permissions?.mayPublish(topic) === false) await this.#store.commit({ kind: 'willGone', clientId, connection });
+    else await this.#ingress.publishWill(will, stampMs);
+  }
+
   #publishHealth(): BrokerHealth {
     const health = measureHealth(this.#healthSources);
     const topic = meshTopic(this.#config.site, this.#config.id, 'health');
     this.#ingress.publishOwn(topic, Buffer.from(JSON.stringify(health)), { retain: true });
     this.#systemTopics.tell(health);
+    const offline = [...this.#store.state.sessions.values()].filter((each) => each.awaySinceMs !== undefined).length;
+    this.#mosquittoTopics.update(health, { ...this.#traffic.totals(), offline });
     return health;
   }
 

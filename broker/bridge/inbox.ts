@@ -1,4 +1,4 @@
-import { topicFault } from '../mqtt/auth/index.ts';
+import { isReserved, topicFault } from '../mqtt/auth/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';
@@ -43,7 +43,7 @@ export class Inbox {
     const topic = routes.toLocal(remoteTopic);
     // MQTT.js takes any text for a topic; one with a wildcard would end each link that it comes to.
     const isTopic = topic !== undefined && !topic.startsWith('$') && !/[+#\0]/.test(topic);
-    if (!isTopic || topicFault(topic) !== undefined || this.#isTooLarge(rest)) {
+    if (!isTopic || isReserved(topic) || topicFault(topic) !== undefined || this.#isTooLarge(rest)) {
       counters.invalid += 1;
       return;
     }

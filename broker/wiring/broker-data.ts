@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { Authenticator } from '../../core/auth/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
@@ -7,6 +8,7 @@ import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import { DrainMark } from '../load-balancing/index.ts';
+import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
 import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
 import { unknownRecordFormat } from '../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../session-migration/index.ts';
@@ -27,6 +29,8 @@ export interface BrokerDataDeps {
 /** What the data folder held. */
 export interface BrokerData {
   store: BrokerStore;
+  /** Follows the account records in the store. */
+  authenticator: Authenticator;
   incarnation: string;
   drainMark: DrainMark;
   wasDraining: boolean;
@@ -60,7 +64,13 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
       { code: 'HLC_STAMP_FUTURE', peer, aheadMs, aheadMsMax },
       `clock of "${peer}" is ahead of the local clock (either may be wrong); rejecting its timestamps`,
     );
+  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
   const store = await BrokerStore.open({
+    beforeReplay: (state) => {
+      const scope = { ...config, directory: authenticator.directory, log };
+      followRetainedAccounts(state.retained, scope);
+      restrictStoredSessions(state, scope);
+    },
     brokerId: config.id,
     directory: config.dataDir,
     log: durableLog,
@@ -89,5 +99,5 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   );
   const incarnation = await openIncarnation(config.dataDir, random, store.isJournalNew || durableLog.isTailCut);
   const drainMark = new DrainMark(config.dataDir);
-  return { store, incarnation, drainMark, wasDraining: await drainMark.isSet() };
+  return { store, authenticator, incarnation, drainMark, wasDraining: await drainMark.isSet() };
 }

@@ -10,6 +10,7 @@ import {
   accountTopic,
   derivedPassword,
   encodeAccount,
+  escapeUsername,
   type Grants,
   grantsSchema,
   mergeGrants,
@@ -65,7 +66,7 @@ export class AccountAdmin {
   /** Throws USAGE for an invalid or reserved name, ACCOUNT_EXISTS for one in use. */
   assertAvailable(name: string): void {
     assertName(name);
-    if (/^(console|store|(broker|gateway|store)-\d+)$/.test(name) || name === ADMIN_USERNAME || isProbe(name)) {
+    if (isReservedName(name)) {
       throw new LatticeError('USAGE', `The name ${name} is reserved for the mesh's own processes.`);
     }
     if (this.directory.users.has(name)) throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${name}.`);
@@ -83,13 +84,14 @@ export class AccountAdmin {
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
     // A later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
-    const topic = accountTopic(this.endpoints.site, name);
+    const topic = accountTopic(this.endpoints.site, escapeUsername(name));
     const payload = encodeAccount(this.siteKey, topic, record);
     await this.publish(topic, payload, true);
-    // A broker at its limit acknowledges a retained message without keeping it.
     if ((await this.retained([topic])).every((messages) => messages.get(topic)?.equals(payload))) return record;
-    const causes = 'another command changed it at the same time, or limits.retainedMessagesMax is reached';
-    throw new LatticeError('PUBLISH_REFUSED', `A broker did not keep the account ${name}: ${causes}.`);
+    throw new LatticeError(
+      'PUBLISH_REFUSED',
+      `A broker did not keep the account ${name}: another command changed it at the same time.`,
+    );
   }
 
   async publish(topic: string, payload: Buffer | string, retain: boolean): Promise<void> {
@@ -124,6 +126,10 @@ export class AccountAdmin {
       for (const [topic, payload] of messages) applyAccountMessage({ site, siteKey, directory }, topic, payload);
     }
   }
+}
+
+export function isReservedName(name: string): boolean {
+  return /^(console|store|(broker|gateway|store)-\d+)$/.test(name) || name === ADMIN_USERNAME || isProbe(name);
 }
 
 /** Throws USAGE. Names become topic levels, URL path segments and command arguments. */

@@ -24,7 +24,7 @@ export function applyAccountMessage(scope: AccountScope, topic: string, payload:
     return mesh?.site === site && directory.setLockOut(mesh.device, issuedSinceIn(payload));
   }
   try {
-    return directory.setRecord(topic.slice(prefix.length), decodeAccount(siteKey, topic, payload));
+    return directory.setRecord(decodeURIComponent(topic.slice(prefix.length)), decodeAccount(siteKey, topic, payload));
   } catch (error) {
     log?.warn({ topic, reason: messageOf(error) }, 'ignored an invalid account record');
     return false;

@@ -2,6 +2,7 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:
 import { z } from 'zod';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
+import { parseMosquittoHash } from './mosquitto-hash.ts';
 
 /*
  * An account that a command manages is one retained message, so brokers persist and replicate it without the gateways.
@@ -19,7 +20,7 @@ export const ADMIN_USERNAME = 'lattice-admin';
 const recordSchema = z.looseObject({
   role: z.enum(['operator', 'reader', 'client', 'device']),
   /** Users only. */
-  passwordHash: accountSchema.shape.passwordHash.optional(),
+  passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
   /** Device passwords with a lower issue number, or none, are revoked. */
   issuedSince: z.int().optional(),
   /** The issue number of the last password that a command printed. */
@@ -36,6 +37,11 @@ export type AccountRecord = z.infer<typeof recordSchema>;
 
 export function accountTopic(site: string, username: string): string {
   return `lattice/v1/${site}/accounts/${username}`;
+}
+
+/** Makes one topic level of a username, which may hold any character if it was imported. decodeURIComponent reverses it. */
+export function escapeUsername(username: string): string {
+  return username.replace(/[%/+#]/g, encodeURIComponent);
 }
 
 export function encodeAccount(siteKey: string, topic: string, record: AccountRecord): Buffer {

@@ -6,6 +6,7 @@ import type { Account, Identity } from './accounts.ts';
 import { BoundedSemaphore } from './bounded-semaphore.ts';
 import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
+import { parseMosquittoHash } from './mosquitto-hash.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
@@ -122,7 +123,10 @@ export class Authenticator {
     const ofNetwork = [...this.#underWay.values()].filter((it) => it.network === network).length;
     if (ofNetwork >= UNDER_WAY_PER_NETWORK_MAX) return throttled(RETRY_MS_WHEN_FULL);
     const account = this.directory.users.get(username);
-    const fits = scryptLine.enter(() => verifyPassword(password, account?.passwordHash ?? this.#hashOfNobody));
+    const hash = account?.passwordHash ?? this.#hashOfNobody;
+    const verify = (): Promise<boolean> => verifyPassword(password, hash);
+    // An imported fleet reconnects all at once, and would overflow the queue.
+    const fits = parseMosquittoHash(hash)?.isCheap ? verify() : scryptLine.enter(verify);
     if (fits === undefined) return throttled(RETRY_MS_WHEN_FULL);
     const takeBack = this.#throttle.tried(address, username);
     const conclude = async (): Promise<LoginResult> => {

@@ -1,5 +1,12 @@
 export { AccountDirectory } from './account-directory.ts';
-export { type AccountRecord, ADMIN_USERNAME, accountTopic, decodeAccount, encodeAccount } from './account-record.ts';
+export {
+  type AccountRecord,
+  ADMIN_USERNAME,
+  accountTopic,
+  decodeAccount,
+  encodeAccount,
+  escapeUsername,
+} from './account-record.ts';
 export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
@@ -13,6 +20,7 @@ export {
   NO_GRANTS,
 } from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
+export { parseMosquittoHash } from './mosquitto-hash.ts';
 export { derivedPassword, equalSecrets, generatePassword, hashPassword, verifyPassword } from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
 export {

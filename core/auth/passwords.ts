@@ -1,4 +1,5 @@
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { parseMosquittoHash } from './mosquitto-hash.ts';
 
 /** scrypt's cost, RFC 7914; 16 MiB and some 50 ms on a desktop, and within reach of a Pi. */
 const SCRYPT = { N: 16_384, r: 8, p: 1, keyBytes: 32 } as const;
@@ -20,8 +21,10 @@ export function unmatchableHash(): string {
   return `scrypt$${randomBytes(16).toString('base64url')}$${randomBytes(SCRYPT.keyBytes).toString('base64url')}`;
 }
 
-/** Whether a password fits a hash made by hashPassword. A hash of another form fits nothing. */
+/** Whether a password fits a hash made by hashPassword or mosquitto_passwd. A hash of another form fits nothing. */
 export async function verifyPassword(password: string, hash: string): Promise<boolean> {
+  const imported = parseMosquittoHash(hash);
+  if (imported !== undefined) return equalSecrets(await imported.derive(password), imported.key);
   const [scheme, salt, key] = hash.split('$');
   if (scheme !== 'scrypt' || salt === undefined || key === undefined) return false;
   return equalSecrets(await scryptKey(password, Buffer.from(salt, 'base64url')), Buffer.from(key, 'base64url'));

@@ -2,4 +2,5 @@ export { ANONYMOUS, isReserved } from './acl.ts';
 export { ClientAuthenticator, connackCodeOf, type Login } from './client-authenticator.ts';
 export { type AccessPolicy, mayPublish, maySubscribe, Permissions } from './permissions.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';
+export { forbiddenShares, restrictStoredSessions, storedPermissions } from './stored-sessions.ts';
 export { TOPIC_BYTES_MAX, topicFault } from './topic-limit.ts';

@@ -19,6 +19,7 @@ export interface ListenersOptions {
   log: Logger;
   /** Serves MQTT on a stream that carries nothing but valid packets. */
   serve: (stream: StrictStream, address: string) => void;
+  onSocket?: (socket: net.Socket) => void;
   /** Told of each connection that was refused or cut off before Aedes saw it. */
   onRefused: () => void;
 }
@@ -46,6 +47,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     socket: net.Socket,
     { onChunk, onClient = () => {} }: { onChunk?: SharedRead['onChunk']; onClient?: () => void } = {},
   ): void => {
+    options.onSocket?.(socket);
     const address = socket.remoteAddress ?? 'unknown';
     const onViolation = (error: LatticeError, { clientId }: ViolationContext): void => {
       options.onRefused();

@@ -6,6 +6,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
+import { forbiddenShares } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
@@ -109,6 +110,7 @@ export class MqttServer {
     options.authenticator.directory.onChange((username, isRemoved) => {
       messageRouter.aclChanged();
       for (const client of Object.values(this.#aedes.clients)) if (client) this.#closeIfRevoked(client);
+      this.#leaveForbiddenShares();
       if (!isRemoved) return;
       this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));
     });
@@ -135,6 +137,7 @@ export class MqttServer {
 
   async start(): Promise<void> {
     await this.#aedes.listen();
+    this.#leaveForbiddenShares();
   }
 
   /** Closes every connection; wills fire. */
@@ -170,6 +173,21 @@ export class MqttServer {
       if (awaySinceMs === undefined || awaySinceMs > deadlineMs || messageRouter.isConnected(session)) continue;
       log.info({ clientId }, 'persistent session expired');
       await store.commit({ kind: 'end', clientId });
+    }
+  }
+
+  /** A member that may not read would swallow its share of the group's messages. Closing it reassigns those it holds. */
+  #leaveForbiddenShares(): void {
+    const { store, ingress } = this.#options;
+    const { shares, sessions } = store.state;
+    const members = [...shares.filters()].flatMap((filter) => shares.get(filter)?.members ?? []);
+    for (const session of new Set(members.map(({ subscriber }) => subscriber))) {
+      const { clientId } = session;
+      const filters = forbiddenShares(session);
+      if (filters.length === 0) continue;
+      this.#aedes.clients[clientId]?.close();
+      if (!sessions.has(clientId)) continue;
+      store.commit({ kind: 'unsubscribe', clientId, filters }).catch((error: unknown) => ingress.noteRefusal(error));
     }
   }
 

@@ -23,6 +23,8 @@ import { readCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
 
 export interface StoreOptions {
+  /** Called with the checkpoint's state. */
+  beforeReplay?: (state: BrokerState) => void;
   brokerId: string;
   /** Folder of the checkpoint. */
   directory: string;
@@ -117,6 +119,7 @@ export class BrokerStore {
       );
     }
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
+    options.beforeReplay?.(state);
     const isWhole = await store.#replay(firstWanted);
     // By the checkpoint on disk the next start would pass over what comes now.
     if (state.classifySessions() || isBehind || !isWhole) await store.#requireCheckpoint();

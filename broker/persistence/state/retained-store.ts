@@ -88,6 +88,8 @@ export class RetainedStore {
   /** Whether the bound leaves room for an entry. */
   hasRoomFor({ topic, payload }: { topic: string; payload: Uint8Array }): boolean {
     if (payload.length === 0 || this.#liveCount < this.#bounds.messagesMax) return true;
+    // A client that fills the store must not block its own revocation.
+    if (topic.startsWith('lattice/v1/')) return true;
     return (this.#entries.get(topic)?.payload.length ?? 0) > 0;
   }
 

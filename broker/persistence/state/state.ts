@@ -22,7 +22,7 @@ export interface StateBounds extends RetainedBounds {
 }
 
 /**
- * The persistent state of a broker: a fold over the journal. `apply` looks at nothing but the state and the record, so that
+ * The persistent state of a broker: a fold over the journal. `apply` looks at nothing but the state, the ACLs and the record, so that
  * a replay comes to the same state.
  *
  * A session may hold what was applied up to a later position than its neighbours (see snapshot.ts); a record at or below
@@ -45,6 +45,8 @@ export class BrokerState {
   readonly accepted = new Map<string, AcceptedPosition>();
   /** Of the last record applied; -1 before the first. */
   position = -1;
+  /** The ACL of a session until its client connects. */
+  permissionsOf: (session: Session) => Session['permissions'] = () => undefined;
 
   constructor(brokerId: string, bounds: StateBounds) {
     this.brokerId = brokerId;
@@ -80,6 +82,7 @@ export class BrokerState {
       case 'session':
         this.#on(position, record.clientId, (session) => {
           session.username ??= record.username;
+          session.permissions ??= this.permissionsOf(session);
           if (record.isGateway !== undefined) this.#setGateway(session, record.isGateway);
         });
         break;

@@ -77,6 +77,10 @@ export async function isDevice(admin: AccountAdmin, name: string): Promise<boole
   return retained.some(({ size }) => size > 0) || (await devicesOf(admin)).some(({ device }) => device === name);
 }
 
+export async function deviceNames(admin: AccountAdmin): Promise<Set<string>> {
+  return new Set((await devicesOf(admin)).map(({ device }) => device));
+}
+
 /** Throws USAGE, ACCOUNT_NOT_FOUND. */
 export async function assertDevice(admin: AccountAdmin, name: string): Promise<void> {
   assertName(name);

@@ -39,6 +39,20 @@ Examples:
       ]),
     )
     .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, entered)));
+  define(
+    user,
+    'import <password-file>',
+    "import users from Mosquitto's password and ACL files",
+    `The users keep their passwords and get the role client (MQTT only). Importing again updates them.
+
+Examples:
+  $ lattice user import /etc/mosquitto/passwd --acl /etc/mosquitto/acl --dry-run
+  $ lattice user import /etc/mosquitto/passwd --acl /etc/mosquitto/acl`,
+  )
+    .option('--acl <file>', 'the acl_file (default: allow every topic except control topics)')
+    .option('--skip-existing', 'skip names that are in use, instead of failing', false)
+    .option('--dry-run', 'show the result without changing anything', false)
+    .action(run(async (options, file) => (await import('./import.ts')).userImport(file, options, entered)));
   defineAcl(user, 'node-red').action(
     run(async (options, name) => (await import('./users.ts')).userAcl(name, options, entered)),
   );

@@ -78,7 +78,8 @@ export function userRemove(
 }
 
 function userOf({ directory }: AccountAdmin, username: string): User {
-  assertName(username);
+  // Imported names may hold any character.
+  if (!directory.users.has(username)) assertName(username);
   const role = directory.users.get(username)?.role;
   if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
   return { username, role };

@@ -1,4 +1,5 @@
 import {
+  type AccountRecord,
   ADMIN_USERNAME,
   accountTopic,
   derivedPassword,
@@ -9,12 +10,26 @@ import { connect, SITE_KEY } from './harness.ts';
 
 /** Revokes the device's passwords up to issue 1, and returns the password of a card flashed afterwards. */
 export async function removeDevice(port: number, device: string): Promise<string> {
-  const admin = await connect(port, {
-    username: ADMIN_USERNAME,
-    password: derivedPassword(SITE_KEY, 'operator', ADMIN_USERNAME),
-  });
-  const topic = accountTopic('home', device);
-  const record = encodeAccount(SITE_KEY, topic, { role: 'device', issuedSince: 2, isRemoved: true, updatedMs: 1 });
-  await admin.mqtt.publishAsync(topic, record, { qos: 1, retain: true });
+  await (await accountWriter(port))(device, { issuedSince: 2, isRemoved: true });
   return issuedPassword(SITE_KEY, device, 2);
+}
+
+let updatedMs = 1;
+
+/** Connects to each broker as the account commands do. The result writes an account record to all of them. */
+export async function accountWriter(
+  ...ports: number[]
+): Promise<(name: string, record: Partial<AccountRecord>) => Promise<void>> {
+  const login = { username: ADMIN_USERNAME, password: derivedPassword(SITE_KEY, 'operator', ADMIN_USERNAME) };
+  const admins = await Promise.all(ports.map((port) => connect(port, login)));
+  return async (name, record) => {
+    const topic = accountTopic('home', name);
+    const payload = encodeAccount(SITE_KEY, topic, {
+      role: 'device',
+      isRemoved: false,
+      updatedMs: ++updatedMs,
+      ...record,
+    });
+    await Promise.all(admins.map(({ mqtt }) => mqtt.publishAsync(topic, payload, { qos: 1, retain: true })));
+  };
 }

@@ -1,0 +1,38 @@
+import type { AccountDirectory, Identity } from '../../../core/auth/index.ts';
+import { BRIDGE_SESSION_PREFIX, type BrokerState, type Session } from '../../persistence/state/index.ts';
+import { accountOf, clientIdOf } from '../../session-migration/index.ts';
+import { ANONYMOUS, isReserved } from './acl.ts';
+import { type AccessPolicy, Permissions } from './permissions.ts';
+
+type Policy = AccessPolicy & { directory: AccountDirectory };
+
+const BRIDGE: Session['permissions'] = { mayRead: (topic) => !isReserved(topic), maySubscribe: () => true };
+
+/** The permissions behind a session key while its client is offline. Undefined if only its derived password shows its role. */
+export function storedPermissions(policy: Policy, key: string): Permissions | undefined {
+  const identity = identityOf(policy.directory, accountOf(key));
+  return identity && new Permissions(policy, identity, clientIdOf(key));
+}
+
+function identityOf({ users, records }: AccountDirectory, username: string): Identity | undefined {
+  if (username === ANONYMOUS.username) return ANONYMOUS;
+  if (users.has(username)) return users.get(username);
+  return records.has(username) ? { username, role: 'device' } : undefined;
+}
+
+/** Call before the journal is replayed, so that unreadable messages cannot push readable ones out of a full queue. */
+export function restrictStoredSessions(state: BrokerState, policy: Policy): void {
+  state.permissionsOf = ({ clientId, username }) => {
+    if (username?.startsWith(BRIDGE_SESSION_PREFIX)) return BRIDGE;
+    // A key of format 1 is a bare client id, which may look like another account's name.
+    return accountOf(clientId) === username ? storedPermissions(policy, clientId) : undefined;
+  };
+  for (const session of state.sessions.values()) session.permissions = state.permissionsOf(session);
+}
+
+/** The shared subscriptions that a session holds against its ACL. */
+export function forbiddenShares({ subscriptions, permissions }: Session): string[] {
+  return [...subscriptions.keys()].filter(
+    (filter) => filter.startsWith('$share/') && permissions?.maySubscribe(filter) === false,
+  );
+}

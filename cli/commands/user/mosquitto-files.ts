@@ -1,0 +1,111 @@
+import {
+  aclFilterFault,
+  filtersOverlap,
+  type Grants,
+  mergeGrants,
+  parseMosquittoHash,
+} from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { filterCovers } from '../../../core/protocol/index.ts';
+
+/* The `password_file` and `acl_file` formats of mosquitto.conf(5). Errors never quote a line, which may hold a password. */
+
+export interface MosquittoAcl {
+  /** `topic` lines before the first `user` line. */
+  anonymous: Grants;
+  users: Map<string, Grants>;
+  /** `pattern` lines, which apply to every client wherever they stand. */
+  patterns: Grants;
+  warnings: string[];
+}
+
+const LISTS = new Map<string, (keyof Grants)[]>([
+  ['read', ['subscribe']],
+  ['write', ['publish']],
+  ['readwrite', ['publish', 'subscribe']],
+  ['deny', ['deny']],
+]);
+
+function* linesOf(text: string, file: string): Generator<{ line: string; place: string }> {
+  for (const [index, raw] of text.split('\n').entries()) {
+    const [line, place] = [raw.trim(), `${file}, line ${index + 1}`];
+    if (line === '' || line.startsWith('#')) continue;
+    if (/[\0\ufffd]/.test(line)) throw invalid(place, 'the text is not UTF-8');
+    yield { line, place };
+  }
+}
+
+function invalid(place: string, reason: string): LatticeError {
+  return new LatticeError('CONFIG_INVALID', `${place}: ${reason}. Nothing was imported.`);
+}
+
+/** Password hashes by username. Throws CONFIG_INVALID. */
+export function parsePasswordFile(text: string, file: string): Map<string, string> {
+  const hashes = new Map<string, string>();
+  for (const { line, place } of linesOf(text, file)) {
+    const [username, hash] = line.split(':').map((part) => part.trim());
+    if (!username || !hash) throw invalid(place, 'expected USERNAME:HASH');
+    if (!/^(?!\$)\P{Cc}{1,128}$/u.test(username)) {
+      throw invalid(place, 'a username has at most 128 characters, no control characters and no leading $');
+    }
+    if (hashes.has(username)) throw invalid(place, `the user ${username} appears twice`);
+    if (!hash.startsWith('$'))
+      throw invalid(place, 'the password is not hashed; convert a plain-text file with `mosquitto_passwd -U`');
+    if (parseMosquittoHash(hash) === undefined) throw invalid(place, 'not a supported $6$, $7$ or $argon2id$ hash');
+    hashes.set(username, hash);
+  }
+  if (hashes.size === 0) throw invalid(file, 'the file has no users');
+  return hashes;
+}
+
+/** Throws CONFIG_INVALID. */
+export function parseAclFile(text: string, file: string): MosquittoAcl {
+  const acl: MosquittoAcl = { anonymous: mergeGrants(), users: new Map(), patterns: mergeGrants(), warnings: [] };
+  let section = acl.anonymous;
+  for (const { line, place } of linesOf(text, file)) {
+    const [, keyword, rest] = /^(user|topic|pattern)\s+(.+)$/.exec(line) ?? [];
+    if (rest === undefined)
+      throw invalid(place, 'expected `user NAME`, `topic [ACCESS] FILTER` or `pattern [ACCESS] FILTER`');
+    if (keyword === 'user') {
+      section = getOrCreate(acl.users, rest, () => mergeGrants());
+      continue;
+    }
+    const [, access = 'readwrite', filter = rest] = /^([^ \t]+)[ \t]+(.+)$/.exec(rest) ?? [];
+    const lists = LISTS.get(access);
+    if (lists === undefined) throw invalid(place, 'the access must be read, write, readwrite or deny');
+    if (filter.startsWith('$share/')) {
+      acl.warnings.push(`${place} was skipped: a shared subscription needs only read access to its topics.`);
+      continue;
+    }
+    const fault = aclFilterFault(filter);
+    if (fault !== undefined) throw invalid(place, `the filter ${fault}`);
+    if (keyword === 'topic' && /%[uc]/.test(filter)) {
+      acl.warnings.push(`${place} was skipped: Mosquitto substitutes %u and %c only in \`pattern\` lines.`);
+      continue;
+    }
+    for (const list of lists) (keyword === 'topic' ? section : acl.patterns)[list].push(filter);
+  }
+  return acl;
+}
+
+/**
+ * Combines a user's own lines with the patterns. Mosquitto lets the user's lines override a `pattern deny`, whereas a deny always
+ * wins here. So a deny that has no effect there is omitted, and one that is partly overridden is kept and returned as `stricter`.
+ */
+export function combine(own: Grants, patterns: Grants): { grants: Grants; stricter: string[] } {
+  const widen = (pattern: string): string =>
+    pattern
+      .split('/')
+      .map((level) => (/%[uc]/.test(level) ? '+' : level))
+      .join('/');
+  const overlaps = (filters: string[], denied: string): boolean =>
+    filters.some((filter) => filtersOverlap(widen(filter), widen(denied)));
+  const deny = patterns.deny.filter((denied) =>
+    (['publish', 'subscribe'] as const).some(
+      (list) => overlaps(patterns[list], denied) && !own[list].some((filter) => filterCovers(filter, widen(denied))),
+    ),
+  );
+  const stricter = deny.filter((denied) => overlaps([...own.publish, ...own.subscribe], denied));
+  return { grants: mergeGrants(own, { ...patterns, deny }), stricter };
+}
