@@ -45,7 +45,7 @@ export function isSame(one: Json | undefined, other: Json | undefined): boolean 
   );
 }
 
-export function isObject(value: Json | undefined): value is ShadowState {
+export function isObject(value: unknown): value is ShadowState {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
