@@ -58,7 +58,7 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   const { scenario, clock, stats, clocks, onProblem } = shared;
   const random = shared.random.fork(plan.id);
   const boot = bootId(random);
-  stats.arrivals?.addDevice(plan.id, boot);
+  stats.arrivals?.addDevice(plan.id, boot, plan.dialect?.topics(plan.id).state);
   const events: DeviceLinkEvents = {
     up: () => {
       device.linkUp();
@@ -113,7 +113,8 @@ function linkOf(plan: DevicePlan, index: number, shared: Shared, events: DeviceL
   return new DeviceLink({
     ...{ site, brokers, ca, clock, random, gate, events, device: plan.id, meta: plan.meta },
     ownBroker: index % brokers.length,
-    ...deviceCredentials(scenario, plan.id),
+    ...deviceCredentials(scenario, plan.id, plan.dialect !== undefined),
+    foreign: plan.dialect?.topics(plan.id),
     hears: [...clocks.hears(plan.id), ...(shadows ? SHADOW_HEARD : []), ...(commands ? (['cmd'] as const) : [])],
     openStream: network && ((broker) => network.open(broker)),
   });

@@ -7,8 +7,9 @@ export interface Credentials {
 }
 
 /** Who a device is to the brokers: whoever the scenario says, or itself, with the password that follows from the site's key. */
-export function deviceCredentials(scenario: Scenario, device: string): Credentials {
-  return common(scenario) ?? derived(scenario, 'device', device);
+export function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
+  // A derived login has no ACL for another firmware's topics.
+  return common(scenario) ?? (hasDialect ? scenario.dialectLogin : undefined) ?? derived(scenario, 'device', device);
 }
 
 /** Whoever may hear all devices. */

@@ -29,7 +29,7 @@ export async function* dryRun(
     plans.map((plan) => {
       const onFault = (note: FaultNote): void => onTruth(truthOfFault(scenario.site, plan.id, note, startWallMs));
       const stream = new ReadingStream(plan, bootId(random.fork(`boot/${plan.id}`)), onFault);
-      return { plan, stream, topic: meshTopic(scenario.site, plan.id, 'state') };
+      return { plan, stream, topic: plan.dialect?.topics(plan.id).state ?? meshTopic(scenario.site, plan.id, 'state') };
     }),
   );
   for (const truth of truthOfClocks(scenario.site, plans, startWallMs)) onTruth(truth);

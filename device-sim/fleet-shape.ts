@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { isMeshName } from '../core/protocol/index.ts';
 import { clockFaultSchema } from './clock/index.ts';
+import { DIALECT_NAMES } from './dialects.ts';
 import { faultsSchema } from './faults/index.ts';
 import { DEFAULT_METRICS, metricsSchema } from './generators/metrics.ts';
 import { MOTE_COUNT } from './replay/motes.ts';
@@ -12,6 +13,7 @@ const qos = z.union([z.literal(0), z.literal(1)]).default(1);
 
 /** What every kind of fleet has. */
 const common = {
+  dialect: z.enum(DIALECT_NAMES).default('lattice').describe('Firmware whose topics and payloads the devices use.'),
   qos: qos.describe('MQTT QoS of readings.'),
   qos0Share: z.number().min(0).max(1).default(0).describe('Fraction of devices that use QoS 0 regardless.'),
   faults: faultsSchema.describe('Faults to inject; `--truth FILE` records them.'),

@@ -5,6 +5,7 @@ import { type Clock, delay, systemClock, waitAtMost } from '../core/time/index.t
 import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
 import { subscriberCredentials } from './credentials.ts';
+import { DIALECTS } from './dialects.ts';
 import { Network } from './network/index.ts';
 import { Phases } from './phases.ts';
 import { type DevicePlan, planDevices } from './plan.ts';
@@ -232,6 +233,7 @@ class RunningFleet implements Fleet {
     const clientId = `lattice-sim-${bootId(random.fork('subscriber'))}`;
     return new Subscriber({
       ...{ site, brokers, clientId, ca, clock },
+      filters: this.#scenario.fleets.flatMap(({ dialect }) => DIALECTS[dialect]?.topics('+').state ?? []),
       ...subscriberCredentials(this.#scenario, clientId),
       onMessage: (topic, payload) => arrivals.arrived(topic, payload, clock.monotonicMs(), this.#stats.now),
     });

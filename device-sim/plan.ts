@@ -2,6 +2,7 @@ import type { DeviceMeta } from '../core/protocol/index.ts';
 import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { ClockFault } from './clock/index.ts';
+import { DIALECTS, type Dialect } from './dialects.ts';
 import type { Fault } from './faults/index.ts';
 import {
   type CsvReplayFleet,
@@ -29,6 +30,8 @@ export interface DevicePlan {
   /** Sizes that payloads are filled up to. */
   payloadBytes?: { min: number; max: number; random: Random } | undefined;
   qos: 0 | 1;
+  /** Undefined for Lattice's own. */
+  dialect?: Dialect | undefined;
   meta: DeviceMeta;
   /** What is wrong with its clock; nothing when left out. */
   clockFault?: ClockFault | undefined;
@@ -86,9 +89,10 @@ function plannerOf(scenario: Scenario, fleet: FleetShape, random: Random, motes:
   }
 }
 
-function commonOf(fleet: FleetShape, device: Random): Pick<DevicePlan, 'qos' | 'faults' | 'payloadBytes'> {
+function commonOf(fleet: FleetShape, device: Random): Pick<DevicePlan, 'dialect' | 'qos' | 'faults' | 'payloadBytes'> {
   const { qos, qos0Share, faults, payloadBytes } = fleet;
   return {
+    dialect: DIALECTS[fleet.dialect],
     qos: qos0Share > 0 && device.fork('qos').next() < qos0Share ? 0 : qos,
     faults: faults.length === 0 ? undefined : { list: faults, random: device },
     payloadBytes: payloadBytes && { ...payloadBytes, random: device.fork('payload') },

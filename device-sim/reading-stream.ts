@@ -81,7 +81,9 @@ export class ReadingStream {
     }
     const seq = ++this.#seq;
     this.#values = metrics;
-    const text = encodeReading({ tsMs: Math.round(tsMs), seq, boot: this.#boot, timeQuality, metrics });
+    const text =
+      this.#plan.dialect?.encode(tsMs, metrics) ??
+      encodeReading({ tsMs: Math.round(tsMs), seq, boot: this.#boot, timeQuality, metrics });
     const payload = this.#filledUp(text);
     const made: MadeReading = { seq, payload, copies: delivery === 'twice' ? 2 : 1 };
     if (delivery !== 'late' || this.#late !== undefined) return this.#withLate(made);

@@ -29,6 +29,10 @@ export const scenarioSchema = z
     username: z.string().optional().describe('Operator account shared by all devices.'),
     password: z.string().optional().describe('Password of that account.'),
     siteKey: z.string().min(1).optional().describe('Site secret to derive a login per device, instead of `username`.'),
+    dialectLogin: z
+      .strictObject({ username: z.string().describe('Account name.'), password: z.string().describe('Its password.') })
+      .optional()
+      .describe("Account for fleets with another `dialect`, used with `siteKey`. Default: the mesh's operator."),
     time: z.enum(['system', 'mesh']).default('system').describe('Timestamp source: device clock or mesh time.'),
     shadows: z.boolean().default(false).describe('Devices follow the `intervalMs` of their shadows.'),
     updates: updatesSchema.optional().describe('Simulated OTA updates. Needs `shadows`.'),

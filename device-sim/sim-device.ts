@@ -124,7 +124,7 @@ export class SimDevice {
     const { stats, plan, clock } = this.#options;
     const counted = stats.now;
     for (const counts of counted) counts.sent++;
-    stats.arrivals?.made(plan.id, reading.seq, counted, clock.monotonicMs());
+    stats.arrivals?.made(plan.id, reading.seq, counted, clock.monotonicMs(), reading.payload);
     const dropped = this.#outbox.push(reading, counted);
     if (dropped === undefined) return;
     for (const counts of dropped.counted) counts.dropped++;
@@ -178,6 +178,11 @@ export class SimDevice {
   #declareGaps(): void {
     const [gap] = this.#outbox.gaps();
     if (gap === undefined || this.#isDeclaring) return;
+    // Other firmware has no sequence numbers to report a gap in.
+    if (this.#options.plan.dialect !== undefined) {
+      this.#outbox.declared(gap);
+      return;
+    }
     this.#isDeclaring = true;
     this.#options.link.publish('gap', JSON.stringify(gap), { qos: 1 }, () => {
       this.#isDeclaring = false;

@@ -5,6 +5,8 @@ import { type Clock, delay } from '../core/time/index.ts';
 
 export interface SubscriberOptions {
   site: string;
+  /** Filters besides that of the site's readings. */
+  filters?: readonly string[];
   brokers: readonly string[];
   /** Name of its session; no two may have the same. */
   clientId: string;
@@ -64,7 +66,7 @@ export class Subscriber {
   }
 
   #connection(): Promise<void> {
-    const { site, onMessage } = this.#options;
+    const { site, filters = [], onMessage } = this.#options;
     return new Promise((resolve) => {
       const client = this.#connect({ clean: false });
       this.#client = client;
@@ -79,7 +81,7 @@ export class Subscriber {
         resolve();
       });
       client.on('connect', () => {
-        client.subscribe(meshFilter({ site, kind: 'state' }), { qos: 1 }, (error, granted) => {
+        client.subscribe([meshFilter({ site, kind: 'state' }), ...filters], { qos: 1 }, (error, granted) => {
           // 128 is a refusal (MQTT 3.1.1, section 3.9.3).
           this.#hasSession ||= !error && granted?.every(({ qos }) => qos <= 2) === true;
           this.#answered.resolve();

@@ -9,6 +9,7 @@ export interface RunSimOptions {
   username?: string | undefined;
   password?: string | undefined;
   siteKey?: string | undefined;
+  dialectLogin?: Scenario['dialectLogin'];
   seed?: string | number | undefined;
   /** Stops after so long. */
   durationS?: number | undefined;
@@ -60,6 +61,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
   // One kind of credentials replaces the other: a file's user name must not win over a site key that was given.
   const credentials = siteKey === undefined ? given({ username, password }) : { siteKey, username, password };
   return parseScenario({
+    ...given({ dialectLogin: options.dialectLogin }),
     ...base,
     ...given({ brokers: options.brokers, site: options.site, seed: options.seed }),
     ...credentials,

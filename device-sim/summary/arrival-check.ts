@@ -14,6 +14,8 @@ interface UnderWay {
 interface Source {
   boot: string;
   highestSeq: number;
+  /** For a dialect without sequence numbers: the payloads in flight, oldest first. */
+  payloads?: Map<number, string>;
 }
 
 /**
@@ -23,19 +25,22 @@ interface Source {
 export class ArrivalCheck {
   readonly #site: string;
   readonly #sources = new Map<string, Source>();
+  readonly #foreignTopics = new Map<string, string>();
   readonly #underWay = new Map<string, UnderWay>();
 
   constructor(site: string) {
     this.#site = site;
   }
 
-  addDevice(device: string, boot: string): void {
-    this.#sources.set(device, { boot, highestSeq: 0 });
+  addDevice(device: string, boot: string, foreignTopic?: string): void {
+    this.#sources.set(device, { boot, highestSeq: 0, ...(foreignTopic && { payloads: new Map() }) });
+    if (foreignTopic) this.#foreignTopics.set(foreignTopic, device);
   }
 
-  made(device: string, seq: number, counted: Counted, nowMs: number): void {
-    if (this.#underWay.size < UNDER_WAY_MAX)
-      this.#underWay.set(`${device}/${seq}`, { counted, madeMs: nowMs, isTaken: false });
+  made(device: string, seq: number, counted: Counted, nowMs: number, payload = ''): void {
+    if (this.#underWay.size >= UNDER_WAY_MAX) return;
+    this.#sources.get(device)?.payloads?.set(seq, payload);
+    this.#underWay.set(`${device}/${seq}`, { counted, madeMs: nowMs, isTaken: false });
   }
 
   /** The reading was acknowledged, or written at QoS 0: it counts as lost until it arrives. */
@@ -49,18 +54,19 @@ export class ArrivalCheck {
   /** The device has dropped it on purpose. */
   dropped(device: string, seq: number): void {
     this.#underWay.delete(`${device}/${seq}`);
+    this.#sources.get(device)?.payloads?.delete(seq);
   }
 
   /** Takes a message of the subscriber; `now` counts what cannot be said to belong to a phase. */
   arrived(topic: string, payload: Uint8Array, nowMs: number, now: Counted): void {
     const parsed = parseMeshTopic(topic);
-    if (parsed?.kind !== 'state' || parsed.site !== this.#site) return;
-    const source = this.#sources.get(parsed.device);
-    const identity = source === undefined ? undefined : identityOf(payload);
-    // Another run's, or of another process.
-    if (source === undefined || identity?.boot !== source.boot) return;
-    const { seq } = identity;
-    const key = `${parsed.device}/${seq}`;
+    const isOwn = parsed?.kind === 'state' && parsed.site === this.#site;
+    const device = isOwn ? parsed.device : this.#foreignTopics.get(topic);
+    const source = device === undefined ? undefined : this.#sources.get(device);
+    const seq = source && sequenceOf(source, payload);
+    if (source === undefined || seq === undefined) return;
+    source.payloads?.delete(seq);
+    const key = `${device}/${seq}`;
     const reading = this.#underWay.get(key);
     if (reading === undefined) {
       for (const counts of now) counts.duplicated++;
@@ -76,4 +82,15 @@ export class ArrivalCheck {
       counts.arrival.record(nowMs - reading.madeMs);
     }
   }
+}
+
+/** Undefined for a reading of another run or process; 0 for a payload that has arrived before. */
+function sequenceOf({ boot, payloads }: Source, payload: Uint8Array): number | undefined {
+  if (payloads === undefined) {
+    const identity = identityOf(payload);
+    return identity?.boot === boot ? identity.seq : undefined;
+  }
+  const text = Buffer.from(payload).toString();
+  for (const [seq, sent] of payloads) if (sent === text) return seq;
+  return 0;
 }

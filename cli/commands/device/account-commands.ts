@@ -1,5 +1,6 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { run } from '../../../core/command/options.ts';
+import { CONVENTIONS } from '../../../core/inputs/conventions.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Entered } from './lock-out.ts';
 
@@ -14,9 +15,17 @@ export function addDeviceAccountCommands(device: Command, entered: Entered): voi
 Examples:
   $ lattice device add kitchen
   $ lattice device add kitchen --json
-  $ lattice device add plug --publish 'tele/plug/#' --subscribe 'cmnd/plug/#'`,
+  $ lattice device add plug --kind tasmota
+  $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`,
     ),
-  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, entered)));
+  )
+    .addOption(
+      new Option(
+        '--kind <firmware>',
+        "grant the firmware's topics and print its settings (default: Lattice's topics)",
+      ).choices(CONVENTIONS),
+    )
+    .action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, entered)));
   defineAcl(device, 'plug').action(
     run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, entered)),
   );

@@ -1,19 +1,22 @@
 import { type Grants, issuedPassword } from '../../../core/auth/index.ts';
+import type { Convention } from '../../../core/inputs/index.ts';
 import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
+import { kindGrants, kindSetup } from './kinds.ts';
 import { assertDevice } from './list.ts';
 import type { Entered } from './lock-out.ts';
 
 export function deviceAdd(
   device: string,
-  options: AccountOptions & Partial<Grants>,
+  options: AccountOptions & Partial<Grants> & { kind?: Convention },
   entered: Entered,
 ): Promise<number> {
-  const acl = validGrants(options);
+  const { kind } = options;
+  const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
     admin.assertAvailable(device);
     const { directory, endpoints } = admin;
@@ -25,7 +28,7 @@ export function deviceAdd(
     const act = { act: 'device.add', details: { site: endpoints.site, device, ...auditedGrants(acl) } };
     await entered(options.data, act, () => admin.write(device, { role: 'device', isRemoved: false, issue, acl }));
     await untilIssue(issue);
-    return credentials(admin, device, issue, `Added the device ${device}.${grantLines(acl)}`);
+    return credentials(admin, device, issue, `Added the device ${device}.${grantLines(acl)}`, kind);
   });
 }
 
@@ -91,6 +94,7 @@ function credentials(
   device: string,
   issue: number,
   headline: string,
+  kind?: Convention,
 ): { json: unknown; text: string } {
   const { site } = endpoints;
   const password = issuedPassword(siteKey, device, issue);
@@ -101,16 +105,22 @@ function credentials(
   const hint = isLoopback(host)
     ? '\n\nOnly this machine can connect. For devices on the LAN, restart with: lattice up --listen 0.0.0.0'
     : '';
-  const text = `${headline}
+  const json = { site, device, username: device, password, url, urls, host, port, topic };
+  const login = `${headline}
 
   Broker      ${urls.join('   ')}
   Username    ${device}
   Password    ${password}
-  Client id   any
+  Client id   any`;
+  if (kind !== undefined) {
+    const { settings, text } = kindSetup(kind, json);
+    return { json: { ...json, kind, settings }, text: `${login}\n\n${text}${hint}` };
+  }
+  const text = `${login}
   Topic       ${topic}
 
 Publish a reading:
 
   mosquitto_pub -h ${host} -p ${port} -u ${device} -P ${password} -q 1 -t ${topic} -m '{"temperature":21.5}'${hint}`;
-  return { json: { site, device, username: device, password, url, urls, host, port, topic }, text };
+  return { json, text };
 }

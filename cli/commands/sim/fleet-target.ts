@@ -8,6 +8,8 @@ export interface FleetTarget {
   brokers: string[];
   site?: string;
   siteKey?: string;
+  /** The operator's, so it is given only for the mesh's own brokers. */
+  dialectLogin?: { username: string; password: string };
 }
 
 /** Brokers given outright win over those of the mesh in the data folder. Throws UNREACHABLE when there is neither. */
@@ -29,6 +31,7 @@ export function fleetTarget(options: {
   return {
     brokers: endpoints.brokers.map(({ host, port }) => `mqtt://${hostPort(host, port)}`),
     site: options.site ?? endpoints.site,
+    dialectLogin: { username: endpoints.username, password: endpoints.password },
     ...(siteKey === undefined ? {} : { siteKey }),
   };
 }

@@ -52,6 +52,9 @@ export interface DeviceLinkEvents {
   heard?(kind: TopicKind, payload: Uint8Array): void;
 }
 
+/** Another firmware's topics, and its payloads for availability. */
+export type ForeignTopics = Record<'state' | 'availability' | 'online' | 'offline', string>;
+
 export interface DeviceLinkOptions {
   site: string;
   device: string;
@@ -71,6 +74,8 @@ export interface DeviceLinkOptions {
   gate?: ConnectGate;
   /** Opens the stream to a broker, instead of a socket by its URL; for networks that are simulated. */
   openStream?: ((broker: string) => Duplex) | undefined;
+  /** Replaces Lattice's topics for readings and availability; no `meta` is published. */
+  foreign?: ForeignTopics | undefined;
   events: DeviceLinkEvents;
 }
 
@@ -80,7 +85,6 @@ const KEEPALIVE_S = 30;
 const OFFLINE_TIMEOUT_MS = 500;
 /** How long PUBACKs are awaited before it leaves its broker; what is late is sent again elsewhere. */
 const LEAVE_TIMEOUT_MS = 2_000;
-const OFFLINE = Buffer.from('offline');
 /** Two holders of one device id must not answer each other's `offline` without end. */
 const REASSERT_DELAY_MS = 500;
 
@@ -110,16 +114,10 @@ export class DeviceLink implements Link {
   publish(kind: TopicKind, payload: string, options: PublishOptions, onAcknowledged?: () => void): boolean {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return false;
-    const { site, device } = this.#options;
-    client.publish(
-      meshTopic(site, device, kind),
-      payload,
-      { qos: options.qos, retain: options.retain ?? false },
-      (error) => {
-        // mqtt.js also calls back with an error when it throws its queue away.
-        if (!error && this.#client === client) onAcknowledged?.();
-      },
-    );
+    client.publish(this.#topicOf(kind), payload, { qos: options.qos, retain: options.retain ?? false }, (error) => {
+      // mqtt.js also calls back with an error when it throws its queue away.
+      if (!error && this.#client === client) onAcknowledged?.();
+    });
     return true;
   }
 
@@ -127,7 +125,7 @@ export class DeviceLink implements Link {
     if (this.#stopping.signal.aborted) return this.#running;
     if (this.isUp) {
       const said = new Promise<void>((resolve) => {
-        this.publish('availability', 'offline', { qos: 1, retain: true }, resolve);
+        this.publish('availability', this.#payloadOf('offline'), { qos: 1, retain: true }, resolve);
       });
       await waitAtMost(this.#options.clock, OFFLINE_TIMEOUT_MS, said);
     }
@@ -226,9 +224,9 @@ export class DeviceLink implements Link {
   #announce(client: MqttClient, broker: string): void {
     const { meta, site, device, hears = [], events } = this.#options;
     const heard = new Map(hears.map((kind) => [meshTopic(site, device, kind), kind]));
-    this.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
-    this.publish('availability', 'online', { qos: 1, retain: true });
-    const own = meshTopic(site, device, 'availability');
+    if (this.#options.foreign === undefined) this.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
+    this.publish('availability', this.#payloadOf('online'), { qos: 1, retain: true });
+    const own = this.#topicOf('availability');
     const filters = [BROKERS_TOPIC, ...heard.keys()];
     // The broker that was lost may publish the will after this `online`, and the later one would stand.
     if (this.#lastBroker !== undefined && this.#lastBroker !== broker) filters.push(own);
@@ -243,16 +241,25 @@ export class DeviceLink implements Link {
   }
 
   #reassert(client: MqttClient, payload: Uint8Array): void {
-    if (Buffer.from(payload).toString() !== 'offline' || this.#reassertTimer !== undefined) return;
+    if (Buffer.from(payload).toString() !== this.#payloadOf('offline') || this.#reassertTimer !== undefined) return;
     this.#reassertTimer = this.#options.clock.setTimer(REASSERT_DELAY_MS, () => {
       this.#reassertTimer = undefined;
       if (this.#client !== client || this.#stopping.signal.aborted) return;
-      this.publish('availability', 'online', { qos: 1, retain: true });
+      this.publish('availability', this.#payloadOf('online'), { qos: 1, retain: true });
     });
   }
 
+  #topicOf(kind: TopicKind): string {
+    const { site, device, foreign } = this.#options;
+    return foreign && (kind === 'state' || kind === 'availability') ? foreign[kind] : meshTopic(site, device, kind);
+  }
+
+  #payloadOf(availability: 'online' | 'offline'): string {
+    return this.#options.foreign?.[availability] ?? availability;
+  }
+
   #clientOptions(): IClientOptions {
-    const { site, device, username, password, ca } = this.#options;
+    const { device, username, password, ca } = this.#options;
     return {
       clientId: device,
       protocolVersion: 4,
@@ -269,7 +276,7 @@ export class DeviceLink implements Link {
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),
       ...(ca === undefined ? {} : { ca }),
-      will: { topic: meshTopic(site, device, 'availability'), payload: OFFLINE, qos: 1, retain: true },
+      will: { topic: this.#topicOf('availability'), payload: this.#payloadOf('offline'), qos: 1, retain: true },
     };
   }
 }

@@ -1,6 +1,12 @@
 export { BACKOFF, type BackoffBounds, backoffMs } from '../../time/index.ts';
 export { connectError, isTurnedAway } from './connect-error.ts';
 export { ConnectGate } from './connect-gate.ts';
-export { DeviceLink, type DeviceLinkEvents, type DeviceLinkOptions, type Link } from './device-link.ts';
+export {
+  DeviceLink,
+  type DeviceLinkEvents,
+  type DeviceLinkOptions,
+  type ForeignTopics,
+  type Link,
+} from './device-link.ts';
 export { type ConnectionEnd, Roaming, type RoamingOptions } from './roaming.ts';
 export { type Refusal, SHADOW_HEARD, ShadowClient, type ShadowClientOptions } from './shadow-client.ts';
