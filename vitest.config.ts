@@ -4,6 +4,9 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
+// Commands under test must not follow the developer's `lattice login`.
+process.env['XDG_CONFIG_HOME'] = join(tmpdir(), `lattice-tests-config-${process.pid}`);
+delete process.env['LATTICE_CONTEXT'];
 
 const LONG = 'test/**/*.long.test.ts';
 const MESH = 'test/integration/**/*.test.ts';

@@ -272,6 +272,7 @@ class RunningBroker implements Broker {
         authenticator,
         health: () => measureHealth(sources),
         stamps: store.hlc,
+        retained: () => store.state.retained.entries(),
         alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining, journalFault: store.fault }),
       });
     }

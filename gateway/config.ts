@@ -1,7 +1,8 @@
 import { z } from 'zod';
-import { accountSchema } from '../core/auth/index.ts';
+import { accountSchema, derivedPassword } from '../core/auth/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
+import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
 import { agreementSchema } from './cluster/bootstrap/index.ts';
@@ -50,6 +51,7 @@ export const gatewayConfigSchema = z.strictObject({
     .array(z.string())
     .default([])
     .describe('Accounts whose decoded devices get no account prefix, and that can therefore write as any device.'),
+  admin: adminConfigSchema.optional().describe('Remote administration with `lattice login`. Default: disabled.'),
   store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
   inputs: inputsSchema,
@@ -119,4 +121,12 @@ export function brokersOf({ url, urls }: GatewayConfig['broker']): string[] {
 /** The other sites that this one shares state with, each with the secret that the two have. */
 export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: string; linkKey: string }[] {
   return agreement?.driver === 'raft' ? agreement.sites : [];
+}
+
+/** An embedded primary store without credentials gets the gateway's machine account. */
+export function withStoreAccount(config: GatewayConfig): GatewayConfig {
+  const { id, siteKey, store } = config;
+  if (store.driver !== 'embedded' || (store.username ?? store.token ?? new URL(store.url).username) !== '')
+    return config;
+  return { ...config, store: { ...store, username: id, password: derivedPassword(siteKey, 'gateway', id) } };
 }

@@ -21,10 +21,10 @@ import {
 } from '../core/protocol/index.ts';
 import { delay, repeat, type Timer } from '../core/time/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
-import { createApi } from './api/index.ts';
+import { adminRoutes, createApi } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
-import { brokersOf, type GatewayConfig } from './config.ts';
+import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
 import { gatewayHealth } from './health.ts';
 import { createInputs, sharedStore } from './inputs/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
@@ -53,7 +53,8 @@ export interface GatewayService extends Service {
 }
 
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
-export async function startGateway(config: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
+export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
+  const config = withStoreAccount(given);
   await makePrivateDirectory(config.dataDir);
   await checkGatewayFormats(config);
   const buffer = await openLog(
@@ -263,6 +264,16 @@ class Gateway {
       artifacts: this.#site.artifacts,
       rollouts: this.#fleet.rollouts,
     });
+    const { agreement, author, artifacts } = this.#site;
+    const admin = {
+      config: this.#config,
+      agreement,
+      author,
+      artifacts,
+      shared: this.#fleet.shared,
+      clock: this.#deps.clock,
+    };
+    void api.register(adminRoutes(admin), { prefix: '/v1/admin' });
     try {
       return { api, url: await api.listen(http) };
     } catch (error) {

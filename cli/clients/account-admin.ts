@@ -1,16 +1,12 @@
 import { join, resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
-import { accountFilters, applyAccountMessage, readRetained } from '../../core/accounts/index.ts';
+import { readAccounts, readRetained, writeAccount } from '../../core/accounts/index.ts';
 import {
   AccountDirectory,
   type AccountRecord,
   ADMIN_USERNAME,
   accountSchema,
-  accountTopic,
-  derivedPassword,
-  encodeAccount,
-  escapeUsername,
   type Grants,
   grantsSchema,
   mergeGrants,
@@ -21,7 +17,12 @@ import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { isMeshName, isProbe } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
+import { accountListSchema, adminAccount } from '../../gateway/admin/accounts.ts';
+import type { SiteKeys } from '../../gateway/admin/site-keys.ts';
+import { askGateways } from './ask-gateways.ts';
+import { isContext } from './contexts.ts';
 import { connectionLost, connectToBroker } from './mqtt.ts';
+import { siteKeysOf } from './site-keys.ts';
 
 export interface AccountOptions {
   data: string;
@@ -31,16 +32,23 @@ export interface AccountOptions {
 /** Reads and writes a mesh's account records at every broker that is online, so a change does not wait for a link. */
 export class AccountAdmin {
   readonly endpoints: Endpoints;
-  readonly siteKey: string;
-  readonly directory: AccountDirectory;
+  readonly keys: SiteKeys;
+  directory = new AccountDirectory([]);
+  /** Undefined in a login context, where a gateway reads and writes the records. */
+  readonly #siteKey: string | undefined;
   #clients: MqttClient[] = [];
   #disconnects: Promise<never>[] = [];
 
   private constructor(dataDir: string) {
     this.endpoints = loadEndpoints(dataDir);
+    if (isContext(dataDir)) {
+      this.keys = siteKeysOf(dataDir);
+      return;
+    }
     const secrets = readSecrets(dataDir);
     if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
-    this.siteKey = secrets.siteKey;
+    this.#siteKey = secrets.siteKey;
+    this.keys = siteKeysOf(dataDir);
     const brokerConfig = join(dataDir, 'config', `${this.endpoints.brokers[0]?.id}.yaml`);
     this.directory = new AccountDirectory(
       loadConfig(brokerConfig, z.object({ accounts: z.array(accountSchema) })).accounts,
@@ -55,6 +63,7 @@ export class AccountAdmin {
     const admin = new AccountAdmin(resolve(options.data));
     try {
       await admin.#connect();
+      await admin.#load();
       const { json, text } = await command(admin);
       process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
       return EXIT.ok;
@@ -84,14 +93,13 @@ export class AccountAdmin {
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
     // A later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
-    const topic = accountTopic(this.endpoints.site, escapeUsername(name));
-    const payload = encodeAccount(this.siteKey, topic, record);
-    await this.publish(topic, payload, true);
-    if ((await this.retained([topic])).every((messages) => messages.get(topic)?.equals(payload))) return record;
-    throw new LatticeError(
-      'PUBLISH_REFUSED',
-      `A broker did not keep the account ${name}: another command changed it at the same time.`,
-    );
+    const siteKey = this.#siteKey;
+    const written =
+      siteKey === undefined
+        ? askGateways(this.endpoints, '/v1/admin/accounts', { name, record })
+        : writeAccount(this.#clients, { site: this.endpoints.site, siteKey }, name, record);
+    await Promise.race([written, ...this.#disconnects]);
+    return record;
   }
 
   async publish(topic: string, payload: Buffer | string, retain: boolean): Promise<void> {
@@ -108,8 +116,8 @@ export class AccountAdmin {
   }
 
   async #connect(): Promise<void> {
-    const { endpoints, siteKey, directory } = this;
-    const account = { username: ADMIN_USERNAME, password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME) };
+    const { endpoints } = this;
+    const account = this.#siteKey === undefined ? {} : adminAccount(this.#siteKey);
     const results = await Promise.allSettled(
       endpoints.brokers.map((broker) => connectToBroker({ ...endpoints, ...account }, broker)),
     );
@@ -121,10 +129,21 @@ export class AccountAdmin {
         `A broker is offline and gets account changes when its link is back. ${messageOf(reason)}\n`,
       );
     }
-    const { site } = endpoints;
-    for (const messages of await this.retained(accountFilters(site))) {
-      for (const [topic, payload] of messages) applyAccountMessage({ site, siteKey, directory }, topic, payload);
+  }
+
+  async #load(): Promise<void> {
+    const { endpoints, directory } = this;
+    const siteKey = this.#siteKey;
+    if (siteKey !== undefined) {
+      await this.#atEach((client) => readAccounts(client, { site: endpoints.site, siteKey, directory }));
+      return;
     }
+    const { configured, records, lockOuts } = accountListSchema.parse(
+      await askGateways(endpoints, '/v1/admin/accounts'),
+    );
+    this.directory = new AccountDirectory(configured);
+    for (const [name, record] of records) this.directory.setRecord(name, record);
+    for (const [device, issuedSince] of lockOuts) this.directory.setLockOut(device, issuedSince);
   }
 }
 

@@ -4,12 +4,17 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 
 /** More than a roll-out takes at most, with all that it waits for. */
 const TIMEOUT_MS = 30_000;
+const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'UND_ERR_CONNECT_TIMEOUT'];
 
 /**
  * Asks the first gateway that answers, and for a change, by POST with a body, the first that takes the connection. Undefined for what is not
  * there. Throws UNREACHABLE and what the gateway says.
  */
-export async function askGateways(endpoints: Endpoints, path: string, body?: object): Promise<unknown> {
+export async function askGateways(
+  endpoints: Pick<Endpoints, 'username' | 'password'> & { gateways: readonly { http: string }[] },
+  path: string,
+  body?: object,
+): Promise<unknown> {
   const isChange = body !== undefined;
   let fault: unknown;
   for (const { http } of endpoints.gateways) {
@@ -24,7 +29,8 @@ export async function askGateways(endpoints: Endpoints, path: string, body?: obj
         fault = error;
       } else {
         // Nothing has been asked yet; after any other failure the change may have been made.
-        const isRefused = errnoOf((error as Error).cause) === 'ECONNREFUSED';
+        const { cause } = error as { cause?: NodeJS.ErrnoException };
+        const isRefused = NOT_CONNECTED.includes(errnoOf(cause) ?? '') || cause?.syscall === 'connect';
         if (isChange && !isRefused) throw lost(url, isChange, error);
         fault = isRefused ? (fault ?? error) : lost(url, isChange, error);
       }

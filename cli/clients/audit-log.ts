@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, writeFileAtomic } from '../../core/files/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
@@ -9,11 +10,13 @@ import {
   type Act,
   type AuditLogOptions,
   auditedTransaction,
+  createSigningKey,
   enrolAuthor,
   loadOrCreateSigningKey,
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
 import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
+import { askGateways } from './ask-gateways.ts';
 import { openSite, type Site } from './site.ts';
 
 /** No gateway, or no majority of them, has answered. */
@@ -21,13 +24,6 @@ const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UN
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
-
-/** The key of the site in a data folder, from which the root of its ledger follows. Throws USAGE. */
-export function siteKeyOf(dataDir: string): string {
-  const siteKey = readSecrets(dataDir)?.siteKey;
-  if (siteKey !== undefined) return siteKey;
-  throw new LatticeError('USAGE', `${dataDir} has no site key; pass the mesh's data folder with --data.`);
-}
 
 /**
  * Does what the operator asks for and enters it in the site's ledger, before: nothing is done that does not stand there. What was
@@ -91,7 +87,6 @@ async function enter(site: Site, act: Act): Promise<number> {
 /** Resolves with the number of the entry. */
 async function append(site: Site, act: Act): Promise<number> {
   const options = await auditLogOf(site);
-  await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
   const standing = await auditedTransaction(options, act);
   return standing.succeeded ? standing.entry.sequence : 0;
 }
@@ -102,7 +97,7 @@ async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entr
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
     // What went wrong is what the operator has to hear of, also when it cannot be entered.
-    await auditedTransaction(await auditLogOf(site), { act: `${act.act}.failed`, details }).catch(() => {});
+    await append(site, { act: `${act.act}.failed`, details }).catch(() => {});
     throw error;
   }
 }
@@ -110,16 +105,17 @@ async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entr
 /** Takes the right to sign from somebody, a gateway or an operator. Throws COORDINATION_REJECTED when nobody of that name has it. */
 export async function revokeAuthor(site: Site, name: string): Promise<number> {
   const options = await auditLogOf(site);
-  await enrolAuthor(options, siteKeyOf(site.dataDir), options.author);
   const revoked = await revokeAuditAuthor(options, name);
   if (revoked.succeeded) return revoked.entry.sequence;
   throw new LatticeError('COORDINATION_REJECTED', `${name} is not an audit log author.`);
 }
 
-async function auditLogOf({ caller, coordinator, operator, dataDir }: Site): Promise<AuditLogOptions> {
-  return {
+/** Enrolls the user's key with the site key: the data folder's, or else a gateway's. */
+async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Site): Promise<AuditLogOptions> {
+  const key = existsSync(dataDir) ? await loadOrCreateSigningKey(join(dataDir, 'operator.key')) : createSigningKey();
+  const log: AuditLogOptions = {
     clock: systemClock,
-    author: { name: operator, key: await loadOrCreateSigningKey(join(dataDir, 'operator.key')) },
+    author: { name: operator, key },
     group: {
       get: (key, options) => coordinator.get(key, options),
       // The gateways take nothing else there, where all other changes of the ledger are refused.
@@ -127,4 +123,12 @@ async function auditLogOf({ caller, coordinator, operator, dataDir }: Site): Pro
         caller.call({ method: 'POST', path: 'ledger', body, kind: 'change' }, transactionAnswerSchema, options),
     },
   };
+  const siteKey = readSecrets(dataDir)?.siteKey;
+  if (siteKey !== undefined) {
+    await enrolAuthor(log, siteKey, log.author);
+    return log;
+  }
+  const gateways = target.gateways.map((http) => ({ http: http.replace(/\/$/, '') }));
+  const enrolled = await askGateways({ ...target, gateways }, '/v1/admin/authors', { publicKey: key.publicKey });
+  return { ...log, author: { name: z.object({ name: z.string() }).parse(enrolled).name, key } };
 }

@@ -3,6 +3,7 @@ import mqtt, { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { hostOf, hostPort } from '../../core/net/index.ts';
+import { isContext } from './contexts.ts';
 
 /** How a client command finds its broker: the mesh of a data folder, or an address and an account given outright. */
 export interface ConnectionOptions {
@@ -17,7 +18,15 @@ const DEFAULT_PORT = 1_883;
 
 /** Connects as the options say. Throws UNREACHABLE, AUTH_FAILED. */
 export function connectClient(options: ConnectionOptions): Promise<MqttClient> {
-  return connectTo(addressOf(options));
+  let connection = connectTo(addressOf(options));
+  if (options.broker !== undefined || !isContext(options.data)) return connection;
+  for (const { host, port } of loadEndpoints(options.data).brokers.slice(1)) {
+    connection = connection.catch((error: unknown) => {
+      if (codeOf(error) !== 'UNREACHABLE') throw error;
+      return connectTo(addressOf({ ...options, broker: `mqtt://${hostPort(host, port)}` }));
+    });
+  }
+  return connection;
 }
 
 /** Connects to one of a mesh's brokers as its operator. Throws UNREACHABLE, AUTH_FAILED. */
@@ -100,7 +109,7 @@ export async function subscribe(client: MqttClient, filters: readonly string[], 
 const THIS_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
 /** The data folder's mesh, if the broker at that address is one of it. Any other must not be told the operator's password. */
-function meshOf(url: string, data: string): Endpoints | undefined {
+export function meshOf(url: string, data: string): Endpoints | undefined {
   if (!URL.canParse(url)) return undefined;
   const { port } = new URL(url);
   const hostname = hostOf(url);

@@ -3,6 +3,7 @@ import { dataOption, jsonOption, run, whole } from '../../core/command/options.t
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
+import { isContext } from '../clients/contexts.ts';
 import type { Entered } from './device/lock-out.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
@@ -84,6 +85,9 @@ Examples:
         const { lockOut } = await import('./device/lock-out.ts');
         const all: FlashOptions = {
           ...options,
+          ...(isContext(options.data) && {
+            remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
+          }),
           lockOut: (device, issuedSince) => lockOut(device, issuedSince, entered),
         };
         return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);

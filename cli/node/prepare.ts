@@ -112,7 +112,7 @@ function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeCho
   const { brokers = 1, gateways = 1, stores = 1 } = readCounts(dataDir) ?? {};
   if (stores > 1)
     refuse(
-      `${dataDir} spreads its readings over ${stores} stores. Move them with \`lattice backup\` and \`lattice restore\`.`,
+      `${dataDir} spreads its readings over ${stores} stores. Move them with \`lattice backup\` and \`lattice restore --single-node\`.`,
     );
   const extra = Math.max(brokers, gateways) - 1;
   if (extra > 0 && !forceLayout) {

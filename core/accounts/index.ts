@@ -1,3 +1,4 @@
 export { followAccounts } from './follower.ts';
 export { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
+export { readAccounts, writeAccount } from './records.ts';
 export { readRetained } from './retained.ts';

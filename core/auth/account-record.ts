@@ -17,7 +17,7 @@ const BODY_AT = 29;
 export const ADMIN_USERNAME = 'lattice-admin';
 
 /** Unknown fields are preserved, so that adding one needs no new version. */
-const recordSchema = z.looseObject({
+export const recordSchema = z.looseObject({
   role: z.enum(['operator', 'reader', 'client', 'device']),
   /** Users only. */
   passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),

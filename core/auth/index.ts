@@ -6,6 +6,7 @@ export {
   decodeAccount,
   encodeAccount,
   escapeUsername,
+  recordSchema as accountRecordSchema,
 } from './account-record.ts';
 export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';

@@ -4,3 +4,4 @@ export { type ByteEntry, ByteTable, isKey } from './byte-table.ts';
 export { ByteWriter } from './byte-writer.ts';
 export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
+export { splitLines } from './lines.ts';

@@ -1,5 +1,6 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { LatticeError } from '../errors/index.ts';
 
 /** Where answers come from. */
@@ -49,4 +50,11 @@ export class TerminalPrompter implements Prompter {
     this.#lines = createInterface({ input: process.stdin, output: echo, terminal: process.stdin.isTTY });
     return this.#lines[Symbol.asyncIterator]();
   }
+}
+
+/** Prompts on a terminal, and otherwise reads standard input. */
+export async function readPassword(): Promise<string> {
+  if (!process.stdin.isTTY) return (await text(process.stdin)).replace(/\r?\n$/, '');
+  const prompter = new TerminalPrompter();
+  return prompter.secret('Password: ').finally(() => prompter.close());
 }

@@ -117,6 +117,14 @@ export const ERROR_CODES = {
 
   // broker
   AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
+  BACKUP_DAMAGED: {
+    what: 'The backup file is truncated, corrupt, or not a backup.',
+    remedy: 'Use another copy; `lattice restore FILE --dry-run` verifies one.',
+  },
+  BACKUP_FAILED: {
+    what: 'A backup or restore did not finish.',
+    remedy: 'Check the disk space, the permissions and the connection, then repeat it.',
+  },
   AUTH_FAILED: {
     what: 'The username or password is incorrect.',
     remedy: "Check the credentials; `lattice up` prints the operator's.",

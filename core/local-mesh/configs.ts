@@ -87,6 +87,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         http: { host: bindAddress, port },
         ...(advertise === undefined ? {} : { artifacts: { url: `http://${hostPort(advertise, port)}` } }),
         members,
+        admin: { meshDir: dataDir },
         broker: { url: brokerUrls[index % brokerUrls.length], urls: brokerUrls },
         store: {
           driver: 'embedded',

@@ -23,5 +23,6 @@ export {
   type WantedCounts,
 } from './saved-counts.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
-export { loadSecrets, type MeshSecrets, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
+export { loadSecrets, type MeshSecrets, RESTORE_FOLDER, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
 export { listenHostOf, loadSettings, merged, readSettings, type SettingsFile, withSettings } from './settings.ts';
+export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { generatePassword, hashPassword, verifyPassword } from '../auth/index.ts';
@@ -38,8 +38,17 @@ export function readSecrets(dataDir: string): MeshSecrets | undefined {
   }
 }
 
+/** Exists in a data folder while `lattice restore` fills it. */
+export const RESTORE_FOLDER = 'restore.unfinished';
+
 /** Creates the secrets on the first start, and applies a password that was edited in the file. */
 export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
+  if (existsSync(join(dataDir, RESTORE_FOLDER))) {
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      `A restore into ${dataDir} did not finish; empty the folder and repeat it.`,
+    );
+  }
   const known = readSecrets(dataDir);
   const [operator, reader] = await Promise.all([
     settled('operator', known?.operator),

@@ -82,6 +82,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     clock,
     log,
   });
+  app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
   try {
     await app.listen({ host: listen.host, port: listen.port });
   } catch (error) {

@@ -10,6 +10,8 @@ export interface RunSimOptions {
   password?: string | undefined;
   siteKey?: string | undefined;
   dialectLogin?: Scenario['dialectLogin'];
+  /** A further public key that simulated updates trust. */
+  releaseKey?: string | undefined;
   seed?: string | number | undefined;
   /** Stops after so long. */
   durationS?: number | undefined;
@@ -65,6 +67,8 @@ export function scenarioOf(options: RunSimOptions): Scenario {
     ...base,
     ...given({ brokers: options.brokers, site: options.site, seed: options.seed }),
     ...credentials,
+    ...(base.updates &&
+      options.releaseKey && { updates: { ...base.updates, keys: [...base.updates.keys, options.releaseKey] } }),
     stop: { ...base.stop, ...given({ afterS: options.durationS, afterReadings: options.readings }) },
     fleets: fleets.filter((_, index) => !isLeftOut(index)),
   });

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { issuedPassword } from '../../core/auth/index.ts';
 import type { Prompter } from '../../core/command/prompter.ts';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
@@ -28,6 +29,11 @@ export interface IdentityOptions {
   site?: string;
   broker?: string[];
   siteKeyFile?: string;
+  /** Stands in for the site key when `data` is a login context. */
+  remoteKeys?: {
+    devicePassword(device: string, issue: number): Promise<string>;
+    publicKeys(): Promise<{ artifacts: string }>;
+  };
   passwordFile?: string;
   caFile?: string;
   wifiSsid?: string;
@@ -56,12 +62,13 @@ export async function identitiesOf(
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
   const brokers = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
-  const mesh = meshToCheck(options, dataDir);
+  // The check compares with this machine's interfaces.
+  const mesh = options.remoteKeys === undefined ? meshToCheck(options, dataDir) : undefined;
   for (const broker of brokers) {
     const warning = await brokerWarning(broker, mesh, thisMachine);
     if (warning !== undefined) warn(`Warning: ${warning}`);
   }
-  const { passwordOf, releaseKeys } = await secretsOf(options, dataDir);
+  const { passwordOf, releaseKeys } = await secretsOf(options, dataDir, names);
   const ca = options.caFile === undefined ? undefined : await textOf('--ca-file', options.caFile);
   const wifi = await wifiOf(options, prompter);
   const sshKeys = await sshKeysOf(options.sshKey ?? []);
@@ -73,7 +80,7 @@ export async function identitiesOf(
 }
 
 function endpointsOf(dataDir: string): Endpoints | undefined {
-  return readSecrets(dataDir) === undefined ? undefined : loadEndpoints(dataDir);
+  return existsSync(join(dataDir, 'mesh.json')) ? loadEndpoints(dataDir) : undefined;
 }
 
 /** The shim ends at its start when there is one that it does not understand, and nobody is there to read why. */
@@ -109,12 +116,22 @@ function ownBrokers(dataDir: string): string[] {
 async function secretsOf(
   options: IdentityOptions,
   dataDir: string,
+  names: readonly string[],
 ): Promise<{ passwordOf: (node: string) => string; releaseKeys: string[] }> {
   if (options.passwordFile !== undefined) {
     const password = await textOf('--password-file', options.passwordFile);
     if (options.count > 1)
       throw new LatticeError('USAGE', '--password-file is for one device; use --site-key-file for several.');
     return { passwordOf: () => password, releaseKeys: [] };
+  }
+  const { remoteKeys } = options;
+  if (remoteKeys !== undefined && options.siteKeyFile === undefined) {
+    const passwords = new Map<string, string>();
+    for (const name of names) passwords.set(name, await remoteKeys.devicePassword(name, issueNow()));
+    return {
+      passwordOf: (node) => passwords.get(node) as string,
+      releaseKeys: [(await remoteKeys.publicKeys()).artifacts],
+    };
   }
   const siteKey =
     options.siteKeyFile === undefined

@@ -1,3 +1,4 @@
+export { adminRoutes } from './admin.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export type { ShardsApi } from './shards.ts';
 export { fillStatisticsMetrics } from './statistics-metrics.ts';

@@ -26,7 +26,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['cluster', 'outputs'],
     ['clock-sync', 'devices', 'inputs', 'jobs'],
     ['pipeline'],
-    ['analytics'],
+    ['admin', 'analytics'],
     ['api'],
     ['wiring'],
   ],

@@ -4,7 +4,9 @@ import type { Authenticator } from '../../../core/auth/index.ts';
 import { letReadersIn, metricsPage } from '../../../core/net/http/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { BrokerHealth } from '../../../core/protocol/index.ts';
+import type { Retained } from '../../persistence/state/index.ts';
 import { fillMetrics, type StampMetrics } from './metrics.ts';
+import { retainedRoute } from './retained.ts';
 
 export interface MetricsConfig {
   host: string;
@@ -18,6 +20,7 @@ export interface MetricsServerOptions {
   /** Measured for each page of metrics. */
   health: () => BrokerHealth;
   stamps: StampMetrics;
+  retained: () => Iterable<Retained>;
   /** What anybody may ask at any rate, so it must cost next to nothing. */
   alive: () => { id: string; isDraining: boolean; journalFault?: string | undefined };
 }
@@ -37,6 +40,7 @@ export class MetricsServer {
       if (journalFault !== undefined) reply.code(503);
       return { id, ok: !isDraining && journalFault === undefined, isDraining, journalFault };
     });
+    retainedRoute(this.#app, options.retained);
     this.#app.get('/metrics', async (_request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
   }
 

@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { loadOrCreateSigningKey, type SigningKey } from '../../../core/auth/index.ts';
+import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { table } from '../../../core/command/output.ts';
 import {
   ARTIFACT_BYTES_MAX,
@@ -11,13 +11,13 @@ import {
   type Manifest,
   releaseSchema,
   signRelease,
-  siteArtifactKey,
 } from '../../../core/device/artifacts/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import type { CopiesReport } from '../../../gateway/devices/artifacts/index.ts';
-import { entered, siteKeyOf } from '../../clients/audit-log.ts';
+import { entered } from '../../clients/audit-log.ts';
 import { openSite, printJson } from '../../clients/site.ts';
+import { siteKeysOf } from '../../clients/site-keys.ts';
 import { askAnyGateway } from './requests.ts';
 
 interface Options {
@@ -36,15 +36,17 @@ export async function putArtifact(
   const named = partsOf(options.artifact);
   const { name } = named;
   const endpoints = loadEndpoints(resolve(data));
-  const key = await keyOf(options);
+  const key = options.key === undefined ? undefined : await loadOrCreateSigningKey(resolve(options.key));
   const contents = await openContents(file);
   try {
     const { chunks, sizeBytes } = await hashesOf(contents, file);
     const version = named.version ?? (await nextVersion(endpoints, name));
-    const release = signRelease({ name, version, sizeBytes, ...(label === undefined ? {} : { label }) }, chunks, key);
+    const manifest = { name, version, sizeBytes, ...(label === undefined ? {} : { label }) };
+    const release =
+      key === undefined ? await siteKeysOf(data).signRelease({ manifest, chunks }) : signRelease(manifest, chunks, key);
     const uploaded = await upload(endpoints, contents, chunks);
     const { root } = checkedManifest(release);
-    const details = { name, version, root, publicKey: key.publicKey };
+    const details = { name, version, root, publicKey: release.publicKey };
     const site = openSite({ data, json: options.json });
     await entered(site, { act: 'artifact.put', details }, () => askAnyGateway(endpoints, '/releases', release));
     const told = { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
@@ -84,7 +86,7 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
   const endpoints = loadEndpoints(dataDir);
   const path = pathOf(options.artifact);
   const release = releaseSchema.parse(await there(endpoints, path, options.artifact));
-  const trusted = options.publicKey ?? siteArtifactKey(siteKeyOf(dataDir)).publicKey;
+  const trusted = options.publicKey ?? (await siteKeysOf(dataDir).publicKeys()).artifacts;
   const signature = signatureOf(() => checkedManifest(release, [trusted]));
   const copies = (await there(endpoints, `${path}/check`, options.artifact, {})) as CopiesReport;
   const isWhole = copies.copiesMin > 0;
@@ -118,17 +120,13 @@ export async function removeArtifact({ data, json, artifact }: Options & { artif
 
 /** Prints the public key that devices have to trust. Throws REFUSED_FOR_SAFETY when others can read the private one. */
 export async function showArtifactKey(options: Options & { file?: string }): Promise<number> {
-  const { publicKey } = await keyOf({
-    data: options.data,
-    ...(options.file === undefined ? {} : { key: options.file }),
-  });
+  const publicKey =
+    options.file === undefined
+      ? (await siteKeysOf(options.data).publicKeys()).artifacts
+      : (await loadOrCreateSigningKey(resolve(options.file))).publicKey;
   if (options.json) printJson({ publicKey });
   else process.stdout.write(`${publicKey}\n`);
   return EXIT.ok;
-}
-
-async function keyOf({ data, key }: { data: string; key?: string }): Promise<SigningKey> {
-  return key === undefined ? siteArtifactKey(siteKeyOf(resolve(data))) : loadOrCreateSigningKey(resolve(key));
 }
 
 async function openContents(file: string): Promise<FileHandle> {

@@ -1,17 +1,16 @@
 import { readFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   type AuditEntry,
   auditLogError,
-  siteRootKey,
   type Trust,
   verifyAuditLogBytes,
   verifyAuditLogFile,
 } from '../../../gateway/cluster/audit-log/index.ts';
-import { enterPending, revokeAuthor, siteKeyOf } from '../../clients/audit-log.ts';
+import { enterPending, revokeAuthor } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
+import { siteKeysOf } from '../../clients/site-keys.ts';
 
 /** A gateway that has not begun to answer by then is left for the next. */
 const ANSWER_WITHIN_MS = 3_000;
@@ -68,7 +67,7 @@ export async function auditVerify(options: VerifyOptions): Promise<number> {
   const unfit = [options.rootKey, headHash].find((hex) => hex !== undefined && !/^[0-9a-f]{64}$/.test(hex));
   if (unfit !== undefined)
     throw new LatticeError('USAGE', `${unfit} is not a key or hash: expected 64 lowercase hex digits.`);
-  const rootKey = options.rootKey ?? siteRootKey(siteKeyOf(resolve(options.data))).publicKey;
+  const rootKey = options.rootKey ?? (await siteKeysOf(options.data).publicKeys()).auditRoot;
   const trust: Trust = { rootKey, ...(headHash === undefined ? {} : { headHash }) };
   const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyAuditLogFile(file, trust);
   if (options.json) printJson(verdict);

@@ -1,4 +1,4 @@
-import { type Grants, issuedPassword } from '../../../core/auth/index.ts';
+import type { Grants } from '../../../core/auth/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
 import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
@@ -89,15 +89,15 @@ function untilIssue(issue: number): Promise<void> {
   return delay(systemClock, Math.min(2_000, Math.max(0, issue * 1_000 - systemClock.wallMs())));
 }
 
-function credentials(
-  { endpoints, siteKey }: AccountAdmin,
+async function credentials(
+  { endpoints, keys }: AccountAdmin,
   device: string,
   issue: number,
   headline: string,
   kind?: Convention,
-): { json: unknown; text: string } {
+): Promise<{ json: unknown; text: string }> {
   const { site } = endpoints;
-  const password = issuedPassword(siteKey, device, issue);
+  const password = await keys.devicePassword(device, issue);
   const urls = deviceBrokerUrls(endpoints);
   const url = urls[0] as string;
   const [host, port] = [hostOf(url), Number(new URL(url).port)];

@@ -77,7 +77,7 @@ Examples:
       run(async (options, scenario) => {
         const { fleetTarget } = await import('./fleet-target.ts');
         const { runSim } = await import('../../../device-sim/index.ts');
-        const target = options.dryRun ? {} : fleetTarget(options);
+        const target = options.dryRun ? {} : await fleetTarget(options);
         const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
         // Nobody reads the summary of the demo.
         return runSim({ ...options, ...target, scenarioFile, check: options.check && !options.demo });

@@ -2,6 +2,9 @@ import { resolve } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { meshOf } from '../../clients/mqtt.ts';
+import { siteKeysOf } from '../../clients/site-keys.ts';
 
 /** Where a fleet connects to, and as whom: with the site's key each device has an account of its own. */
 export interface FleetTarget {
@@ -10,16 +13,32 @@ export interface FleetTarget {
   siteKey?: string;
   /** The operator's, so it is given only for the mesh's own brokers. */
   dialectLogin?: { username: string; password: string };
+  username?: string;
+  password?: string;
+  releaseKey?: string | undefined;
 }
 
 /** Brokers given outright win over those of the mesh in the data folder. Throws UNREACHABLE when there is neither. */
-export function fleetTarget(options: {
+export async function fleetTarget(options: {
   data: string;
   broker?: string[];
   username?: string;
   site?: string;
-}): FleetTarget {
+}): Promise<FleetTarget> {
   const dataDir = resolve(options.data);
+  if (
+    isContext(dataDir) &&
+    options.username === undefined &&
+    (options.broker ?? []).every((url) => meshOf(url, dataDir))
+  ) {
+    // Without the site key, the devices share the user's account.
+    const { username, password } = loadEndpoints(dataDir);
+    // Only simulated updates need it, so a fleet also runs while the gateways are down.
+    const keys = await siteKeysOf(dataDir)
+      .publicKeys()
+      .catch(() => undefined);
+    return { ...(await fleetTarget({ ...options, username })), username, password, releaseKey: keys?.artifacts };
+  }
   const siteKey = options.username === undefined ? readSecrets(dataDir)?.siteKey : undefined;
   if (options.broker !== undefined) {
     return { brokers: options.broker, ...(siteKey === undefined ? {} : { siteKey }) };

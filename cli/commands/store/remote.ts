@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { loadConfig } from '../../../core/config/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
@@ -8,7 +9,9 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { streamRequest } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
+import { isContext } from '../../clients/contexts.ts';
 
+const PING_TIMEOUT_MS = 10_000;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
 
@@ -75,6 +78,8 @@ export async function withStores<T>(dataDir: string, work: (stores: Stores) => P
     // One that is away is told of by who asks it.
     return work([...remotes.filter((_, at) => running[at]), ...remotes.filter((_, at) => !running[at])] as never);
   }
+  if (isContext(dataDir))
+    throw new LatticeError('STORE_UNREACHABLE', `No store responded at ${stores.map(({ url }) => url).join(', ')}.`);
   const services: StoreService[] = [];
   try {
     for (const { id } of stores) services.push(await startAside(dataDir, id));
@@ -88,8 +93,12 @@ export async function withStores<T>(dataDir: string, work: (stores: Stores) => P
 
 async function isRunning(store: StoreRemote): Promise<boolean> {
   try {
-    (await store.open('GET', '/ping')).resume();
-    return true;
+    // A machine that is switched off does not refuse the connection.
+    const response = await Promise.race([
+      store.open('GET', '/ping'),
+      sleep(PING_TIMEOUT_MS, undefined, { ref: false }),
+    ]);
+    return response?.resume() !== undefined;
   } catch (error) {
     if (codeOf(error) === 'STORE_UNREACHABLE') return false;
     throw error;

@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { bytes, count } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { isContext } from '../../clients/contexts.ts';
 import { bodiesOf } from './bodies.ts';
 import { type StoreRemote, type Stores, withStores } from './remote.ts';
 
@@ -48,7 +49,7 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
     const directory = resolve(folder);
     // Of several stores each has a folder of its own in there.
     const isOne = stores.length === 1;
-    if (!isOne) await makePrivateDirectory(directory);
+    if (!isOne && !isContext(data)) await makePrivateDirectory(directory);
     const done = await maintenance(stores, '/store/backup', ({ id }) => ({
       dir: isOne ? directory : join(directory, id),
     }));

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import { pino } from 'pino';
-import { derivedPassword } from '../../../core/auth/index.ts';
 import { logNote, timeServerSchema, UdpTime } from '../../../core/clock-sync/mesh-clock/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import { hostService } from '../../../core/process/index.ts';
 import { NtpServer } from '../../../gateway/clock-sync/ntp/index.ts';
 import { DEPS } from '../../clients/site.ts';
+import { siteKeysOf } from '../../clients/site-keys.ts';
 
 export interface ServeTimeOptions {
   data: string;
@@ -27,8 +27,8 @@ const REFERENCE_STRATUM = 2;
  * Follows the time of the mesh, as a device does, and answers NTP clients with it until it is told to end. Throws UNREACHABLE without a
  * mesh in the folder, USAGE, PORT_TAKEN and PORT_UNUSABLE.
  */
-export function serveTime(options: ServeTimeOptions): Promise<number> {
-  const { servers, device, password } = sourceOf(options);
+export async function serveTime(options: ServeTimeOptions): Promise<number> {
+  const { servers, device, password } = await sourceOf(options);
   return hostService(async () => {
     const log = pino({ base: { part: 'time' } });
     const { clock, random } = DEPS;
@@ -56,7 +56,7 @@ export function serveTime(options: ServeTimeOptions): Promise<number> {
   });
 }
 
-function sourceOf({ data, server, device, password }: ServeTimeOptions) {
+async function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   if (server !== undefined) {
     if (password === undefined) throw new LatticeError('USAGE', '--server needs the --password of --device.');
     const servers = server.map((text) => {
@@ -68,9 +68,7 @@ function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   }
   const dataDir = resolve(data);
   const { gateways } = loadEndpoints(dataDir);
-  const siteKey = readSecrets(dataDir)?.siteKey;
-  if (siteKey === undefined) throw new LatticeError('UNREACHABLE', `${dataDir} has no secrets.json.`);
   // A mesh of `lattice up` answers devices on the port numbers of the gateways' HTTP.
   const servers = gateways.map(({ http }) => ({ host: hostOf(http), port: Number(new URL(http).port) }));
-  return { servers, device, password: derivedPassword(siteKey, 'device', device) };
+  return { servers, device, password: await siteKeysOf(dataDir).devicePassword(device) };
 }

@@ -56,6 +56,14 @@ Examples:
   defineAcl(user, 'node-red').action(
     run(async (options, name) => (await import('./users.ts')).userAcl(name, options, entered)),
   );
+  user
+    .command('hash')
+    .description('hash a password for `accounts` in a hand-written configuration')
+    .addHelpText(
+      'after',
+      '\nPrompts for the password, or reads it from standard input.\n\nExample:\n  $ lattice user hash',
+    )
+    .action(run(async () => (await import('./users.ts')).userHash()));
   define(user, 'list', 'list users and their roles', 'Example:\n  $ lattice user list').action(
     run(async (options) => (await import('./users.ts')).userList(options)),
   );

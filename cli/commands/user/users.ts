@@ -1,10 +1,8 @@
 import { resolve } from 'node:path';
-import { text as readText } from 'node:stream/consumers';
 import { type Account, type Grants, generatePassword, hashPassword } from '../../../core/auth/index.ts';
 import { table } from '../../../core/command/output.ts';
-import { TerminalPrompter } from '../../../core/command/prompter.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { updateBuiltInUser } from '../../../core/local-mesh/index.ts';
+import { readPassword } from '../../../core/command/prompter.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
   AccountAdmin,
   type AccountOptions,
@@ -12,6 +10,7 @@ import {
   confirmRemoval,
   validGrants,
 } from '../../clients/account-admin.ts';
+import { updateSavedPasswords } from '../../clients/saved-passwords.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';
 import type { Entered } from '../device/lock-out.ts';
@@ -64,14 +63,14 @@ export function userRemove(
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const user = userOf(admin, username);
-    if (username === admin.endpoints.username) {
+    if (username === admin.endpoints.username || username === 'operator') {
       const instead = `To revoke its password, run: lattice user passwd ${username}.`;
       throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
     }
     await confirmRemoval(username, options.yes);
     await entered(options.data, { act: 'user.remove', details: user }, async () => {
       await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
-      await updateBuiltInUser(resolve(options.data), username, { isRemoved: true });
+      await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
     });
     return { json: { username, isRemoved: true }, text: `Removed the user ${username}.` };
   });
@@ -94,14 +93,11 @@ async function setPassword(
 ): Promise<{ json: unknown; text: string }> {
   const { username, role } = user;
   const chosen = options.passwordStdin ? await readPassword() : options.password;
-  const password = chosen ?? generatePassword();
-  if (password.length < 8 || password.length > 256 || /\p{Cc}/u.test(password)) {
-    throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
-  }
+  const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);
   await entered(options.data, { act, details: { ...user, ...(acl && auditedGrants(acl)) } }, async () => {
     const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false, ...(acl && { acl }) });
-    await updateBuiltInUser(resolve(options.data), username, { password, passwordHash, updatedMs });
+    await updateSavedPasswords(resolve(options.data), username, { password, passwordHash, updatedMs });
   });
   const text = acl ? `Added the user ${username} (${role}).${grantLines(acl)}` : `Changed the password of ${username}.`;
   return chosen === undefined
@@ -109,8 +105,13 @@ async function setPassword(
     : { json: user, text };
 }
 
-async function readPassword(): Promise<string> {
-  if (!process.stdin.isTTY) return (await readText(process.stdin)).replace(/\r?\n$/, '');
-  const prompter = new TerminalPrompter();
-  return prompter.secret('Password: ').finally(() => prompter.close());
+/** Prints the `passwordHash` for a hand-written configuration. */
+export async function userHash(): Promise<number> {
+  process.stdout.write(`${await hashPassword(validPassword(await readPassword()))}\n`);
+  return EXIT.ok;
+}
+
+function validPassword(password: string): string {
+  if (password.length >= 8 && password.length <= 256 && !/\p{Cc}/u.test(password)) return password;
+  throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
 }

@@ -2,7 +2,6 @@ import { hkdfSync } from 'node:crypto';
 import { type SigningKey, signingKeyOfSeed } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type AuditLogOptions, addAuditAuthor, beginAuditLog } from './append.ts';
-import type { AuditAuthor } from './chain.ts';
 import { authorKey, revokedKey } from './keys.ts';
 
 /** In whose name a ledger begins, and authors are introduced. */
@@ -24,7 +23,7 @@ export function siteRootKey(siteKey: string): SigningKey {
 export async function enrolAuthor(
   { group, clock }: Pick<AuditLogOptions, 'group' | 'clock'>,
   siteKey: string,
-  { name, key }: AuditAuthor,
+  { name, key }: { name: string; key: Pick<SigningKey, 'publicKey'> },
 ): Promise<void> {
   // First: the key may have been revoked under another name.
   if ((await group.get(revokedKey(key.publicKey))) !== undefined) {

@@ -1,3 +1,4 @@
 export { type AgreementConfig, agreementSchema } from './config.ts';
 export { openAgreement } from './open.ts';
+export { writeSeed } from './seed.ts';
 export type { Agreement } from './types.ts';

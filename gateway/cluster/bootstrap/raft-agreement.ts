@@ -10,6 +10,7 @@ import type { TcpTransport, Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
+import { readSeed, removeSeed } from './seed.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
 
 const DISKS_PREFIX = 'lattice/disks/';
@@ -72,6 +73,8 @@ export class RaftAgreement implements Agreement {
    */
   async start(): Promise<void> {
     await makePrivateDirectory(join(this.#options.dataDir, 'consensus'));
+    const seed = readSeed(this.#options.dataDir);
+    if (seed !== undefined) this.#machine.restore(seed);
     await this.#transport.start();
     try {
       await this.#group.start();
@@ -179,7 +182,7 @@ export class RaftAgreement implements Agreement {
     this.#failure = undefined;
     if (status.id === this.#memberId) return;
     this.#memberId = status.id;
-    await this.#registerDisk(status.id, disk);
+    await Promise.all([this.#registerDisk(status.id, disk), removeSeed(this.#options.dataDir)]);
   }
 
   #diskOf(id: number): string | undefined {

@@ -16,7 +16,7 @@ import {
   type VersionVector,
 } from './core/index.ts';
 import type { SharedStateCounters, SharedStateOptions } from './options.ts';
-import { StateStore } from './storage/index.ts';
+import { checkpointFrames, StateStore } from './storage/index.ts';
 import {
   INTRODUCTIONS,
   SYNC_DEFAULTS,
@@ -271,6 +271,19 @@ export class SharedState {
     const isKept = await this.#checkpointer.keep(delta);
     this.#step({ type: isKept ? 'persisted' : 'persistFailed' });
     if (isKept) this.#checkpointer.checkpointWhenDue();
+  }
+
+  /** The frames of a checkpoint file that needs no log, and starts a new replica at the named gateway. */
+  async exportCheckpoint(name: string): Promise<Buffer[]> {
+    for (;;) {
+      await this.#until(() => this.isWhole, CHECKPOINT_TIMEOUT_MS);
+      const version = this.version();
+      const header = { replica: newReplica({ ...this.#options, name }), vector: this.state.vector(), logPosition: 0 };
+      // It does not yield to the event loop, but a pending promise may still write in between.
+      const frames: Buffer[] = [];
+      for await (const frame of checkpointFrames(this.state, header, async () => {})) frames.push(frame);
+      if (this.version() === version) return frames;
+    }
   }
 
   /** Replaces the log by a checkpoint, while work goes on; it does so by itself as the log grows. Never rejects. */

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { pageSchema as deadLetterPage } from '../../../cli/commands/dead-letter/dead-letters.ts';
 import { manifestSchema, releaseSchema } from '../../../core/device/artifacts/manifest.ts';
+import { siteDescriptionSchema } from '../../../core/local-mesh/index.ts';
 import {
   clockStatusSchema,
   deliveryGapSchema,
@@ -9,7 +10,9 @@ import {
   timeTargetSchema,
 } from '../../../core/protocol/index.ts';
 import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/protocol/shadow/document.ts';
+import * as admin from '../../../gateway/admin/index.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
+import { authorSchema, builtInUserSchema } from '../../../gateway/api/admin.ts';
 import { lackingSchema } from '../../../gateway/api/artifacts.ts';
 import * as requests from '../../../gateway/api/coordination/requests.ts';
 import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
@@ -243,6 +246,45 @@ export const GATEWAY: Api = {
       summary: 'Transfer leadership.',
       body: requests.transferBody,
       response: object,
+    },
+    'GET /v1/admin/site': { summary: "The site's addresses, for `lattice login`.", response: siteDescriptionSchema },
+    'GET /v1/admin/keys': {
+      summary: 'The public keys of artifacts and the audit log.',
+      response: admin.publicKeysSchema,
+    },
+    'POST /v1/admin/authors': {
+      summary: "Enroll the user's audit log key.",
+      body: authorSchema,
+      response: z.object({ name: z.string() }),
+    },
+    'POST /v1/admin/device-passwords': {
+      summary: "Derive a device's password.",
+      body: admin.passwordRequestSchema,
+      response: z.object({ password: z.string() }),
+    },
+    'POST /v1/admin/signatures': {
+      summary: "Sign a release with the site's key.",
+      body: admin.unsignedReleaseSchema,
+      response: releaseSchema,
+    },
+    'GET /v1/admin/accounts': {
+      summary: 'All account records.',
+      access: 'operator',
+      response: admin.accountListSchema,
+    },
+    'POST /v1/admin/accounts': {
+      summary: 'Write an account record to the brokers.',
+      body: admin.accountChangeSchema,
+      response: object,
+    },
+    'POST /v1/admin/built-in-users': {
+      summary: "Update `operator` or `reader` in this node's data folder.",
+      body: builtInUserSchema,
+      response: object,
+    },
+    'POST /v1/admin/snapshot': {
+      summary: 'A backup without the readings. It contains the site key.',
+      response: { 'application/x-ndjson': admin.snapshotRecordSchema },
     },
   },
 };

@@ -101,6 +101,7 @@ const CONSOLE: Api = {
       query: z.object({ token: z.string().optional() }),
       response: html,
     },
+    'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
     'GET /login': { summary: 'The login page.', access: 'public', response: html },
     'POST /login': { summary: 'Set the session cookie.', access: 'public', body: { [FORM]: loginForm }, status: 303 },
     'POST /logout': { summary: 'Clear the session cookie.', access: 'reader', status: 303 },
@@ -138,6 +139,11 @@ const BROKER: Api = {
       response: z.object({ id: z.string(), ok: z.boolean(), isDraining: z.boolean() }),
     },
     'GET /metrics': METRICS_ROUTE,
+    'GET /retained': {
+      summary: 'All retained messages, for backups.',
+      access: 'internal',
+      response: { 'text/plain': z.string() },
+    },
   },
 };
 

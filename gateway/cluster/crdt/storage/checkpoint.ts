@@ -111,7 +111,11 @@ export function unknownCheckpointFormat(file: Buffer): string | undefined {
 
 const NOTHING: VersionVector = new Map();
 
-async function* frames(state: State, header: CheckpointHeader, turn: () => Promise<void>): AsyncGenerator<Buffer> {
+export async function* frames(
+  state: State,
+  header: CheckpointHeader,
+  turn: () => Promise<void>,
+): AsyncGenerator<Buffer> {
   const writer = new ByteWriter();
   writer.varint(MAGIC);
   writer.text(header.replica);

@@ -1,0 +1,76 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { codeOf, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
+import { answerOf, gatewayRequest } from '../../core/gateway-client/index.ts';
+import {
+  loadEndpoints,
+  remoteEndpoints,
+  type SiteDescription,
+  saveEndpoints,
+  siteDescriptionSchema,
+} from '../../core/local-mesh/index.ts';
+import { loginUrl } from './contexts.ts';
+
+const TIMEOUT_MS = 5_000;
+/** The head start of the gateway that responded last time. */
+const HEDGE_MS = 300;
+
+export interface Credentials {
+  username: string;
+  password: string;
+}
+
+export interface Discovered {
+  url: string;
+  description: SiteDescription;
+}
+
+/** GET as JSON; undefined for 404. Throws UNREACHABLE, AUTH_FAILED and the server's errors. */
+export async function getFrom(url: string, path: string, account: Credentials): Promise<unknown> {
+  const response = await gatewayRequest(`${url}${path}`, { account, timeoutMs: TIMEOUT_MS }).catch((cause: unknown) => {
+    throw new LatticeError('UNREACHABLE', `${url}: ${fetchFaultOf(cause)}.`, { cause });
+  });
+  if (response.status === 401)
+    throw new LatticeError('AUTH_FAILED', `${url} rejected the password of ${account.username}.`);
+  return response.status === 404 ? undefined : answerOf(response, false);
+}
+
+/** Fetches the site's description from the first gateway that has a leader, or else from any. Throws as getFrom does. */
+export async function discover(urls: readonly string[], account: Credentials): Promise<Discovered> {
+  const found = new AbortController();
+  let leaderless: Discovered | undefined;
+  const ask = async (url: string, index: number): Promise<Discovered> => {
+    if (index > 0) await sleep(HEDGE_MS, undefined, { signal: found.signal });
+    const description = siteDescriptionSchema.safeParse(await getFrom(url, '/v1/admin/site', account)).data;
+    if (description === undefined)
+      throw new LatticeError('USAGE', `${url} is not a gateway (port 8181) or console (8080) that supports logins.`);
+    if (description.hasLeader) return { url, description };
+    leaderless ??= { url, description };
+    throw new LatticeError('COORDINATION_UNAVAILABLE', `${url} has no leader.`);
+  };
+  try {
+    return await Promise.any([...new Set(urls)].map(ask));
+  } catch (error) {
+    if (leaderless !== undefined) return leaderless;
+    const { errors } = error as AggregateError;
+    throw errors.find((each) => codeOf(each) !== 'UNREACHABLE') ?? errors[0];
+  } finally {
+    found.abort();
+  }
+}
+
+/** Updates a context's addresses. If no gateway responds, the saved ones stay: a command may need only a broker or a store. */
+export async function refreshContext(dataDir: string): Promise<void> {
+  const saved = loadEndpoints(dataDir);
+  const { username, password } = saved;
+  try {
+    const { url, description } = await discover([...saved.gateways.map(({ http }) => http), loginUrl(dataDir)], saved);
+    const endpoints = remoteEndpoints(description, url, { username, password, dataDir });
+    if (JSON.stringify(endpoints) !== JSON.stringify(saved)) await saveEndpoints(dataDir, endpoints);
+  } catch (error) {
+    if (!(error instanceof LatticeError)) throw error;
+    if (error.code === 'AUTH_FAILED')
+      process.stderr.write(
+        `The saved password was rejected. Run: lattice login ${loginUrl(dataDir)} --username ${username}\n`,
+      );
+  }
+}

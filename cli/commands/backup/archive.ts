@@ -1,0 +1,85 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { pipeline } from 'node:stream';
+import { createGunzip, createGzip } from 'node:zlib';
+import { z } from 'zod';
+import { splitLines, tryParseJson } from '../../../core/bytes/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { writeFileAtomic } from '../../../core/files/index.ts';
+import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
+
+/* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. */
+const FORMAT = { format: 'lattice-backup', version: 1 } as const;
+
+const recordSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('site'), site: z.string(), createdAt: z.string() }),
+  ...snapshotRecordSchema.options,
+  z.object({
+    type: z.literal('database'),
+    name: z.string(),
+    policies: z.array(z.object({ name: z.string(), durationS: z.int().min(0), isDefault: z.boolean() })),
+  }),
+  /** Line protocol. */
+  z.object({ type: z.literal('points'), database: z.string(), policy: z.string().optional(), text: z.string() }),
+]);
+export type BackupRecord = z.infer<typeof recordSchema>;
+
+/** The file appears only when it is complete and durable. */
+export function writeArchive(file: string, records: AsyncIterable<BackupRecord>): Promise<void> {
+  async function* lines(): AsyncGenerator<string> {
+    const hash = createHash('sha256');
+    const line = (value: object): string => {
+      const text = `${JSON.stringify(value)}\n`;
+      hash.update(text);
+      return text;
+    };
+    yield line(FORMAT);
+    for await (const record of records) yield line(record);
+    yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
+  }
+  // pipeline() passes a failure on to the reader of its last stream.
+  return writeFileAtomic(
+    file,
+    pipeline(lines, createGzip(), () => {}),
+  );
+}
+
+/** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, or USAGE for an unreadable file. */
+export async function* readArchive(file: string): AsyncGenerator<BackupRecord> {
+  const hash = createHash('sha256');
+  let version: number | undefined;
+  let isComplete = false;
+  for await (const line of linesOf(file)) {
+    if (version === undefined) {
+      version = tryParseJson(line, z.object({ format: z.literal(FORMAT.format), version: z.number() }))?.version;
+      if (version === undefined) throw damaged(file, 'it has no backup header');
+    } else if (version === FORMAT.version) {
+      const record = tryParseJson(line, recordSchema);
+      isComplete = record === undefined && line === JSON.stringify({ sha256: hash.copy().digest('hex') });
+      if (record !== undefined) yield record;
+      else if (!isComplete) throw damaged(file, 'a record or the checksum is invalid');
+    }
+    hash.update(`${line}\n`);
+  }
+  // Reported after gzip's checksum, so that corruption is not mistaken for a later version.
+  if (version !== undefined && version !== FORMAT.version) {
+    throw new LatticeError('FORMAT_UNSUPPORTED', `${file} has version ${version} (supported: ${FORMAT.version}).`);
+  }
+  if (!isComplete) throw damaged(file, 'it is truncated');
+}
+
+async function* linesOf(file: string): AsyncGenerator<string> {
+  try {
+    yield* splitLines(pipeline(createReadStream(file), createGunzip(), () => {}));
+  } catch (cause) {
+    if (errnoOf(cause)?.startsWith('Z_')) throw damaged(file, messageOf(cause));
+    throw new LatticeError('USAGE', `Cannot read the backup file ${file}: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+function damaged(file: string, reason: string): LatticeError {
+  return new LatticeError(
+    'BACKUP_DAMAGED',
+    `${file} is damaged or is not a Lattice backup: ${reason}. Nothing was changed.`,
+  );
+}

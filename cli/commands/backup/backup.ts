@@ -1,0 +1,65 @@
+import { existsSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { splitLines } from '../../../core/bytes/index.ts';
+import { bytes } from '../../../core/command/output.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
+import { withStores } from '../store/remote.ts';
+import { type BackupRecord, writeArchive } from './archive.ts';
+import { awaitQueuedReadings, exportStore } from './readings.ts';
+import { Summary } from './summary.ts';
+
+/** Exit code 1 when the backup is usable but incomplete. */
+export async function backup(path: string, options: { data: string; json: boolean; force: boolean }): Promise<number> {
+  const file = resolve(path);
+  const existing = statSync(file, { throwIfNoEntry: false });
+  if (path === '-' || existing?.isFile() === false || !existsSync(dirname(file))) {
+    throw new LatticeError('USAGE', `Cannot write a backup to ${path}: name a file in an existing folder.`);
+  }
+  if (existing !== undefined && !options.force)
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
+  const endpoints = loadEndpoints(resolve(options.data));
+  const missing = new Set(await awaitQueuedReadings(endpoints, systemClock));
+  const summary = new Summary();
+  await withStores(resolve(options.data), async ([store]) => {
+    async function* records(): AsyncGenerator<BackupRecord> {
+      yield { type: 'site', site: endpoints.site, createdAt: new Date(systemClock.wallMs()).toISOString() };
+      for await (const line of splitLines(await openSnapshot(endpoints))) {
+        const record = snapshotRecordSchema.parse(JSON.parse(line));
+        if (record.type === 'chunk' && record.data === undefined)
+          missing.add(`parts of the artifact ${record.artifact}`);
+        yield record;
+      }
+      yield* exportStore(endpoints, store);
+    }
+    await writeArchive(file, summary.track('Backing up', records())).catch((cause: unknown) => {
+      if (cause instanceof LatticeError) throw cause;
+      throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
+    });
+  });
+  const { size } = statSync(file);
+  for (const what of missing) process.stderr.write(`Warning: the backup lacks ${what}.\n`);
+  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\nThe file holds the site key; keep it private.`;
+  process.stdout.write(
+    `${options.json ? JSON.stringify({ file, bytes: size, ...summary, missing: [...missing] }) : text}\n`,
+  );
+  return missing.size === 0 ? EXIT.ok : EXIT.failed;
+}
+
+/** From the first gateway that can take one. */
+async function openSnapshot(endpoints: Endpoints): Promise<AsyncIterable<Uint8Array>> {
+  const errors: LatticeError[] = [];
+  for (const { http } of endpoints.gateways) {
+    try {
+      const response = await gatewayRequest(`${http}/v1/admin/snapshot`, { account: endpoints, body: {} });
+      if (response.ok) return response.body as AsyncIterable<Uint8Array>;
+      await answerOf(response, false);
+    } catch (error) {
+      errors.push(error instanceof LatticeError ? error : lost(http, false, error));
+    }
+  }
+  throw errors.find((error) => codeOf(error) !== 'UNREACHABLE') ?? errors[0];
+}

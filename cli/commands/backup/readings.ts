@@ -1,0 +1,86 @@
+import { splitLines } from '../../../core/bytes/index.ts';
+import { count } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { type GatewayStatus, meshDelivery } from '../../../core/protocol/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { queryStore } from '../../clients/store-query.ts';
+import { bodiesOf } from '../store/bodies.ts';
+import type { StoreRemote } from '../store/remote.ts';
+import type { BackupRecord } from './archive.ts';
+
+const QUEUE_TIMEOUT_MS = 30_000;
+const POLL_MS = 250;
+
+/** Waits until the readings that the brokers have received so far are stored. Resolves with descriptions of those that are not. */
+export async function awaitQueuedReadings(endpoints: Endpoints, clock: Clock): Promise<string[]> {
+  let statuses = await statusesOf(endpoints);
+  const targets = shardProgress(statuses);
+  const deadlineMs = clock.monotonicMs() + QUEUE_TIMEOUT_MS;
+  for (const { broker, state } of meshDelivery(statuses)?.origins ?? []) {
+    if (state === 'unreachable')
+      process.stderr.write(`Warning: ${broker} is unreachable; readings queued only on its disk are not backed up.\n`);
+  }
+  for (;;) {
+    let queued = 0;
+    const progress = shardProgress(statuses);
+    for (const [key, { received, settled }] of targets)
+      queued += Math.max(0, received - (progress.get(key)?.settled ?? settled));
+    if (queued === 0) return [];
+    if (clock.monotonicMs() >= deadlineMs)
+      return [`up to ${count(queued)} readings that are still queued; see \`lattice status\``];
+    await delay(clock, POLL_MS);
+    statuses = await statusesOf(endpoints);
+  }
+}
+
+async function statusesOf(endpoints: Endpoints): Promise<GatewayStatus[]> {
+  const requests = endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway));
+  const results = await Promise.allSettled(requests);
+  const statuses = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  if (statuses.length > 0) return statuses;
+  throw (
+    (results[0] as PromiseRejectedResult | undefined)?.reason ??
+    new LatticeError('UNREACHABLE', 'The site has no gateway.')
+  );
+}
+
+/** By journal and shard: in the totals, new readings of one shard would hide another that is stuck. */
+function shardProgress(statuses: readonly GatewayStatus[]): Map<string, { received: number; settled: number }> {
+  const progress = new Map<string, { received: number; settled: number }>();
+  const origins = statuses.flatMap(({ delivery }) => delivery?.origins ?? []).filter(({ state }) => state === 'up');
+  for (const { broker, incarnation, shards = [] } of origins) {
+    for (const { shard, counts } of shards) {
+      const key = `${broker}/${incarnation}/${shard}`;
+      const { received = 0, settled = 0 } = progress.get(key) ?? {};
+      progress.set(key, {
+        received: Math.max(received, counts.received),
+        settled: Math.max(settled, counts.received - counts.queued),
+      });
+    }
+  }
+  return progress;
+}
+
+/** Every database of the embedded store, with its retention policies. */
+export async function* exportStore(endpoints: Endpoints, store: StoreRemote): AsyncGenerator<BackupRecord> {
+  const rows = async (statement: string) => (await queryStore(endpoints, statement))[0]?.values ?? [];
+  for (const database of (await rows('SHOW DATABASES')).map(([name]) => String(name))) {
+    const policies = (await rows(`SHOW RETENTION POLICIES ON ${JSON.stringify(database)}`)).map((row) => ({
+      name: String(row[0]),
+      durationS: secondsOf(String(row[1])),
+      isDefault: row.at(-1) === true,
+    }));
+    yield { type: 'database', name: database, policies };
+    for await (const piece of bodiesOf(splitLines(await store.open('GET', '/store/export', { db: database })))) {
+      if (piece.type === 'lines') yield { type: 'points', database, policy: piece.policy, text: piece.text };
+    }
+  }
+}
+
+/** Of a duration such as 168h0m0s. */
+function secondsOf(duration: string): number {
+  const part = (unit: string): number => Number(new RegExp(`([\\d.]+)${unit}`).exec(duration)?.[1] ?? 0);
+  return Math.ceil(part('h') * 3_600 + part('m') * 60 + part('s'));
+}

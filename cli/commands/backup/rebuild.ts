@@ -1,0 +1,126 @@
+import { dirname, join } from 'node:path';
+import { pino } from 'pino';
+import { brokerConfigSchema } from '../../../broker/config/config.ts';
+import { decodeRecord } from '../../../broker/persistence/state/index.ts';
+import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { planMesh, readCounts, readSecrets, SITE, saveCounts } from '../../../core/local-mesh/index.ts';
+import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { storeLimitsSchema } from '../../../store/config.ts';
+import { type Engine, openEngine } from '../../../store/engine/index.ts';
+import { Completeness } from '../../../store/group/completeness.ts';
+import { DEPS } from '../../clients/site.ts';
+import type { BackupRecord } from './archive.ts';
+
+type RecordOf<Type> = Extract<BackupRecord, { type: Type }>;
+
+const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
+const COMMITS_IN_FLIGHT = 200;
+const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
+
+/**
+ * Builds a data folder from a backup's records. The first store gets the points, and the first gateway the shared state and the
+ * artifacts; further ones replicate them after the start.
+ */
+export async function rebuildFolder(
+  dataDir: string,
+  records: AsyncIterable<BackupRecord>,
+  isSingleNode: boolean,
+): Promise<void> {
+  const write = async (name: string, data: Buffer): Promise<void> => {
+    await makePrivateDirectory(dirname(join(dataDir, name)));
+    await writeFileAtomic(join(dataDir, name), data);
+  };
+  const retained: Buffer[] = [];
+  const state: Buffer[] = [];
+  const keys: KeyValue[] = [];
+  let revision = 0;
+  for await (const record of restoreStore(join(dataDir, 'store'), records)) {
+    if (record.type === 'file') await write(record.name, decoded(record.data));
+    if (record.type === 'chunk' && record.data !== undefined)
+      await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
+    if (record.type === 'retained') retained.push(decoded(record.data));
+    if (record.type === 'state') state.push(decoded(record.data));
+    if (record.type === 'key') keys.push({ ...record, leaseId: '' });
+    if (record.type === 'revision') revision = record.revision;
+  }
+  await write('gateway-1/state/checkpoint', Buffer.concat(state));
+  const counts = isSingleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
+  await saveCounts(dataDir, counts);
+  const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });
+  for (const { id } of gateways) {
+    await makePrivateDirectory(join(dataDir, id));
+    await writeSeed(join(dataDir, id), keys, revision);
+  }
+  // Every broker must know the revoked passwords before it accepts a client.
+  for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
+}
+
+/** Consumes the store's records, and passes the others on. */
+async function* restoreStore(dataDir: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
+  const { clock } = DEPS;
+  const engine = await openEngine({
+    dataDir,
+    clock,
+    limits: storeLimitsSchema.parse({ fieldsPerMeasurementMax: 65_536 }),
+  });
+  const databases: RecordOf<'database'>[] = [];
+  try {
+    for await (const record of records) {
+      if (record.type === 'database') {
+        await createDatabase(engine, record);
+        databases.push(record);
+      } else if (record.type === 'points') await writePoints(engine, record);
+      else yield record;
+    }
+    // Retention is set last, so that any rejected point is an error.
+    for (const { name: database, policies } of databases) {
+      for (const { name, durationS } of policies)
+        await engine.alterPolicy(database, name, { durationNs: BigInt(durationS) * 1_000_000_000n });
+    }
+  } finally {
+    await engine.close();
+  }
+  await new Completeness(dataDir, clock).note();
+}
+
+async function createDatabase(engine: Engine, { name: database, policies }: RecordOf<'database'>): Promise<void> {
+  await engine.createDatabase(database);
+  for (const { name } of engine.database(database)?.policies ?? []) await engine.dropPolicy(database, name);
+  for (const { name, isDefault } of policies) await engine.createPolicy(database, name, { durationNs: 0n, isDefault });
+}
+
+async function writePoints(engine: Engine, { database, policy, text }: RecordOf<'points'>): Promise<void> {
+  const { malformed, dropped, dropReason } = await engine.write({
+    database,
+    policy,
+    body: Buffer.from(text),
+    stampUnitNs: 1n,
+    isOld: true,
+  });
+  if (malformed.length + dropped > 0)
+    throw new LatticeError('BACKUP_FAILED', `The store rejected points of ${database}: ${malformed[0] ?? dropReason}.`);
+}
+
+async function restoreRetained(dataDir: string, id: string, records: readonly Buffer[]): Promise<void> {
+  const config = brokerConfigSchema.parse({
+    id,
+    site: SITE,
+    siteKey: readSecrets(dataDir)?.siteKey,
+    dataDir: join(dataDir, id),
+    listen: { port: 0 },
+    limits: { retainedMessagesMax: records.length + 1 },
+  });
+  const { store } = await openBrokerData(config, { ...DEPS, log: pino({ level: 'silent' }) });
+  try {
+    for (let from = 0; from < records.length; from += COMMITS_IN_FLIGHT) {
+      await Promise.all(
+        records.slice(from, from + COMMITS_IN_FLIGHT).map((record) => store.commit(decodeRecord(record))),
+      );
+    }
+  } finally {
+    await store.close();
+  }
+}

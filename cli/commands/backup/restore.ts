@@ -1,0 +1,70 @@
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { lockDirectory, makePrivateDirectory, syncDirectory } from '../../../core/files/index.ts';
+import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+import { readArchive } from './archive.ts';
+import { rebuildFolder } from './rebuild.ts';
+import { Summary } from './summary.ts';
+
+interface RestoreOptions {
+  data: string;
+  dryRun: boolean;
+  singleNode: boolean;
+  json: boolean;
+}
+
+/** Verifies the whole backup before it writes anything. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
+export async function restore(path: string, options: RestoreOptions): Promise<number> {
+  const [file, dataDir] = [resolve(path), resolve(options.data)];
+  const summary = new Summary();
+  for await (const _record of summary.track('Verifying', readArchive(file)));
+  const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}`;
+  if (options.dryRun) {
+    process.stdout.write(`${options.json ? JSON.stringify(summary) : `The backup is intact. It holds ${contents}.`}\n`);
+    return EXIT.ok;
+  }
+  await fillFolder(dataDir, (staging) =>
+    rebuildFolder(staging, new Summary().track('Restoring', readArchive(file)), options.singleNode),
+  ).catch((cause: unknown) => {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
+  });
+  const command = options.singleNode || summary.files.includes('node/ca.crt') ? 'serve' : 'up --no-demo';
+  const text = `Restored ${contents}.\nStart it with: lattice ${command} --data ${dataDir}`;
+  process.stdout.write(`${options.json ? JSON.stringify({ ...summary, dataDir }) : text}\n`);
+  return EXIT.ok;
+}
+
+/** Stages inside the folder, which may be a mount point. A mesh refuses to start while the staging folder exists. */
+async function fillFolder(dataDir: string, fill: (staging: string) => Promise<void>): Promise<void> {
+  assertEmpty(dataDir);
+  await makePrivateDirectory(dataDir);
+  const unlock = await lockDirectory(dataDir);
+  const staging = join(dataDir, RESTORE_FOLDER);
+  const discard = (): Promise<void> => rm(staging, { recursive: true, force: true });
+  try {
+    await discard();
+    await mkdir(staging, 0o700);
+    await fill(staging).catch(async (error: unknown) => {
+      await discard();
+      throw error;
+    });
+    for (const name of readdirSync(staging)) await rename(join(staging, name), join(dataDir, name));
+    await rmdir(staging);
+    await syncDirectory(dataDir);
+  } finally {
+    await unlock();
+  }
+}
+
+function assertEmpty(dataDir: string): void {
+  const isIgnored = (name: string): boolean =>
+    name === RESTORE_FOLDER || name === 'lost+found' || /^lock-\d/.test(name);
+  if (!existsSync(dataDir) || (statSync(dataDir).isDirectory() && readdirSync(dataDir).every(isIgnored))) return;
+  throw new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `${dataDir} is not an empty folder. Move it aside, or choose another with --data.`,
+  );
+}

@@ -1,0 +1,43 @@
+import { count } from '../../../core/command/output.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import type { BackupRecord } from './archive.ts';
+
+/** Counts the contents of a backup as its records pass, and shows the progress on a terminal. */
+export class Summary {
+  site = '';
+  createdAt = '';
+  readings = 0;
+  keys = 0;
+  retained = 0;
+  readonly files: string[] = [];
+  #defaultPolicy: string | undefined;
+
+  async *track(activity: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
+    const show = (text: string): unknown => process.stderr.isTTY && process.stderr.write(`\r\x1b[K${text}`);
+    try {
+      for await (const record of records) {
+        this.#add(record);
+        if (record.type === 'points') show(`${activity}: ${count(this.readings)} readings`);
+        yield record;
+      }
+    } finally {
+      show('');
+    }
+  }
+
+  toString(): string {
+    return `${count(this.readings)} readings, ${count(this.keys)} KV keys and ${count(this.retained)} retained messages`;
+  }
+
+  #add(record: BackupRecord): void {
+    if (record.type === 'site') Object.assign(this, { site: record.site, createdAt: record.createdAt });
+    if (record.type === 'file') this.files.push(record.name);
+    if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
+    if (record.type === 'retained') this.retained++;
+    if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault)?.name;
+    // The other policies hold rollups of the same measurement.
+    if (record.type === 'points' && record.policy === this.#defaultPolicy) {
+      this.readings += `\n${record.text}`.split(`\n${MEASUREMENTS.reading},`).length - 1;
+    }
+  }
+}

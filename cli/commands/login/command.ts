@@ -1,0 +1,105 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Command, Option } from 'commander';
+import { jsonOption, run } from '../../../core/command/options.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
+
+/** Their --data is always a folder of this machine. */
+const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos', 'decode', 'detect'];
+
+export function addLoginCommands(program: Command): void {
+  program
+    .option(
+      '--context <name>',
+      'site to use, as saved by `lattice login` (default: LATTICE_CONTEXT, else the current context)',
+    )
+    .hook('preAction', applyContext);
+  program
+    .command('login <url>')
+    .description('log in to a site, so that commands work from this machine')
+    .option('--username <name>', 'user (default: LATTICE_USERNAME, else operator)')
+    .addOption(
+      new Option('--password <text>', 'password (default: LATTICE_PASSWORD, else prompt)').conflicts('passwordStdin'),
+    )
+    .option('--password-stdin', 'read the password from standard input', false)
+    .option('--name <context>', 'name of the saved context (default: the host and port)')
+    .addOption(jsonOption())
+    .addHelpText(
+      'after',
+      `
+The URL is that of any gateway or console; a host alone means port 8181. The context is saved in ~/.config/lattice
+and becomes the current one. Commands use it unless they are given --data or --context.
+
+Examples:
+  $ lattice login 192.168.1.10
+  $ lattice login http://barn.local:8080 --name barn --username ada --password-stdin < password.txt`,
+    )
+    .action(
+      run(async (options, url) =>
+        (await import('./login.ts')).login(url, { name: program.opts()['context'], ...options }),
+      ),
+    );
+  program
+    .command('logout [context]')
+    .description('delete a saved login (default: the current one)')
+    .addOption(jsonOption())
+    .addHelpText('after', '\nExample:\n  $ lattice logout barn')
+    .action(
+      run(async (options, name) =>
+        (await import('./contexts.ts')).logout(name ?? chosenContext(program) ?? currentContext(), options),
+      ),
+    );
+  const context = program.command('context').description('list saved logins, or switch between them');
+  context
+    .command('list', { isDefault: true })
+    .description('list saved logins')
+    .addOption(jsonOption())
+    .addHelpText('after', '\nExample:\n  $ lattice context list')
+    .action(
+      run(async (options) =>
+        (await import('./contexts.ts')).listContexts(chosenContext(program) ?? currentContext(), options),
+      ),
+    );
+  context
+    .command('use <name>')
+    .description('set the current context; `local` means the data folder')
+    .addOption(jsonOption())
+    .addHelpText('after', '\nExamples:\n  $ lattice context use barn\n  $ lattice context use local')
+    .action(run(async (options, name) => (await import('./contexts.ts')).switchContext(name, options)));
+}
+
+/** Whether a command addresses a running site, and so follows the context. */
+export function followsContext(command: Command): boolean {
+  let top = command;
+  while (top.parent?.parent) top = top.parent;
+  return !LOCAL_COMMANDS.includes(top.name()) && command.options.some(({ long }) => long === '--data');
+}
+
+function chosenContext(program: Command): string | undefined {
+  return program.opts()['context'] ?? (process.env['LATTICE_CONTEXT'] || undefined);
+}
+
+/** Points --data at the context's folder. Throws USAGE. */
+async function applyContext(program: Command, command: Command): Promise<void> {
+  const source = command.getOptionValueSource('data');
+  if (source === undefined) return;
+  if (source !== 'default' || !followsContext(command)) {
+    if ((program.opts()['context'] ?? LOCAL) === LOCAL) return;
+    throw new LatticeError(
+      'USAGE',
+      followsContext(command)
+        ? 'Give either --data or --context.'
+        : 'This command works on a local data folder and takes no --context.',
+    );
+  }
+  const name = chosenContext(program) ?? currentContext();
+  if (name === LOCAL) return;
+  assertContext(name);
+  const folder = command.getOptionValue('data');
+  if (chosenContext(program) === undefined && existsSync(join(folder, 'mesh.json'))) {
+    process.stderr.write(`Using the context ${name}. For the mesh in ${folder}, add --context local.\n`);
+  }
+  command.setOptionValue('data', contextDir(name));
+  await (await import('../../clients/discovery.ts')).refreshContext(contextDir(name));
+}

@@ -1,0 +1,60 @@
+import { rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { table } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import {
+  assertContext,
+  contextDir,
+  contextNames,
+  currentContext,
+  LOCAL,
+  loginUrl,
+  setCurrentContext,
+  URL_FILE,
+} from '../../clients/contexts.ts';
+
+interface Options {
+  json: boolean;
+}
+
+export function listContexts(current: string, options: Options): number {
+  const contexts = contextNames().map((name) => {
+    const { site, username } = loadEndpoints(contextDir(name));
+    return { name, site, url: loginUrl(contextDir(name)), username, isCurrent: name === current };
+  });
+  const rows = [
+    [LOCAL, '', 'the data folder', ''],
+    ...contexts.map(({ name, site, url, username }) => [name, site, url, username]),
+  ];
+  return print(
+    options,
+    contexts,
+    table(
+      ['', 'CONTEXT', 'SITE', 'URL', 'USER'],
+      rows.map((row) => [row[0] === current ? '*' : '', ...row]),
+    ),
+  );
+}
+
+export async function switchContext(name: string, options: Options): Promise<number> {
+  assertContext(name);
+  await setCurrentContext(name);
+  return print(options, { context: name }, `The current context is ${name}.`);
+}
+
+export async function logout(name: string, options: Options): Promise<number> {
+  if (name === LOCAL) throw new LatticeError('USAGE', 'No login is current; see `lattice context list`.');
+  assertContext(name);
+  if (currentContext() === name) await setCurrentContext(LOCAL);
+  for (const file of ['mesh.json', 'operator.key', 'store-gap.json', URL_FILE])
+    await rm(join(contextDir(name), file), { force: true });
+  // The folder stays if it holds deferred audit entries, for the next login.
+  await rmdir(contextDir(name)).catch(() => {});
+  return print(options, { context: name, isRemoved: true }, `Logged out of ${name}.`);
+}
+
+function print({ json }: Options, value: unknown, text: string): number {
+  process.stdout.write(`${json ? JSON.stringify(value) : text}\n`);
+  return EXIT.ok;
+}

@@ -1,0 +1,88 @@
+import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
+import { readPassword } from '../../../core/command/prompter.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { remoteEndpoints, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { hostOf, isLoopback } from '../../../core/net/index.ts';
+import { contextDir, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
+import { type Credentials, type Discovered, discover, getFrom } from '../../clients/discovery.ts';
+
+interface LoginOptions {
+  username?: string;
+  password?: string;
+  passwordStdin: boolean;
+  name?: string;
+  json: boolean;
+}
+
+const GATEWAY_PORT = 8181;
+
+/** Saves nothing unless the site accepts the password. Throws USAGE, UNREACHABLE, AUTH_FAILED. */
+export async function login(address: string, options: LoginOptions): Promise<number> {
+  const given = parseAddress(address);
+  const name =
+    options.name ??
+    given.host
+      .replace(/[^\w.]+/g, '-')
+      .replace(/^\W/, '')
+      .slice(0, 64);
+  if (!/^\w[\w.-]{0,63}$/.test(name) || name === LOCAL) {
+    throw new LatticeError(
+      'USAGE',
+      `--name takes 1 to 64 letters, digits, dots, dashes and underscores, and not "${LOCAL}".`,
+    );
+  }
+  const username = options.username ?? process.env['LATTICE_USERNAME'] ?? 'operator';
+  const known = options.passwordStdin ? undefined : (options.password ?? process.env['LATTICE_PASSWORD']);
+  const password = known ?? (await readPassword());
+  if (password === '')
+    throw new LatticeError('USAGE', `Give the password of ${username} at the prompt, or with --password-stdin.`);
+  const { url, description } = await findSite(given, { username, password });
+
+  const dataDir = contextDir(name);
+  await makePrivateDirectory(dataDir);
+  await loadOrCreateSigningKey(join(dataDir, 'operator.key'));
+  await saveEndpoints(dataDir, remoteEndpoints(description, url, { username, password, dataDir }));
+  await writeFileAtomic(join(dataDir, URL_FILE), `${url}\n`);
+  await setCurrentContext(name);
+  const { site } = description;
+  const text = `Logged in to the site ${site} as ${username}. The current context is ${name}; try \`lattice status\`.`;
+  process.stdout.write(`${options.json ? JSON.stringify({ context: name, site, url, username }) : text}\n`);
+  if (url.startsWith('http:') && !isLoopback(hostOf(url)))
+    process.stderr.write('The connection is not encrypted; use it on a trusted network or a VPN.\n');
+  return EXIT.ok;
+}
+
+function parseAddress(address: string): URL {
+  const host = isIPv6(address) ? `[${address}]` : address.replace(/\/$/, '');
+  const url = URL.parse(address.includes('://') ? address : `http://${host}`);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.username !== '') {
+    throw new LatticeError(
+      'USAGE',
+      `Give a host, or a gateway or console URL without credentials, such as http://192.168.1.10:${GATEWAY_PORT}.`,
+    );
+  }
+  if (url.protocol === 'http:' && url.port === '' && !/:80(\/|$)/.test(host)) url.port = String(GATEWAY_PORT);
+  return url;
+}
+
+/** A console does not describe the site, but lists its gateways. */
+async function findSite({ origin, hostname }: URL, account: Credentials): Promise<Discovered> {
+  try {
+    return await discover([origin], account);
+  } catch (error) {
+    if (codeOf(error) !== 'USAGE') throw error;
+    const gateways = z
+      .array(z.url())
+      .min(1)
+      .safeParse(await getFrom(origin, '/api/gateways', account)).data;
+    if (gateways === undefined) throw error;
+    return discover(
+      gateways.map((url) => (isLoopback(hostOf(url)) ? Object.assign(new URL(url), { hostname }).origin : url)),
+      account,
+    );
+  }
+}

@@ -1,0 +1,15 @@
+import { StringDecoder } from 'node:string_decoder';
+
+/** Splits UTF-8 at line feeds only; node:readline would also split at a carriage return or U+2028 inside a value. */
+export async function* splitLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new StringDecoder();
+  let rest = '';
+  for await (const chunk of input) {
+    const lines = decoder.write(chunk).split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop() as string;
+    yield* lines;
+  }
+  rest += decoder.end();
+  if (rest !== '') yield rest;
+}

@@ -1,0 +1,50 @@
+import { z } from 'zod';
+import { bracketed, hostOf, isLoopback, isWildcard } from '../net/index.ts';
+import { type Endpoints, endpointsSchema } from './endpoints.ts';
+
+const { brokers, gateways, store, stores } = endpointsSchema.shape;
+
+/** The addresses of a site, without its secrets. A loopback host stands for the machine that sent the description. */
+export const siteDescriptionSchema = endpointsSchema
+  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true })
+  .extend({
+    brokers: z.array(brokers.element.omit({ pid: true, http: true })),
+    gateways: z.array(gateways.element.omit({ pid: true })),
+    store: store.omit({ pid: true }),
+    stores: z.array(stores.unwrap().element.omit({ pid: true })).optional(),
+    /** The gateway that responded. */
+    gateway: z.string(),
+    /** Without a leader its list of nodes may be stale. */
+    hasLeader: z.boolean(),
+  });
+export type SiteDescription = z.infer<typeof siteDescriptionSchema>;
+
+/** The endpoints for a client that fetched the description from `url`. That machine's parts come first, since it is online. */
+export function remoteEndpoints(
+  description: SiteDescription,
+  url: string,
+  local: Pick<Endpoints, 'username' | 'password' | 'dataDir'>,
+): Endpoints {
+  const peer = hostOf(url);
+  const hostFor = (host: string): string => (isLoopback(host) || isWildcard(host) ? peer : host);
+  const urlFor = (text: string): string =>
+    Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) }).href.replace(/\/$/, '');
+  const located = (part: { url: string }) => ({ ...part, url: urlFor(part.url), pid: 0 });
+  const others = description.gateways.filter(({ id }) => id !== description.gateway);
+  return endpointsSchema.parse({
+    ...description,
+    ...local,
+    ready: true,
+    console: '',
+    brokers: description.brokers
+      .map((broker) => ({ ...broker, host: hostFor(broker.host), pid: 0 }))
+      .toSorted((a, b) => Number(b.host === peer) - Number(a.host === peer)),
+    gateways: [
+      { id: description.gateway, http: url, pid: 0 },
+      ...others.map(({ id, http }) => ({ id, http: urlFor(http), pid: 0 })),
+    ],
+    store: located(description.store),
+    stores: description.stores?.map(located),
+    nodes: description.nodes?.map(located),
+  });
+}

@@ -1,0 +1,75 @@
+import mqtt, { type MqttClient } from 'mqtt';
+import { z } from 'zod';
+import { readAccounts, writeAccount } from '../../core/accounts/index.ts';
+import {
+  type Account,
+  AccountDirectory,
+  ADMIN_USERNAME,
+  accountRecordSchema,
+  accountSchema,
+  derivedPassword,
+} from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { hostPort } from '../../core/net/index.ts';
+
+const CONNECT_TIMEOUT_MS = 3_000;
+
+export const accountListSchema = z.object({
+  configured: z.array(accountSchema),
+  records: z.array(z.tuple([z.string(), accountRecordSchema])),
+  lockOuts: z.array(z.tuple([z.string(), z.number()])),
+});
+export const accountChangeSchema = z.strictObject({
+  name: z.string().min(1).max(256),
+  record: accountRecordSchema,
+});
+
+interface AccountSite {
+  site: string;
+  siteKey: string;
+  accounts: Account[];
+  brokers: readonly { host: string; port: number }[];
+}
+
+/** Reads from the brokers, since the gateway's own directory can lag behind a change. */
+export async function listAccounts(site: AccountSite): Promise<z.infer<typeof accountListSchema>> {
+  const directory = new AccountDirectory(site.accounts);
+  await withBrokers(site, (clients) =>
+    Promise.all(clients.map((client) => readAccounts(client, { ...site, directory }))),
+  );
+  return { configured: site.accounts, records: [...directory.records], lockOuts: [...directory.lockOuts] };
+}
+
+export function changeAccount(site: AccountSite, { name, record }: z.infer<typeof accountChangeSchema>): Promise<void> {
+  return withBrokers(site, (clients) => writeAccount(clients, site, name, record));
+}
+
+export function adminAccount(siteKey: string): { username: string; password: string } {
+  return { username: ADMIN_USERNAME, password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME) };
+}
+
+/** Works with every broker that is online. Rejects with UNREACHABLE if there is none, or one disconnects. */
+async function withBrokers<T>(
+  { siteKey, brokers }: AccountSite,
+  work: (clients: MqttClient[]) => Promise<T>,
+): Promise<T> {
+  const options = { ...adminAccount(siteKey), connectTimeout: CONNECT_TIMEOUT_MS, reconnectPeriod: 0, keepalive: 10 };
+  const results = await Promise.allSettled(
+    brokers.map(async ({ host, port }) =>
+      (await mqtt.connectAsync(`mqtt://${hostPort(host, port)}`, { ...options }, false)).on('error', () => {}),
+    ),
+  );
+  const clients = results.flatMap((result) =>
+    result.status === 'fulfilled' && result.value.connected ? [result.value] : [],
+  );
+  if (clients.length === 0) throw new LatticeError('UNREACHABLE', 'The gateway cannot reach a broker.');
+  const disconnected = new Promise<never>((_resolve, reject) => {
+    for (const client of clients)
+      client.once('close', () => reject(new LatticeError('UNREACHABLE', 'A broker closed the connection.')));
+  });
+  try {
+    return await Promise.race([work(clients), disconnected]);
+  } finally {
+    for (const client of clients) client.end(true);
+  }
+}

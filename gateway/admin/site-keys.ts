@@ -1,0 +1,36 @@
+import { z } from 'zod';
+import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
+import { type Release, releaseSchema, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import { manifestSchema } from '../../core/device/artifacts/manifest.ts';
+import { isMeshName } from '../../core/protocol/index.ts';
+import { siteRootKey } from '../cluster/audit-log/index.ts';
+
+export const passwordRequestSchema = z.strictObject({
+  device: z.string().refine(isMeshName, 'must be a device name'),
+  issue: z.int().min(0).optional(),
+});
+export const unsignedReleaseSchema = z.strictObject({
+  manifest: manifestSchema.omit({ root: true, chunkBytes: true }),
+  chunks: releaseSchema.shape.chunks,
+});
+export const publicKeysSchema = z.object({ artifacts: z.string(), auditRoot: z.string() });
+
+/** What commands need from the site key. A gateway performs it for a client that has no key. */
+export interface SiteKeys {
+  publicKeys(): Promise<z.infer<typeof publicKeysSchema>>;
+  /** Without an issue number, the plain derived password. */
+  devicePassword(device: string, issue?: number): Promise<string>;
+  signRelease(release: z.infer<typeof unsignedReleaseSchema>): Promise<Release>;
+}
+
+export function localSiteKeys(siteKey: string): SiteKeys {
+  return {
+    publicKeys: async () => ({
+      artifacts: siteArtifactKey(siteKey).publicKey,
+      auditRoot: siteRootKey(siteKey).publicKey,
+    }),
+    devicePassword: async (device, issue) =>
+      issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue),
+    signRelease: async ({ manifest, chunks }) => signRelease(manifest, chunks, siteArtifactKey(siteKey)),
+  };
+}

@@ -1,0 +1,97 @@
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { splitLines } from '../../core/bytes/index.ts';
+import { hashSchema } from '../../core/device/artifacts/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { SharedState } from '../cluster/crdt/index.ts';
+import type { Artifacts } from '../devices/artifacts/index.ts';
+import { adminAccount } from './accounts.ts';
+
+/** The files of a data folder that belong to the site rather than to one machine. */
+const SITE_FILES = [
+  'secrets.json',
+  'settings.yaml',
+  'layout.json',
+  'network.json',
+  'operator.key',
+  'node/ca.crt',
+  'node/ca.key',
+] as const;
+
+/** Keys about the present members, their terms and their progress. A restored cluster creates its own. */
+const CLUSTER_KEYS = /^lattice\/(disks\/|fences\/|gateways\/|rollups\/|fleet\/(shards|addresses\/))/;
+const RETAINED_TIMEOUT_MS = 600_000;
+
+/** `data` is Base64. */
+export const snapshotRecordSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('file'), name: z.enum(SITE_FILES), data: z.string() }),
+  /** A broker journal record. */
+  z.object({ type: z.literal('retained'), data: z.string() }),
+  /** A frame of a CRDT checkpoint. */
+  z.object({ type: z.literal('state'), data: z.string() }),
+  z.object({ type: z.literal('revision'), revision: z.int() }),
+  z.object({
+    type: z.literal('key'),
+    key: z.string(),
+    value: z.string(),
+    createRevision: z.int(),
+    modRevision: z.int(),
+    version: z.int(),
+  }),
+  /** No `data`: no reachable gateway had this chunk of the artifact. */
+  z.object({ type: z.literal('chunk'), artifact: z.string(), hash: hashSchema, data: z.string().optional() }),
+]);
+export type SnapshotRecord = z.infer<typeof snapshotRecordSchema>;
+
+export interface SnapshotSources {
+  meshDir: string;
+  siteKey: string;
+  coordinator: Coordinator;
+  shared: SharedState;
+  artifacts: Artifacts | undefined;
+}
+
+/** Everything of a site except its readings. Most failures occur before the first record, so that they get an HTTP status. */
+export async function snapshotSite(sources: SnapshotSources): Promise<AsyncIterable<SnapshotRecord>> {
+  const { meshDir, coordinator, shared, artifacts } = sources;
+  // Shadows mirror the KV store, so they must not be newer than it.
+  const state = await shared.exportCheckpoint('gateway-1');
+  const { keyValues, revision } = await coordinator.range({ prefix: '' });
+  const releases = (await artifacts?.list()) ?? [];
+  const retained = await openRetained(sources);
+  return (async function* (): AsyncGenerator<SnapshotRecord> {
+    for (const name of SITE_FILES.filter((each) => existsSync(join(meshDir, each)))) {
+      yield { type: 'file', name, data: await readFile(join(meshDir, name), 'base64') };
+    }
+    for await (const data of splitLines(retained)) yield { type: 'retained', data };
+    for (const frame of state) yield { type: 'state', data: frame.toString('base64') };
+    yield { type: 'revision', revision };
+    for (const { leaseId, ...entry } of keyValues) {
+      if (leaseId === '' && !CLUSTER_KEYS.test(entry.key)) yield { type: 'key', ...entry };
+    }
+    const chunks = new Map(
+      releases.flatMap(({ manifest, release }) =>
+        release.chunks.map((hash) => [hash, `${manifest.name}@${manifest.version}`] as const),
+      ),
+    );
+    for (const [hash, artifact] of chunks) {
+      const bytes = await artifacts?.read(hash);
+      yield { type: 'chunk', artifact, hash, data: bytes && Buffer.from(bytes).toString('base64') };
+    }
+  })();
+}
+
+async function openRetained({ meshDir, siteKey }: SnapshotSources): Promise<AsyncIterable<Uint8Array>> {
+  const request = { account: adminAccount(siteKey), timeoutMs: RETAINED_TIMEOUT_MS };
+  for (const { http } of loadEndpoints(meshDir).brokers) {
+    if (http === undefined) continue;
+    const response = await gatewayRequest(`${http}/retained`, request).catch(() => undefined);
+    if (response?.ok) return response.body as AsyncIterable<Uint8Array>;
+  }
+  throw new LatticeError('UNREACHABLE', 'A backup needs a node on which both a broker and a gateway are running.');
+}

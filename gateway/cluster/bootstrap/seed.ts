@@ -1,0 +1,29 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
+import type { KeyValue } from '../coordination/index.ts';
+import { snapshotPieces } from '../coordination/state/index.ts';
+
+/* A seed is the KV state with which a new Raft group starts. Every initial member needs the same one. */
+const seedPath = (dataDir: string): string => join(dataDir, 'kv-seed');
+
+/** Revisions are fencing tokens, so they skip those that the site may have issued after its backup. */
+const REVISION_BUMP = 100_000_000;
+
+export function writeSeed(dataDir: string, settled: readonly KeyValue[], backupRevision: number): Promise<void> {
+  const revision = backupRevision + REVISION_BUMP;
+  const header = { index: 0, outcomeHash: 0, revision, compactedRevision: revision };
+  return writeFileAtomic(
+    seedPath(dataDir),
+    Buffer.concat([...snapshotPieces(header, { settled, history: [], leases: [], clients: [] })]),
+  );
+}
+
+export function readSeed(dataDir: string): Buffer | undefined {
+  return existsSync(seedPath(dataDir)) ? readFileSync(seedPath(dataDir)) : undefined;
+}
+
+/** Call once the group's first snapshot is durable. That snapshot overrides a seed which could not be removed. */
+export function removeSeed(dataDir: string): Promise<void> {
+  return removeIfThere(seedPath(dataDir)).catch(() => {});
+}

@@ -1,0 +1,59 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ENTRY, run } from './mesh.ts';
+
+/** Runs commands in an empty folder with its own saved logins. A command line is split at spaces. */
+export class Laptop {
+  readonly folder = mkdtempSync(join(tmpdir(), 'lattice-laptop-'));
+  readonly #env = { ...process.env, XDG_CONFIG_HOME: join(this.folder, 'config') };
+  readonly #running = new Map<ChildProcess, Promise<unknown>>();
+
+  run(line: string, { input, env }: { input?: string; env?: Record<string, string> } = {}): ReturnType<typeof run> {
+    return run(process.execPath, [ENTRY, ...line.split(' ')], input, {
+      cwd: this.folder,
+      env: { ...this.#env, ...env },
+    });
+  }
+
+  /** The standard output of a command that must succeed. */
+  async output(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.run(line);
+    if (code !== 0) throw new Error(`lattice ${line} exited with ${code}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  async json(line: string) {
+    return JSON.parse(await this.output(`${line} --json`));
+  }
+
+  /** Starts a long-running command, and resolves once its standard output matches. */
+  start(line: string, ready: RegExp): Promise<{ stdout: string; kill(): Promise<unknown> }> {
+    const child = spawn(process.execPath, [ENTRY, ...line.split(' ')], { cwd: this.folder, env: this.#env });
+    const closed = once(child, 'close');
+    this.#running.set(child, closed);
+    const kill = (): Promise<unknown> => {
+      child.kill('SIGKILL');
+      return closed;
+    };
+    let [stdout, stderr] = ['', ''];
+    return new Promise((resolve, reject) => {
+      child.stderr.on('data', (chunk) => {
+        stderr += chunk;
+      });
+      child.stdout.on('data', (chunk) => {
+        stdout += chunk;
+        if (ready.test(stdout)) resolve({ stdout, kill });
+      });
+      void closed.then(() => reject(new Error(`lattice ${line} ended: ${stdout}${stderr}`)));
+    });
+  }
+
+  async destroy(): Promise<void> {
+    for (const child of this.#running.keys()) child.kill('SIGKILL');
+    await Promise.all(this.#running.values());
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
