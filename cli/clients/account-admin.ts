@@ -3,6 +3,7 @@ import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
 import { readAccounts, readRetained, writeAccount } from '../../core/accounts/index.ts';
 import {
+  type Account,
   AccountDirectory,
   type AccountRecord,
   ADMIN_USERNAME,
@@ -14,7 +15,14 @@ import {
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import {
+  accountsOf,
+  type Endpoints,
+  loadEndpoints,
+  type MeshSecrets,
+  readSecrets,
+  readSettings,
+} from '../../core/local-mesh/index.ts';
 import { isMeshName, isProbe } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { accountListSchema, adminAccount } from '../../gateway/admin/accounts.ts';
@@ -49,10 +57,7 @@ export class AccountAdmin {
     if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
     this.#siteKey = secrets.siteKey;
     this.keys = siteKeysOf(dataDir);
-    const brokerConfig = join(dataDir, 'config', `${this.endpoints.brokers[0]?.id}.yaml`);
-    this.directory = new AccountDirectory(
-      loadConfig(brokerConfig, z.object({ accounts: z.array(accountSchema) })).accounts,
-    );
+    this.directory = new AccountDirectory(configuredAccounts(dataDir, this.endpoints, secrets));
   }
 
   /** Runs a command and prints its result as JSON or text. Throws UNREACHABLE when no broker is online. */
@@ -149,6 +154,13 @@ export class AccountAdmin {
 
 export function isReservedName(name: string): boolean {
   return /^(console|store|(broker|gateway|store)-\d+)$/.test(name) || name === ADMIN_USERNAME || isProbe(name);
+}
+
+/** The users in the brokers' configuration. `serve` writes no configuration files. */
+function configuredAccounts(dataDir: string, { brokers, nodes }: Endpoints, secrets: MeshSecrets): Account[] {
+  const schema = z.object({ accounts: z.array(accountSchema) });
+  if (nodes === undefined) return loadConfig(join(dataDir, 'config', `${brokers[0]?.id}.yaml`), schema).accounts;
+  return schema.safeParse(readSettings(dataDir)['broker']).data?.accounts ?? accountsOf(secrets);
 }
 
 /** Throws USAGE. Names become topic levels, URL path segments and command arguments. */

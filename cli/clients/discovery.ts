@@ -1,11 +1,13 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
+import { writeFileAtomic } from '../../core/files/index.ts';
 import { answerOf, gatewayRequest } from '../../core/gateway-client/index.ts';
 import {
   loadEndpoints,
   remoteEndpoints,
   type SiteDescription,
-  saveEndpoints,
   siteDescriptionSchema,
 } from '../../core/local-mesh/index.ts';
 import { loginUrl } from './contexts.ts';
@@ -58,14 +60,32 @@ export async function discover(urls: readonly string[], account: Credentials): P
   }
 }
 
+/** Writes those files of a context that have changed. */
+export async function saveSite(
+  dataDir: string,
+  { url, description }: Discovered,
+  { username, password }: Credentials,
+): Promise<void> {
+  const files = {
+    'mesh.json': remoteEndpoints(description, url, { username, password, dataDir }),
+    'settings.yaml': description.settings,
+  };
+  for (const [name, content] of Object.entries(files)) {
+    const [path, text] = [join(dataDir, name), `${JSON.stringify(content, null, 2)}\n`];
+    if (text !== (await readFile(path, 'utf8').catch(() => ''))) await writeFileAtomic(path, text);
+  }
+}
+
 /** Updates a context's addresses. If no gateway responds, the saved ones stay: a command may need only a broker or a store. */
 export async function refreshContext(dataDir: string): Promise<void> {
   const saved = loadEndpoints(dataDir);
-  const { username, password } = saved;
+  const { username } = saved;
   try {
-    const { url, description } = await discover([...saved.gateways.map(({ http }) => http), loginUrl(dataDir)], saved);
-    const endpoints = remoteEndpoints(description, url, { username, password, dataDir });
-    if (JSON.stringify(endpoints) !== JSON.stringify(saved)) await saveEndpoints(dataDir, endpoints);
+    await saveSite(
+      dataDir,
+      await discover([...saved.gateways.map(({ http }) => http), loginUrl(dataDir)], saved),
+      saved,
+    );
   } catch (error) {
     if (!(error instanceof LatticeError)) throw error;
     if (error.code === 'AUTH_FAILED')

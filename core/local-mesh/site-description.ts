@@ -12,6 +12,8 @@ export const siteDescriptionSchema = endpointsSchema
     gateways: z.array(gateways.element.omit({ pid: true })),
     store: store.omit({ pid: true }),
     stores: z.array(stores.unwrap().element.omit({ pid: true })).optional(),
+    /** The sections of settings.yaml that commands need to decode readings as the site does. */
+    settings: z.record(z.string(), z.unknown()),
     /** The gateway that responded. */
     gateway: z.string(),
     /** Without a leader its list of nodes may be stale. */

@@ -6,7 +6,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
 /** Their --data is always a folder of this machine. */
-const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos', 'decode', 'detect'];
+const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos'];
 
 export function addLoginCommands(program: Command): void {
   program

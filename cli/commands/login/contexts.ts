@@ -47,7 +47,7 @@ export async function logout(name: string, options: Options): Promise<number> {
   if (name === LOCAL) throw new LatticeError('USAGE', 'No login is current; see `lattice context list`.');
   assertContext(name);
   if (currentContext() === name) await setCurrentContext(LOCAL);
-  for (const file of ['mesh.json', 'operator.key', 'store-gap.json', URL_FILE])
+  for (const file of ['mesh.json', 'settings.yaml', 'operator.key', 'store-gap.json', URL_FILE])
     await rm(join(contextDir(name), file), { force: true });
   // The folder stays if it holds deferred audit entries, for the next login.
   await rmdir(contextDir(name)).catch(() => {});

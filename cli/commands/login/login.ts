@@ -5,10 +5,9 @@ import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
-import { remoteEndpoints, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { contextDir, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
-import { type Credentials, type Discovered, discover, getFrom } from '../../clients/discovery.ts';
+import { type Credentials, type Discovered, discover, getFrom, saveSite } from '../../clients/discovery.ts';
 
 interface LoginOptions {
   username?: string;
@@ -45,7 +44,7 @@ export async function login(address: string, options: LoginOptions): Promise<num
   const dataDir = contextDir(name);
   await makePrivateDirectory(dataDir);
   await loadOrCreateSigningKey(join(dataDir, 'operator.key'));
-  await saveEndpoints(dataDir, remoteEndpoints(description, url, { username, password, dataDir }));
+  await saveSite(dataDir, { url, description }, { username, password });
   await writeFileAtomic(join(dataDir, URL_FILE), `${url}\n`);
   await setCurrentContext(name);
   const { site } = description;

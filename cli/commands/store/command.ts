@@ -10,8 +10,8 @@ export function addStoreCommands(program: Command): void {
     .addHelpText(
       'after',
       `
-The store serves the InfluxDB 1.x HTTP API. Maintenance commands use the running stores, or open the files directly
-if none is running.
+The store serves the InfluxDB 1.x HTTP API. Maintenance commands use the running stores, or open the files of a
+stopped \`lattice up\` mesh directly.
 
 Examples:
   $ lattice store --config .lattice/config/store.yaml      run it

@@ -21,6 +21,8 @@ export class StoreRemote {
   /** Its name in the mesh. */
   readonly id: string;
   readonly url: string;
+  /** It did not respond to withStores' ping. */
+  isOffline = false;
   /** The operator's. */
   readonly account: { username: string; password: string };
 
@@ -74,11 +76,12 @@ export async function withStores<T>(dataDir: string, work: (stores: Stores) => P
   const { store, stores = [{ id: 'store', url: store.url }] } = endpoints;
   const remotes = stores.map(({ id, url }) => new StoreRemote(url, store.db, endpoints, id));
   const running = await Promise.all(remotes.map(isRunning));
+  for (const [at, remote] of remotes.entries()) remote.isOffline = !running[at];
   if (running.includes(true)) {
     // One that is away is told of by who asks it.
     return work([...remotes.filter((_, at) => running[at]), ...remotes.filter((_, at) => !running[at])] as never);
   }
-  if (isContext(dataDir))
+  if (isContext(dataDir) || endpoints.nodes !== undefined)
     throw new LatticeError('STORE_UNREACHABLE', `No store responded at ${stores.map(({ url }) => url).join(', ')}.`);
   const services: StoreService[] = [];
   try {

@@ -25,22 +25,23 @@ interface Maintenance {
 
 export function storeCompact({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), async (stores) => {
-    const done = await maintenance(stores, '/store/compact');
+    const { isPartial, ...done } = await onlineMaintenance(stores, '/store/compact');
     print(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
-    return EXIT.ok;
+    return isPartial ? EXIT.unreachable : EXIT.ok;
   });
 }
 
 /** Exit code 1 when something is damaged. */
 export function storeCheck({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), async (stores) => {
-    const found = await maintenance(stores, '/store/check');
+    const { isPartial, ...found } = await onlineMaintenance(stores, '/store/check');
     const verdict =
       found.damaged === 0
         ? 'nothing is damaged'
         : `${count(found.damaged)} of ${count(found.chunks)} chunks are DAMAGED`;
     print(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
-    return found.damaged === 0 ? EXIT.ok : EXIT.failed;
+    if (found.damaged > 0) return EXIT.failed;
+    return isPartial ? EXIT.unreachable : EXIT.ok;
   });
 }
 
@@ -101,9 +102,23 @@ async function opened(file: string, flags: 'r' | 'w'): Promise<FileHandle> {
   }
 }
 
+/** Skips the stores that are offline, with a warning. */
+async function onlineMaintenance(stores: Stores, path: string): Promise<Maintenance & { isPartial: boolean }> {
+  const offline = stores.filter(({ isOffline }) => isOffline);
+  for (const { id, url } of offline)
+    process.stderr.write(`STORE_UNREACHABLE: ${id} is unreachable at ${url} and was skipped.\n`);
+  return {
+    ...(await maintenance(
+      stores.filter(({ isOffline }) => !isOffline),
+      path,
+    )),
+    isPartial: offline.length > 0,
+  };
+}
+
 /** Has each store look after its files; what they did, summed. */
 async function maintenance(
-  stores: Stores,
+  stores: readonly StoreRemote[],
   path: string,
   parametersOf: (store: StoreRemote) => Record<string, string> = () => ({}),
 ): Promise<Maintenance> {
