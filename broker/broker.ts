@@ -23,13 +23,14 @@ import {
   type Listeners,
   MessageRouter,
   MqttServer,
+  OfflineSessions,
   openListeners,
   Roaming,
   ShareDispatch,
 } from './mqtt/server/index.ts';
 import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
 import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
-import type { BatchMessage, Session, ShareTarget, Will } from './persistence/state/index.ts';
+import type { BatchMessage, Session, ShareTarget, VolatileMessage, Will } from './persistence/state/index.ts';
 import { clientIdOf } from './session-migration/index.ts';
 import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
@@ -84,6 +85,7 @@ class RunningBroker implements Broker {
   readonly #ingress: Ingress;
   readonly #server: MqttServer;
   readonly #roaming: Roaming;
+  readonly #offline: OfflineSessions;
   readonly #federation: LinkFederation;
   readonly #feed: Feed;
   readonly #bridges: Bridges;
@@ -157,8 +159,7 @@ class RunningBroker implements Broker {
     messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
     messageRouter.onDetached = (session, isKept) => dispatch.memberGone(session, isKept);
     const volatile = {
-      onVolatile: (topic: string, payload: Buffer, targets?: readonly ShareTarget[]) =>
-        port.tellVolatile(topic, payload, targets),
+      onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.tellVolatile(message, targets),
       mustFollow: (topic: string) => this.#federation.mustFollow(topic),
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
@@ -205,7 +206,16 @@ class RunningBroker implements Broker {
     const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
     const incarnationNow = (): string => port.incarnation;
     const moving = { incarnation: incarnationNow, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs };
-    this.#roaming = new Roaming({ ...moving, cluster: this.#federation });
+    const offline = new OfflineSessions({
+      config,
+      store,
+      ingress,
+      clock,
+      log,
+      isClockSynced: this.#feed.isClockSynced,
+    });
+    this.#offline = offline;
+    this.#roaming = new Roaming({ ...moving, offline, cluster: this.#federation });
     this.#directory = authenticator.directory;
     this.#server = new MqttServer({
       authenticator,
@@ -214,6 +224,8 @@ class RunningBroker implements Broker {
       messageRouter,
       ingress,
       roaming: this.#roaming,
+      offline,
+      serverReference: () => this.#balancer.serverReference(),
       counters: this.#counters,
       clock,
       log,
@@ -306,6 +318,7 @@ class RunningBroker implements Broker {
     const { clock, log } = this.#deps;
     this.#lossLog.damage();
     await this.#server.start();
+    this.#offline.start();
     await this.#fireOrphanedWills();
     try {
       await this.#bridges.start();
@@ -347,6 +360,7 @@ class RunningBroker implements Broker {
     this.#balancer.stop();
     this.#listeners?.refuse();
     this.#roaming.stop();
+    this.#offline.stop();
     await this.#metrics?.stop();
     await this.#federation.stop();
     this.#linkGaps.tell();
@@ -375,7 +389,12 @@ class RunningBroker implements Broker {
     const { state } = this.#store;
     const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
     try {
-      const wills = [...state.wills.values()];
+      const wills = [...state.wills.values()].filter(
+        (will) =>
+          !this.#offline.delayWill(will, () =>
+            this.#fireWill(will, stampMs).catch((error) => this.#ingress.noteRefusal(error)),
+          ),
+      );
       for (let at = 0; at < wills.length; at += WILLS_AT_ONCE) {
         const some = wills.slice(at, at + WILLS_AT_ONCE);
         await Promise.all(some.map((will) => this.#fireWill(will, stampMs)));
@@ -406,9 +425,10 @@ class RunningBroker implements Broker {
   async #sweep(): Promise<void> {
     const { clock, log } = this.#deps;
     this.#lossLog.damage();
+    this.#store.state.retained.expire(clock.wallMs());
     this.#store.state.retained.forgetTombstones(clock.wallMs() - this.#config.limits.tombstoneAgeMsMax);
     try {
-      await this.#server.expireSessions();
+      await this.#offline.sweep();
     } catch (error) {
       log.warn({ error }, 'session expiry failed; retrying in a minute');
     }

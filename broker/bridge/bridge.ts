@@ -63,6 +63,7 @@ export class Bridge {
       breaker,
       counters: this.#counters,
       monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
     });
   }
 
@@ -77,6 +78,7 @@ export class Bridge {
       breaker,
       counters: this.#counters,
       monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
       onDropped: (cause, topic, reason) => this.#logDropped(cause, topic, reason),
     });
     port.attach(this.#outbox);

@@ -137,8 +137,10 @@ export class BridgeConnection {
         return !isV5 && (comesBack || (retain && !this.#hasAsked)) ? echoes : undefined;
       },
       isFull: () => client.stream.writableNeedDrain,
-      publish: ({ topic, payload, qos, retain, dup, path }: OutMessage, done) => {
-        const properties = isV5 ? { properties: { userProperties: formatPath(path) } } : {};
+      publish: ({ topic, payload, qos, retain, dup, path, properties: own }: OutMessage, done) => {
+        const properties = isV5
+          ? { properties: { ...own, userProperties: { ...own.userProperties, ...formatPath(path) } } }
+          : {};
         client.publish(topic, payload, { qos, retain: retain && mayRetain, dup, ...properties }, (error) => {
           if (!this.#hasEnded) done(error ?? undefined);
         });
@@ -172,5 +174,5 @@ export class BridgeConnection {
 
 function inMessageOf({ topic, payload, qos, retain, properties }: IPublishPacket): InMessage {
   const path = parsePath(properties?.userProperties as Record<string, string | string[]> | undefined);
-  return { topic, payload: Buffer.from(payload as Buffer), qos, retain, path };
+  return { topic, payload: Buffer.from(payload as Buffer), qos, retain, path, properties };
 }

@@ -1,7 +1,9 @@
 import { isReserved, topicFault } from '../mqtt/auth/index.ts';
+import { encodedBytes } from '../properties/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';
+import { fromPacketProperties, type PacketProperties } from './properties.ts';
 import { ReplayWindow } from './replay-window.ts';
 import type { Routes } from './routes.ts';
 
@@ -12,6 +14,7 @@ export interface InMessage {
   qos: 0 | 1 | 2;
   retain: boolean;
   path: readonly string[];
+  properties?: PacketProperties | undefined;
 }
 
 export interface InboxOptions {
@@ -21,6 +24,7 @@ export interface InboxOptions {
   breaker: LoopBreaker;
   counters: BridgeCounters;
   monotonicMs: () => number;
+  wallMs: () => number;
 }
 
 /** Takes what the other broker sends, unless it has been here before. */
@@ -43,7 +47,14 @@ export class Inbox {
     const topic = routes.toLocal(remoteTopic);
     // MQTT.js takes any text for a topic; one with a wildcard would end each link that it comes to.
     const isTopic = topic !== undefined && !topic.startsWith('$') && !/[+#\0]/.test(topic);
-    if (!isTopic || isReserved(topic) || topicFault(topic) !== undefined || this.#isTooLarge(rest)) {
+    const properties = rest.properties && fromPacketProperties(rest.properties, this.#options.wallMs());
+    if (
+      !isTopic ||
+      isReserved(topic) ||
+      properties === 'invalid' ||
+      topicFault(topic) !== undefined ||
+      rest.payload.length + encodedBytes(properties) > port.packetBytesMax
+    ) {
       counters.invalid += 1;
       return;
     }
@@ -55,11 +66,7 @@ export class Inbox {
     }
     breaker.cameIn(topic, payload, monotonicMs());
     const isReplay = (isRepeat: boolean): boolean => this.#replays.isReplay(topic, isRepeat, monotonicMs());
-    await port.publish(clientId, { ...rest, topic, isReplay });
+    await port.publish(clientId, { ...rest, topic, properties, isReplay });
     counters.received += 1;
-  }
-
-  #isTooLarge({ payload }: { payload: Buffer }): boolean {
-    return payload.length > this.#options.port.packetBytesMax;
   }
 }

@@ -8,9 +8,11 @@ import {
   type Qos,
   type Session,
 } from '../persistence/state/index.ts';
+import { encodedBytes, isExpired } from '../properties/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
-import { HOPS_MAX } from './path.ts';
+import { HOPS_MAX, parsePath } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';
+import { type PacketProperties, toPacketProperties } from './properties.ts';
 import type { Routes } from './routes.ts';
 
 /** A connection to the other broker, as far as the outbox needs it. */
@@ -36,6 +38,7 @@ export interface OutMessage {
   retain: boolean;
   dup: boolean;
   path: readonly string[];
+  properties: PacketProperties;
 }
 
 export interface OutboxOptions {
@@ -45,6 +48,7 @@ export interface OutboxOptions {
   breaker: LoopBreaker;
   counters: BridgeCounters;
   monotonicMs: () => number;
+  wallMs: () => number;
   /** Told of each message that the other broker refused, or that goes in a circle. */
   onDropped: (cause: 'loop' | 'refused', topic: string, reason: string) => void;
 }
@@ -158,7 +162,14 @@ export class Outbox implements SessionConsumer {
       this.#settle(delivery);
       return;
     }
-    const path = this.#pathOf(delivery);
+    const nowMs = this.#options.wallMs();
+    if (isExpired(message.properties, nowMs)) {
+      this.#settle(delivery);
+      return;
+    }
+    const properties = toPacketProperties(message.properties, nowMs);
+    // Another mesh's bridge, connected as a client, sends its path as an ordinary user property.
+    const path = [...parsePath(properties.userProperties), ...this.#pathOf(delivery)];
     const retain = message.retain || marks?.retained === true;
     const mayFlood = channel.carriesPath || marks?.origin === undefined;
     if (path.length > HOPS_MAX || (!dup && !breaker.mayLeave({ topic, payload, retain, mayFlood }, monotonicMs()))) {
@@ -167,7 +178,7 @@ export class Outbox implements SessionConsumer {
       this.#settle(delivery);
       return;
     }
-    if (Buffer.byteLength(remoteTopic) + payload.length > channel.bytesMax) {
+    if (Buffer.byteLength(remoteTopic) + payload.length + encodedBytes(message.properties) > channel.bytesMax) {
       counters.refused += 1;
       onDropped('refused', topic, `the remote packet size limit is ${channel.bytesMax} bytes`);
       this.#settle(delivery);
@@ -176,7 +187,7 @@ export class Outbox implements SessionConsumer {
     if (routes.comesIn(remoteTopic)) channel.echoesOf(retain)?.sent(remoteTopic, payload, monotonicMs());
     const qos = delivery.qos === 0 ? 0 : 1;
     this.#outstanding += qos;
-    channel.publish({ topic: remoteTopic, payload, qos, retain, dup, path }, (refusal) => {
+    channel.publish({ topic: remoteTopic, payload, qos, retain, dup, path, properties }, (refusal) => {
       if (this.#channel !== channel) return;
       this.#outstanding -= qos;
       if (refusal === undefined) {

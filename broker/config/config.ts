@@ -14,13 +14,15 @@ const port = z.int().min(0).max(65_535);
 const KIB = 1_024;
 const MIB = 1_024 * KIB;
 const HOUR_MS = 3_600_000;
+/** Every broker's journal and links accept messages of this size, whatever its own limit, or a peer's stream would stall. */
+export const PACKET_BYTES_MAX = 2 * MIB;
 
 const limitsSchema = z.strictObject({
   packetBytesMax: z
     .int()
     .min(256)
-    .max(MIB)
-    .default(256 * KIB)
+    .max(PACKET_BYTES_MAX)
+    .default(PACKET_BYTES_MAX)
     .describe('Largest MQTT packet, header included; a larger one closes the connection.'),
   connectPacketBytesMax: z
     .int()
@@ -31,7 +33,14 @@ const limitsSchema = z.strictObject({
   connectionsMax: z.int().min(1).default(5_000).describe('Open TCP and WebSocket connections; more are closed.'),
   strangersMax: z.int().min(1).default(1_024).describe('Unauthenticated connections; more are closed.'),
   connectTimeoutMs: z.int().min(10).default(10_000).describe('Time a new connection has to send CONNECT.'),
-  drainTimeoutMs: z.int().min(10).default(2_000).describe('Timeout for a client that has stopped reading.'),
+  drainTimeoutMs: z.int().min(10).default(60_000).describe('Timeout for a client that has stopped reading.'),
+  keepaliveSMax: z
+    .int()
+    .min(1)
+    .max(65_535)
+    .optional()
+    .describe('Longest keep-alive of MQTT 5 clients (Server Keep Alive). Default: no limit.'),
+  topicAliasesMax: z.int().min(0).max(65_535).default(128).describe('MQTT 5 topic aliases per client and direction.'),
   tcpKeepaliveMs: z.int().min(1_000).default(60_000).describe('Idle time before TCP keepalive probes.'),
   sessionQueueMessagesMax: z
     .int()
@@ -49,7 +58,9 @@ const limitsSchema = z.strictObject({
     .int()
     .min(1_000)
     .default(7 * 24 * HOUR_MS)
-    .describe('Offline time after which a persistent session expires; a broker restart resets the timer.'),
+    .describe(
+      'Offline time after which a persistent session expires. MQTT 5 clients may ask for less; for others, a broker restart resets the timer.',
+    ),
   sessionsMax: z.int().min(1).default(20_000).describe('Persistent sessions; one account may hold 90% of them.'),
   sessionsPerAccountMax: z
     .int()
@@ -67,9 +78,9 @@ const limitsSchema = z.strictObject({
     .int()
     .min(1)
     .max(60_000)
-    .default(1_000)
-    .describe('QoS 2 messages from one client that await PUBREL; one more closes the connection.'),
-  subscriptionsPerClientMax: z.int().min(1).default(1_000).describe('Topic filters per client.'),
+    .default(60_000)
+    .describe('QoS 2 messages from one client that await PUBREL (Receive Maximum); one more closes the connection.'),
+  subscriptionsPerClientMax: z.int().min(1).default(50_000).describe('Topic filters per client.'),
   retainedMessagesMax: z.int().min(1).default(100_000).describe('Retained topics; more are only routed.'),
   tombstonesMax: z.int().min(0).default(10_000).describe('Tombstones kept for deleted retained messages.'),
   tombstoneAgeMsMax: z

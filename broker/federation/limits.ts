@@ -45,7 +45,7 @@ export function linkLimits(given: Partial<LinkLimits> = {}): LinkLimits {
     windowBytesMax: 1024 * 1024,
     creditBytes: 4 * 1024 * 1024,
     queueBytesMax: 8 * 1024 * 1024,
-    volatileBytesMax: 1024 * 1024,
+    volatileBytesMax: 4 * 1024 * 1024,
     batchBytes: 64 * 1024,
     backlogAgeMsMax: 7 * 24 * 3_600_000,
     hopsMax: 16,

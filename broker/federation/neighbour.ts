@@ -1,5 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import { encodedBytes } from '../properties/index.ts';
 import type { LinkCounters, LinkLimits } from './limits.ts';
 import type { LinkFilters } from './link-filters.ts';
 import {
@@ -345,8 +346,8 @@ export class Neighbour {
 
 function weightOf({ messages, destinations }: DataFrame): number {
   let bytes = 64 * destinations.length;
-  for (const { topic, payload, shares = [] } of messages) {
-    bytes += topic.length + payload.length + 8;
+  for (const { topic, payload, properties, shares = [] } of messages) {
+    bytes += topic.length + payload.length + encodedBytes(properties) + 8;
     for (const { filter } of shares) bytes += filter.length;
   }
   return bytes;

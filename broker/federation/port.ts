@@ -1,5 +1,6 @@
 import type { LinkState, StreamState } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
+import type { MessageProperties } from '../properties/index.ts';
 
 /** Who of a share group gets a message: a broker, and there one client. */
 export interface ShareTarget {
@@ -13,6 +14,7 @@ export interface ShareTarget {
 export interface FederatedMessage {
   topic: string;
   payload: Uint8Array;
+  properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
   retain: boolean;
   /** With a retained message: the stamp that it has in the retained set, which decides between two (an empty payload deletes). */
@@ -31,6 +33,7 @@ export interface FederatedMessage {
 export interface RetainedEntry {
   topic: string;
   payload: Uint8Array;
+  properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
   stampMs: number;
   stampBroker: string;

@@ -147,7 +147,7 @@ class Scan implements ReceiptVisitor {
       this.#filtered[shard]!++;
       return;
     }
-    this.#bytes += topic.length + payload.length;
+    this.#bytes += topic.length + payload.length + (context.properties?.length ?? 0);
     this.messages.push({
       shard,
       offset: this.offsets[shard]! - 1,

@@ -12,6 +12,8 @@ import {
   type ReceiptContext,
   ReceiptsWriter,
   shardsOf,
+  type VolatileMessage,
+  withProperties,
   zeroPerShard,
 } from '../persistence/state/index.ts';
 import { isIngestedMeshTopic } from '../topic-filters/index.ts';
@@ -70,11 +72,11 @@ export class FeedRecorder {
   }
 
   /** Journals a QoS 0 message if its topic is ingested. */
-  record(topic: string, payload: Buffer, account: string): void {
+  record({ topic, payload, properties }: VolatileMessage, account: string): void {
     const receipt = this.receiptOf(topic, account);
     if (receipt === undefined) return;
     const packet = generate({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
-    this.recordPacket(packet, 0, packet.length, receipt.shard, receipt);
+    this.recordPacket(packet, 0, packet.length, receipt.shard, withProperties(receipt, properties));
   }
 
   /** Journals the QoS 0 PUBLISH packet at [start, end). */

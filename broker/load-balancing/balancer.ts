@@ -74,6 +74,16 @@ export class Balancer {
     this.#drain.undo();
   }
 
+  /** The TCP addresses of the other brokers that accept clients, best first (MQTT 5, section 4.11). */
+  serverReference(): string {
+    const brokers = this.#health === undefined ? [] : this.#roster.list(this.#health);
+    return brokers
+      .filter(({ id, isDraining }) => id !== this.#options.brokerId && !isDraining)
+      .sort((a, b) => b.weight - a.weight)
+      .flatMap(({ urls }) => urls.filter((url) => url.startsWith('mqtt')).map((url) => new URL(url).host))
+      .join(' ');
+  }
+
   publishHealth(): void {
     this.#health = this.#options.publishHealth();
   }

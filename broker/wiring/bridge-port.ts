@@ -62,8 +62,8 @@ export class BrokerBridgePort implements BridgePort {
     this.#options.messageRouter.detach(consumer);
   }
 
-  sendRetained(consumer: SessionConsumer, { topic, qos }: StoredSubscription): void {
-    this.#options.messageRouter.sendRetained(consumer, topic, qos);
+  sendRetained(consumer: SessionConsumer, subscription: StoredSubscription): void {
+    this.#options.messageRouter.sendRetained(consumer, subscription);
   }
 
   publish(clientId: string, message: BridgedMessage): Promise<void> {

@@ -5,7 +5,7 @@ import type { Random } from '../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
 import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
-import type { BrokerConfig } from '../config/config.ts';
+import { type BrokerConfig, PACKET_BYTES_MAX } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import { DrainMark } from '../load-balancing/index.ts';
 import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
@@ -38,8 +38,6 @@ export interface BrokerData {
 
 /** A record is a packet and a header of JSON, in which a topic may be escaped to several times its length. */
 const RECORD_BYTES_EXTRA = 512 * 1_024;
-/** Of any broker: one that takes less itself would refuse what another sends for ever, and get nothing that follows. */
-const PACKET_BYTES_MAX = 1_024 * 1_024;
 
 /** Opens the data folder of a broker. Throws DATA_LOCKED, FORMAT_UNSUPPORTED or DISK_FAILED. */
 export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {

@@ -11,6 +11,8 @@ import {
   messagesOf,
   type Session,
   type ShareTarget,
+  type VolatileMessage,
+  volatileMessage,
 } from '../persistence/state/index.ts';
 
 export interface BrokerFederationPortOptions {
@@ -121,9 +123,10 @@ export class BrokerFederationPort implements FederationPort {
   }
 
   /** Tells the links of a QoS 0 message that was published here. */
-  tellVolatile(topic: string, payload: Buffer, shares?: readonly ShareTarget[]): void {
+  tellVolatile({ topic, payload, properties }: VolatileMessage, shares?: readonly ShareTarget[]): void {
     if (topic.startsWith('$')) return;
     const message: FederatedMessage = { topic, payload, qos: 0, retain: false };
+    if (properties !== undefined) message.properties = properties;
     if (shares !== undefined) message.shares = shares;
     for (const callback of this.#volatileCallbacks) callback(message);
   }
@@ -137,10 +140,10 @@ export class BrokerFederationPort implements FederationPort {
   }
 
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void {
-    for (const { topic, payload, shares = [], isForShareOnly } of messages) {
-      const bytes = Buffer.from(payload);
-      if (isForShareOnly !== true) this.#messageRouter.routeVolatile(topic, bytes, { origin });
-      for (const share of shares) this.#messageRouter.shareVolatile(topic, bytes, this.#memberFor(share));
+    for (const { topic, payload, properties, shares = [], isForShareOnly } of messages) {
+      const message = volatileMessage(topic, Buffer.from(payload), { properties, marks: { origin } });
+      if (isForShareOnly !== true) this.#messageRouter.routeVolatile(message);
+      for (const share of shares) this.#messageRouter.shareVolatile(message, this.#memberFor(share));
     }
   }
 
@@ -165,8 +168,16 @@ export class BrokerFederationPort implements FederationPort {
       if (retained.isForgotten(entry)) return false;
       return hlc.receive(entry.stampMs, entry.stampBroker);
     });
-    const merges = winners.map(({ topic, payload, qos, stampMs, stampBroker }) =>
-      this.#store.commit({ kind: 'retained', topic, payload: Buffer.from(payload), qos, stampMs, stampBroker }),
+    const merges = winners.map(({ topic, payload, qos, stampMs, stampBroker, properties }) =>
+      this.#store.commit({
+        kind: 'retained',
+        topic,
+        payload: Buffer.from(payload),
+        qos,
+        stampMs,
+        stampBroker,
+        properties,
+      }),
     );
     const committed = await Promise.all(merges);
     return committed.filter(({ applied }) => applied.taken).length;
@@ -188,7 +199,8 @@ export class BrokerFederationPort implements FederationPort {
       message.retain = this.#store.hlc.receive(stamp.ms, stamp.broker);
       if (message.retain) Object.assign(message, { stampMs: stamp.ms, stampBroker: stamp.broker });
     }
-    const { shares, isForShareOnly, sequence } = rest;
+    const { shares, isForShareOnly, sequence, properties } = rest;
+    if (properties !== undefined) message.properties = properties;
     if (shares !== undefined) message.shares = shares.map((share) => this.#memberFor(share));
     if (isForShareOnly === true) message.isForShareOnly = true;
     if (rest.isFed) message.isFed = true;

@@ -16,6 +16,7 @@ export interface FeedDeps extends BrokerDataDeps {
 export interface Feed {
   recorder: FeedRecorder;
   relay: FeedRelay;
+  isClockSynced(): boolean;
   /** Appends all deferred records. Call it before the store closes. */
   stop(): void;
 }
@@ -49,5 +50,5 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
     recorder.stop();
     origin.stop();
   };
-  return { recorder, relay, stop };
+  return { recorder, relay, isClockSynced, stop };
 }

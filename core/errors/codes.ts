@@ -159,7 +159,7 @@ export const ERROR_CODES = {
   },
   PROTOCOL_UNSUPPORTED: {
     what: "The broker does not support the client's MQTT version.",
-    remedy: 'Use MQTT 3.1.1 (protocol level 4).',
+    remedy: 'Use MQTT 5, 3.1.1 or 3.1.',
   },
   CONNECT_TIMEOUT: {
     what: 'A client opened a connection but did not send CONNECT in time.',
@@ -176,6 +176,14 @@ export const ERROR_CODES = {
   SESSION_TAKEN_OVER: {
     what: 'The same client id connected to another broker, so this connection was closed.',
     remedy: 'No action is needed if the client moved. If two clients share the id, give each its own.',
+  },
+  SUBSCRIPTIONS_EXHAUSTED: {
+    what: 'The client has reached its limit of topic filters.',
+    remedy: 'Use wildcards, or raise limits.subscriptionsPerClientMax.',
+  },
+  RECEIVE_MAXIMUM_EXCEEDED: {
+    what: 'The client has too many incomplete QoS 2 publishes and was disconnected.',
+    remedy: 'Publish fewer messages at a time, or raise limits.inflightInboundMax.',
   },
   SESSIONS_EXHAUSTED: {
     what: 'The broker or the account has reached its limit of persistent sessions.',

@@ -19,7 +19,7 @@ async function rawSocket(port: number): Promise<net.Socket> {
 }
 
 describe('what a client may not do to the others', () => {
-  it('cuts off garbage and a payload of 1 MiB with their codes, and disturbs nobody else', async () => {
+  it('cuts off garbage and a payload of 2 MiB with their codes, and disturbs nobody else', async () => {
     const { port, codes } = await startBroker();
     const subscriber = await connect(port);
     await subscriber.mqtt.subscribeAsync(TOPIC, { qos: 1 });
@@ -37,7 +37,7 @@ describe('what a client may not do to the others', () => {
     }
     expect(codes()).toContain('PACKET_MALFORMED');
     const big = await connect(port);
-    big.mqtt.publish(TOPIC, Buffer.alloc(1_024 * 1_024), { qos: 1 });
+    big.mqtt.publish(TOPIC, Buffer.alloc(2 * 1_024 * 1_024), { qos: 1 });
     await eventually(() => expect(codes()).toContain('PACKET_TOO_LARGE'));
     await eventually(() => expect(big.mqtt.connected).toBe(false));
     const publisher = await connect(port);
@@ -106,10 +106,8 @@ describe('what a client may not do to the others', () => {
     expect(codes()).not.toContain('CLIENT_SLOW');
   });
 
-  itOfOneBroker('refuses MQTT 5 with return code 1, and connections above the bound', async () => {
+  itOfOneBroker('refuses connections above the bound', async () => {
     const { port, codes } = await startBroker({ limits: { connectionsMax: 2 } });
-    await expect(connect(port, { protocolVersion: 5 })).rejects.toMatchObject({ code: 1 });
-    expect(codes()).toContain('PROTOCOL_UNSUPPORTED');
     const first = await connect(port);
     await connect(port);
     await expect(connect(port)).rejects.toThrow('closed before CONNACK');

@@ -14,7 +14,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['device', 'line-protocol', 'local-mesh'],
   ],
   broker: [
-    ['topic-filters'],
+    ['properties', 'topic-filters'],
     ['federation', 'persistence'],
     ['config', 'load-balancing', 'session-migration'],
     ['feed'],

@@ -1,4 +1,11 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
+import {
+  encodedBytes,
+  type MessageProperties,
+  PROPERTIES_MARKER,
+  readProperties,
+  writeProperties,
+} from '../../properties/index.ts';
 import { isPrivate } from '../private-topics.ts';
 import { BodyReader, encodeFrame, linkProtocolError } from '../wire/index.ts';
 import { BUCKETS, bucketOf, FANOUT, type RetainedDigest, type RetainedKey, SUM_BYTES } from './retained-digest.ts';
@@ -24,6 +31,7 @@ const FRAME_BYTES_CLOSED = 128 * 1024;
 export interface RetainedMessage extends RetainedKey {
   /** Empty for a tombstone. */
   payload: Uint8Array;
+  properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
 }
 
@@ -155,7 +163,9 @@ export function decodeEntries(body: Buffer): RetainedMessage[] {
       throw linkProtocolError('The topic of a retained message is not allowed on a link.');
     const stampMs = reader.finite();
     const stampBroker = reader.text(TEXT_BYTES_MAX);
-    const qos = reader.byte();
+    const first = reader.byte();
+    const properties = first === PROPERTIES_MARKER ? readProperties(reader) : undefined;
+    const qos = properties === undefined ? first : reader.byte();
     if (qos > 2) throw linkProtocolError(`Invalid QoS ${qos} on a retained message.`);
     entries.push({
       topic,
@@ -163,6 +173,7 @@ export function decodeEntries(body: Buffer): RetainedMessage[] {
       stampBroker,
       qos: qos as 0 | 1 | 2,
       payload: reader.bytes(reader.varint(body.length)),
+      ...(properties && { properties }),
     });
   }
   return entries;
@@ -176,13 +187,14 @@ function entriesFrames(messages: Iterable<RetainedMessage>, isWanted: (message: 
     writer.reset();
   };
   for (const message of messages) {
-    const { topic, stampMs, stampBroker, qos, payload } = message;
+    const { topic, stampMs, stampBroker, qos, payload, properties } = message;
     if (isPrivate(topic) || !isWanted(message)) continue;
     // A large payload gets a frame of its own.
-    if (writer.at > 0 && writer.at + payload.length > FRAME_BYTES_CLOSED) flush();
+    if (writer.at > 0 && writer.at + payload.length + encodedBytes(properties) > FRAME_BYTES_CLOSED) flush();
     writer.text(topic);
     writer.finite(stampMs);
     writer.text(stampBroker);
+    writeProperties(writer, properties);
     writer.byte(qos);
     writer.varint(payload.length);
     writer.bytes(payload);

@@ -1,3 +1,4 @@
+import { encodedBytes } from '../../properties/index.ts';
 import type { FederatedMessage, FederationPort } from '../port.ts';
 import { type DataMessage, SHARES_MAX } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
@@ -49,6 +50,7 @@ export function address(
     if (to === 0 && (shares?.length ?? 0) === 0) continue;
     anyTo |= to;
     const plain: DataMessage = { topic, payload, qos, retain, to };
+    if (message.properties !== undefined) plain.properties = message.properties;
     if (message.isFed) plain.isFed = true;
     if (stamp !== undefined) plain.stamp = stamp;
     if (sequence !== undefined) plain.sequence = sequence;
@@ -68,6 +70,7 @@ export function messagesAt(port: FederationPort, position: number, record: Uint8
 /** About what the messages weigh, for the window. */
 export function bytesOf(messages: readonly DataMessage[]): number {
   let bytes = 0;
-  for (const { topic, payload } of messages) bytes += topic.length + payload.length + 8;
+  for (const { topic, payload, properties } of messages)
+    bytes += topic.length + payload.length + encodedBytes(properties) + 8;
   return bytes;
 }

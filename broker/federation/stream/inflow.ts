@@ -152,12 +152,13 @@ function messagesFor(frame: DataFrame, index: number, brokerId: string): Federat
 }
 
 function federatedMessageOf(
-  { topic, payload, qos, retain, stamp, sequence, isFed }: DataMessage,
+  { topic, payload, qos, retain, stamp, sequence, isFed, properties }: DataMessage,
   isPlain: boolean,
   shares: DataMessage['shares'],
   broker: string,
 ): FederatedMessage {
   const message: FederatedMessage = { topic, payload, qos, retain };
+  if (properties !== undefined) message.properties = properties;
   if (stamp !== undefined) message.stamp = stamp;
   if (sequence !== undefined) message.sequence = sequence;
   if (shares !== undefined) message.shares = shares.map(({ filter }) => ({ filter, broker }));

@@ -1,3 +1,4 @@
+import { encodedBytes } from '../../properties/index.ts';
 import type { InterestTable } from '../interest/index.ts';
 import type { LinkLimits } from '../limits.ts';
 import type { FederatedMessage, FederationPort } from '../port.ts';
@@ -129,6 +130,7 @@ export class VolatileOutflow {
         if (index !== undefined) to |= 1 << index;
       }
       const plain: DataMessage = { topic, payload, qos, retain, to };
+      if (message.properties !== undefined) plain.properties = message.properties;
       const shared = shares.flatMap(({ filter, node }) => {
         const index = indexOf.get(node);
         return index === undefined ? [] : [{ filter, to: index }];
@@ -155,8 +157,8 @@ function partsOf({ message, nodes, shares }: Waiting): Waiting[] {
   return parts;
 }
 
-function weightOf({ message: { topic, payload }, nodes, shares }: Waiting): number {
-  let bytes = topic.length + payload.length + 8 * nodes.length;
+function weightOf({ message: { topic, payload, properties }, nodes, shares }: Waiting): number {
+  let bytes = topic.length + payload.length + encodedBytes(properties) + 8 * nodes.length;
   for (const { filter } of shares) bytes += filter.length;
   return bytes;
 }

@@ -1,3 +1,4 @@
+import { PROPERTIES_MARKER, readProperties } from '../../properties/index.ts';
 import { isPrivate } from '../private-topics.ts';
 import { BodyReader } from './body-reader.ts';
 import { codecOfByte, decompress } from './compression.ts';
@@ -77,7 +78,9 @@ export class DataDecoder {
     let sequence = 0;
     let unfolded = 0;
     for (let i = 0; i < count; i++) {
-      const flags = reader.byte();
+      const first = reader.byte();
+      const properties = first === PROPERTIES_MARKER ? readProperties(reader) : undefined;
+      const flags = properties === undefined ? first : reader.byte();
       const qos = flags & QOS_MASK;
       if (qos === 3) throw linkProtocolError(`Unknown flags ${flags}.`);
       const topic = this.#topics.read(reader);
@@ -90,6 +93,7 @@ export class DataDecoder {
         retain: (flags & FLAG_RETAIN) !== 0,
         to,
       };
+      if (properties !== undefined) message.properties = properties;
       if ((flags & FLAG_FED) !== 0) message.isFed = true;
       if ((flags & FLAG_STAMP) !== 0) message.stamp = { ms: reader.finite(), broker: this.#names.read(reader) };
       if ((flags & FLAG_SHARES) !== 0) message.shares = this.#shares(reader, destinations);

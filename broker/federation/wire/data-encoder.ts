@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { writeProperties } from '../../properties/index.ts';
 import { CODECS, type Codec, codecFor, compress } from './compression.ts';
 import {
   allOf,
@@ -102,6 +103,7 @@ export class DataEncoder {
     let to = allOf(destinations.length);
     let sequence = messages[0]?.sequence === undefined ? undefined : 0;
     for (const message of messages) {
+      writeProperties(section, message.properties);
       this.#writeMessageHead(message, to, sequence);
       to = message.to >>> 0;
       if (sequence !== undefined) sequence = (message.sequence as number) + 1;

@@ -1,9 +1,11 @@
+import type { MessageProperties } from '../../properties/index.ts';
 import { FRAME_BYTES_MAX } from './frames.ts';
 
 /** A message on its way to one or more of its frame's destinations. */
 export interface DataMessage {
   topic: string;
   payload: Uint8Array;
+  properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
   retain: boolean;
   /** Bit i is set when `destinations[i]` wants it plainly; unsigned. 0 when it goes to members of shares only. */
@@ -62,7 +64,7 @@ export const DATA_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024;
  *
  * Without FLAG_TO a message goes where the one before it went, and the first to all. With FLAG_SEQUENCES on the frame a
  * message's sequence is that of the one before it plus one, and the first is 0; with FLAG_JUMP it is more by the varint
- * behind the shares.
+ * behind the shares. MQTT 5 properties precede a message's flags; see writeProperties.
  */
 export const CODEC_MASK = 0x03;
 export const FLAG_DICTIONARY_RESET = 0x04;

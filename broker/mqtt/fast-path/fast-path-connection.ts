@@ -1,8 +1,9 @@
 import { isKey } from '../../../core/bytes/index.ts';
 import type { ReceiptContext } from '../../persistence/state/index.ts';
+import { findProperty, PROPERTY, varintEnd } from '../../properties/index.ts';
 import { TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastPathHandler } from '../server/index.ts';
-import { type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
+import { checkProperties, type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Route } from './route-table.ts';
 
@@ -12,9 +13,6 @@ const PUBLISH_QOS_1_DUP = 0x3a;
 const PUBACK = 0x40;
 const PINGREQ = 0xc0;
 const PINGRESP = Uint8Array.of(0xd0, 0);
-/** Aedes closes the connection of a client that publishes to more. */
-const TOPIC_LEVELS_MAX = 100;
-const SLASH = 0x2f;
 /** Topics that one client publishes to and whose rights are remembered. */
 const ALLOWED_MAX = 1_024;
 
@@ -38,8 +36,6 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   /** What it published was refused; it is not read any more, and sent away soon. */
   isHeld = false;
   #receiptContext: ReceiptContext | undefined;
-  /** Told when packets were taken, for the keep-alive. */
-  onTaken: () => void = () => {};
 
   constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {
     this.#fastPath = fastPath;
@@ -51,6 +47,11 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   get receiptContext(): ReceiptContext {
     this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
     return this.#receiptContext;
+  }
+
+  /** Where message expiry starts. MQTT 3 has none, and is spared reading the clock. */
+  get receivedMs(): number {
+    return this.connection.mqtt5 === undefined ? 0 : this.#fastPath.clock.wallMs();
   }
 
   /** Whether the present chunk added to the journal. */
@@ -72,7 +73,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
 
   chunkDone(): boolean {
     this.#fastPath.chunkDone();
-    if (this.#hasTaken) this.onTaken();
+    if (this.#hasTaken) this.connection.client._keepaliveTimer?.refresh();
     this.#hasTaken = false;
     const mayReadOn = this.#fastPath.mayReadOn(this);
     this.hasPublished = false;
@@ -89,11 +90,11 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
         return this.#slow === 0 && this.#publish(bytes, start, bodyStart, end, true);
       case PUBACK:
         return (
-          end === bodyStart + 2 &&
+          this.#isPlainAck(bytes, bodyStart + 2, end) &&
           this.#acknowledge(((bytes[bodyStart] as number) << 8) | (bytes[bodyStart + 1] as number))
         );
       case PINGREQ:
-        if (end !== bodyStart || this.stream.outbox.isBlocked || this.connection.sender === undefined) return false;
+        if (end !== bodyStart || this.stream.outbox.isBlocked || this.#slow > 0) return false;
         this.stream.outbox.write(PINGRESP);
         return true;
       default:
@@ -107,8 +108,16 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const topicEnd = topicStart + (((bytes[bodyStart] as number) << 8) | (bytes[bodyStart + 1] as number));
     if (topicEnd + (isQos1 ? 2 : 0) > end) return false;
     if (isQos1 && bytes[topicEnd] === 0 && bytes[topicEnd + 1] === 0) return false;
+    const propertiesAt = topicEnd + (isQos1 ? 2 : 0);
+    if (this.connection.mqtt5 !== undefined && (propertiesAt === end || bytes[propertiesAt] !== 0)) {
+      if (typeof checkProperties(bytes, propertiesAt, end, 'PUBLISH') !== 'number') return false;
+      if (findProperty(bytes, propertiesAt, PROPERTY.topicAlias) >= 0)
+        return this.#publishAliased((bytes as Buffer).subarray(start, end), isQos1);
+    }
     const route = this.#routeOf(bytes, topicStart, topicEnd);
     if (route === undefined || this.#fastPath.isShared(route.topic)) return false;
+    // A batch does not record publishers, which No Local needs.
+    if (this.connection.sender.session.subscriptions.hasNoLocal(route.topic)) return false;
     this.hasPublished = true;
     if (isQos1) return this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd);
     // It must not overtake what the same client published before it [MQTT-4.6.0-6].
@@ -116,9 +125,20 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
   }
 
+  #publishAliased(aliased: Buffer, isQos1: boolean): boolean {
+    const packet = this.connection.aliases?.resolve(aliased);
+    return Buffer.isBuffer(packet) && this.#publish(packet, 0, varintEnd(packet, 1), packet.length, isQos1);
+  }
+
+  /** Whether nothing follows the packet id but, in MQTT 5, the reason code Success and an empty property block. */
+  #isPlainAck(bytes: Uint8Array, at: number, end: number): boolean {
+    if (at >= end) return at === end;
+    return this.connection.mqtt5 !== undefined && end - at <= 2 && bytes[at] === 0 && bytes[end - 1] === 0;
+  }
+
   #acknowledge(packetId: number): boolean {
     const { sender } = this.connection;
-    if (packetId === 0 || sender === undefined) return false;
+    if (packetId === 0 || !sender?.session.queue.expects('puback', packetId)) return false;
     sender.acknowledge(packetId);
     return true;
   }
@@ -150,9 +170,6 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #newRoute(bytes: Uint8Array, start: number, end: number): Route | undefined {
     if (end - start > TOPIC_BYTES_MAX || topicNameFault(bytes, start, end, 'topic name') !== undefined)
       return undefined;
-    let levels = 1;
-    for (let at = start; at < end; at++) if (bytes[at] === SLASH) levels += 1;
-    if (levels > TOPIC_LEVELS_MAX) return undefined;
     const topic = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('utf8');
     return this.#mayPublish(topic) ? this.#fastPath.routes.add(topic, bytes, start, end) : undefined;
   }

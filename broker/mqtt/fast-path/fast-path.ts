@@ -1,14 +1,22 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { lesserQos, type Message, NO_SHARD, type Qos, type Session } from '../../persistence/state/index.ts';
-import type { CleanReceiver, Connection, MessageRouter } from '../server/index.ts';
+import {
+  lesserQos,
+  type Message,
+  MQTT5_MARK,
+  NO_SHARD,
+  type Qos,
+  type Session,
+  type VolatileMessage,
+  volatileMessage,
+} from '../../persistence/state/index.ts';
+import { type CleanReceiver, type Connection, disconnectFor, type MessageRouter } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import { FastPathConnection } from './fast-path-connection.ts';
-import { PacketBatch } from './packet-batch.ts';
+import { type Content, contentOf, PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
 
 export interface FastPathOptions {
@@ -20,7 +28,7 @@ export interface FastPathOptions {
   clock: Clock;
   shares: ShareRouter<Session>;
   /** Told of each QoS 0 message that somebody elsewhere may want. */
-  onVolatile: (topic: string, payload: Buffer) => void;
+  onVolatile: (message: VolatileMessage) => void;
   isWantedElsewhere: (topic: string) => boolean;
   /** Whether a message of QoS 0 has to go into the journal, which it does not on this way. */
   mustFollow: (topic: string) => boolean;
@@ -53,6 +61,7 @@ export class FastPath {
   readonly commandTopic: string;
   readonly routes: RouteTable;
   readonly recorder: FeedRecorder;
+  readonly clock: Clock;
   readonly #options: FastPathOptions;
   #batch = new PacketBatch();
   readonly #spare: PacketBatch[] = [];
@@ -69,6 +78,7 @@ export class FastPath {
     this.commandTopic = options.commandTopic;
     this.routes = new RouteTable(options.messageRouter, (topic) => options.recorder.shardOf(topic));
     this.recorder = options.recorder;
+    this.clock = options.clock;
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -97,6 +107,7 @@ export class FastPath {
       this.#seal();
       if (!this.#batch.hasRoomFor(end - start)) return false;
     }
+    if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     this.#batch.add(handler, route, bytes, start, end, idAt);
     handler.connection.pendingPublishes += 1;
     if (!this.#defers(handler, route) && !this.#isScheduled) {
@@ -106,30 +117,33 @@ export class FastPath {
     return true;
   }
 
-  /** Routes a PUBLISH packet of QoS 0 at [start, end), whose payload begins at payloadAt. False when it has to go the long way. */
+  /** Routes a PUBLISH packet of QoS 0 at [start, end), whose topic ends at topicEnd. False when it has to go the long way. */
   routeVolatile(
     handler: FastPathConnection,
     route: Route,
     bytes: Uint8Array,
     start: number,
     end: number,
-    payloadAt: number,
+    topicEnd: number,
   ): boolean {
     if (this.#options.mustFollow(route.topic)) return false;
     const { counters, messageRouter, onVolatile, isWantedElsewhere } = this.#options;
     counters.published += 1;
     this.routes.refresh(route);
+    if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
+    let message: Message | undefined;
     const buffer = bytes as Buffer;
     if (route.shard !== NO_SHARD) this.recorder.recordPacket(buffer, start, end, route.shard, handler.receiptContext);
     for (const receiver of route.clean) {
       if (!receiver.sharded && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
-      this.#offer(receiver, messageAt(-1, 0, route.topic, buffer.subarray(payloadAt, end), 0));
+      message ??= messageAt(-1, 0, route.topic, contentOf(buffer, start, topicEnd, end, handler.receivedMs), 0);
+      this.#offer(receiver, message);
     }
     const isWanted = isWantedElsewhere(route.topic);
     if (!route.hasKept && !isWanted) return true;
-    const message = messageAt(-1, 0, route.topic, buffer.subarray(payloadAt, end), 0);
+    message ??= messageAt(-1, 0, route.topic, contentOf(buffer, start, topicEnd, end, handler.receivedMs), 0);
     if (route.hasKept) messageRouter.routeVolatileToKept(message);
-    if (isWanted) onVolatile(route.topic, Buffer.from(message.payload as Buffer));
+    if (isWanted) onVolatile(volatileMessage(route.topic, Buffer.from(message.payload as Buffer), message));
     return true;
   }
 
@@ -232,7 +246,7 @@ export class FastPath {
     const isSent = qos > 0 && !sharded && sender.sendPacket(batch.bytes, start, batch.endOf(index), idAt);
     if (isSent) return;
     const { topic } = batch.routes[index] as Route;
-    this.#offer(receiver, messageAt(position, index, topic, batch.payloadOf(index), 1));
+    this.#offer(receiver, messageAt(position, index, topic, batch.contentOf(index), 1));
   }
 
   #offer({ sender, topic, qos, sharded }: CleanReceiver, message: Message): void {
@@ -246,11 +260,9 @@ export class FastPath {
     counters.refused += batch.count;
     for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
     const handlers = new Set(batch.handlers);
-    const reason = error instanceof Error ? error : new LatticeError('INTERNAL', messageOf(error));
     for (const handler of handlers) handler.isHeld = true;
     clock.setTimer(holdMs, () => {
-      for (const { connection } of handlers)
-        if (connection.sender !== undefined) connection.client.emit('error', reason);
+      for (const { connection } of handlers) disconnectFor(connection, error);
     });
     this.#done(batch);
   }
@@ -287,6 +299,12 @@ function acknowledge({ connection, stream: { outbox } }: FastPathConnection, pac
   into[at + 3] = packetId & 0xff;
 }
 
-function messageAt(position: number, index: number, topic: string, payload: Buffer, qos: Qos): Message {
-  return { position, index, topic, payload, qos, retain: false, isView: true };
+function messageAt(
+  position: number,
+  index: number,
+  topic: string,
+  { payload, properties }: Content,
+  qos: Qos,
+): Message {
+  return { position, index, topic, payload, qos, retain: false, isView: true, properties };
 }

@@ -3,11 +3,27 @@ import {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
+  MQTT5_MARK,
   NO_SHARD,
   ReceiptsWriter,
 } from '../../persistence/state/index.ts';
+import { forwardedProperties, type MessageProperties, propertiesEnd } from '../../properties/index.ts';
 import type { FastPathConnection } from './fast-path-connection.ts';
 import type { Route } from './route-table.ts';
+
+export interface Content {
+  payload: Buffer;
+  properties: MessageProperties | undefined;
+}
+
+/** What follows the topic and packet id, at [at, end) of the packet that begins at `start`. */
+export function contentOf(bytes: Buffer, start: number, at: number, end: number, receivedMs: number): Content {
+  if (((bytes[start] as number) & MQTT5_MARK) === 0) return { payload: bytes.subarray(at, end), properties: undefined };
+  return {
+    payload: bytes.subarray(propertiesEnd(bytes, at), end),
+    properties: forwardedProperties(bytes, at, receivedMs),
+  };
+}
 
 /**
  * PUBLISH packets of QoS 1 on their way into the journal: their bytes as one record, and beside them who sent each and where it
@@ -21,7 +37,7 @@ export class PacketBatch {
   readonly handlers: FastPathConnection[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
-  /** Where the packet id stands; the payload is behind it. */
+  /** Where the packet id stands. */
   readonly idsAt = new Uint32Array(BATCH_MESSAGES_MAX);
   end = this.#writer.end;
   count = 0;
@@ -53,8 +69,14 @@ export class PacketBatch {
     return index + 1 < this.count ? (this.starts[index + 1] as number) : this.end;
   }
 
-  payloadOf(index: number): Buffer {
-    return this.bytes.subarray((this.idsAt[index] as number) + 2, this.endOf(index));
+  contentOf(index: number): Content {
+    return contentOf(
+      this.bytes,
+      this.starts[index] as number,
+      (this.idsAt[index] as number) + 2,
+      this.endOf(index),
+      this.stampMs,
+    );
   }
 
   /** The record as it goes into the journal. */
@@ -69,7 +91,8 @@ export class PacketBatch {
     const messages: BatchMessage[] = [];
     for (let index = 0; index < this.count; index++) {
       const { topic, shard } = this.routes[index] as Route;
-      const message: BatchMessage = { topic, payload: this.payloadOf(index), qos: 1, retain: false };
+      const { payload, properties } = this.contentOf(index);
+      const message: BatchMessage = { topic, payload, properties, qos: 1, retain: false };
       if (shard !== NO_SHARD) message.isFed = true;
       messages.push(message);
     }

@@ -1,15 +1,17 @@
-import type { PublishPacket } from 'aedes';
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { StoredSubscription } from '../../persistence/state/index.ts';
+import { volatileMessage } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
+import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
 import type { ConnectHandler } from './connect-handler.ts';
 import type { Connections } from './connection.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
 import { type Presence, startSender } from './presence.ts';
-import type { Granted, Subscriptions } from './subscriptions.ts';
+import { disconnect, disconnectFor } from './replies.ts';
+import type { Subscriptions } from './subscriptions.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface AedesHooks {
@@ -20,79 +22,78 @@ export interface AedesHooks {
   presence: Presence;
   subscriptions: Subscriptions;
   messageRouter: MessageRouter;
-  /** Resolves when the other brokers send what the clients of this one have subscribed to by now, or after a while. */
-  interestSettled: () => Promise<unknown>;
+  offline: OfflineSessions;
   log: Logger;
   throttled: ThrottledLog;
 }
 
-type Done = (error?: Error | null) => void;
-
 /** Puts the broker's own rights, routing and subscriptions in the place of those of Aedes (mqtt-server.ts). */
 export function replaceRouting(hooks: AedesHooks): void {
-  const { aedes, connections, connectHandler, ingress, subscriptions, messageRouter, interestSettled, throttled } =
-    hooks;
+  const { aedes, connections, connectHandler, ingress, messageRouter, presence, offline, throttled } = hooks;
   aedes.publish = (packet, ...rest) => {
     // A client's message was routed when it was taken; what remains is what Aedes itself tells of clients.
     const done = rest.at(-1);
     if (packet.topic.startsWith('$SYS/') && typeof rest[0] !== 'object') {
-      messageRouter.routeVolatile(packet.topic, Buffer.from(withClientId(packet)));
+      messageRouter.routeVolatile(volatileMessage(packet.topic, Buffer.from(clientIdOf(packet.payload.toString()))));
     }
     if (typeof done === 'function') done(null);
   };
-  // SUBACK waits, so that what is published anywhere after it arrives.
-  aedes.subscribe = (_filter, _deliver, done) => void interestSettled().then(() => done());
-  aedes.unsubscribe = (_filter, _deliver, done) => done?.();
+  aedes.scheduleSessionExpiry = () => {};
+  const unregister = aedes.unregisterClient.bind(aedes);
+  // A client that closes during its CONNECT must not unregister another one with its id.
+  aedes.unregisterClient = (client) => {
+    if (aedes.clients[client.id] === client) unregister(client);
+  };
   aedes.preConnect = (client, packet, done) => {
-    connections.get(client).isIdMadeUp = packet.clientId === '';
-    if (packet.protocolVersion === 5) {
-      const { address } = connections.get(client);
-      const error = new LatticeError('PROTOCOL_UNSUPPORTED', `${address} uses MQTT 5.`);
-      throttled.warn({ code: error.code, address, clientId: packet.clientId }, error.message);
-    }
+    connectHandler.prepare(connections.get(client), packet);
     done(null, true);
   };
   aedes.authenticate = (client, username, password, done) => {
     const connection = connections.get(client);
-    connectHandler.admit(connection, { username, password }).then(
-      () => done(null, true),
-      (error: unknown) => done(connectHandler.refuse(connection, error), false),
-    );
+    connectHandler
+      .admit(connection, { username, password })
+      .finally(() => client.closed && presence.detach(connection.client))
+      .then(
+        () => done(null, true),
+        (error: unknown) => done(connectHandler.refuse(connection, error), false),
+      );
   };
   aedes.authorizePublish = (client, packet, done) => {
-    const aedesClient = client as unknown as AedesClient;
-    const isWill = (packet as PublishPacket) === aedesClient.will;
-    ingress.take(connections.get(aedesClient), packet as IncomingPacket, isWill, done as Done);
+    const connection = connections.get(client as object);
+    ingress.take(connection, packet as unknown as IncomingPacket, (error) => {
+      // Aedes would report any error as Not Authorized, and the client would not retry.
+      if (error === undefined) done(null);
+      else if (codeOf(error) === 'RECEIVE_MAXIMUM_EXCEEDED') {
+        throttled.warn(
+          { code: codeOf(error), clientId: connection.client.id, address: connection.address },
+          error.message,
+        );
+        disconnect(connection, REASON.receiveMaximumExceeded, error.message);
+      } else disconnectFor(connection, error);
+    });
   };
-  aedes.authorizeSubscribe = (client, subscription, done) => {
+  aedes.publishWill = (client, will) => {
     const connection = connections.get(client);
-    subscriptions.authorize(connection, subscription as StoredSubscription, done as Granted);
+    const publish = (): void => ingress.takeWill(connection, will);
+    const delayS = connection.expiryS ? will.delayS : 0;
+    if (!offline.delayWill({ clientId: client.id, connection: connection.number, delayS }, publish)) publish();
   };
-}
-
-/** The payload of a `$SYS` event of Aedes, with the client's own id in place of its session key. */
-function withClientId({ topic, payload }: PublishPacket): string {
-  const text = payload.toString();
-  if (!topic.endsWith('subscribes')) return clientIdOf(text);
-  const event = JSON.parse(text) as { clientId: string };
-  return JSON.stringify({ ...event, clientId: clientIdOf(event.clientId) });
 }
 
 /** Follows clients as Aedes lets them in, serves them and loses them. */
 export function listenToClients(hooks: AedesHooks): void {
-  const { aedes, connections, presence, subscriptions, messageRouter, log } = hooks;
+  const { aedes, connections, presence, subscriptions, log } = hooks;
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));
   aedes.on('connackSent', (packet, client) => {
-    if (packet.returnCode === 0) startSender(connections.get(client));
+    if ((packet.returnCode ?? packet.reasonCode) === 0) startSender(connections.get(client));
   });
-  aedes.on('clientDisconnect', (client) => presence.detach(client as unknown as AedesClient));
-  aedes.on('subscribe', (granted, client) => {
-    const { sender } = connections.get(client);
-    for (const { topic, qos } of granted as StoredSubscription[]) {
-      if (sender !== undefined && qos <= 2) messageRouter.sendRetained(sender, topic, qos);
-    }
+  aedes.on('clientDisconnect', (client) => {
+    const connection = connections.get(client);
+    const filters = connection.sender?.isKept === false ? [...connection.sender.session.subscriptions.keys()] : [];
+    presence.detach(connection.client);
+    subscriptions.announce(connection, 'unsubscribes', filters);
   });
-  aedes.on('unsubscribe', (filters, client) => subscriptions.withdraw(connections.get(client), filters));
+  aedes.on('keepaliveTimeout', (client) => disconnect(connections.get(client), REASON.keepAliveTimeout));
   const logError = (client: object, error: Error): void => {
     // One of ours was logged where it arose, and says more than this.
     if (error instanceof LatticeError) return;

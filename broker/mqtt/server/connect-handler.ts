@@ -1,14 +1,19 @@
+import type { IConnectPacket } from 'mqtt-packet';
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { Session } from '../../persistence/state/index.ts';
-import { sessionKey } from '../../session-migration/index.ts';
+import type { BrokerRecord, Session } from '../../persistence/state/index.ts';
+import { forwardedProperties } from '../../properties/index.ts';
+import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
 import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
+import { connackOf } from './replies.ts';
 import type { ThrottledLog } from './throttled-log.ts';
+import { InboundAliases } from './topic-aliases.ts';
 
 /** It stands in many records of the journal. */
 const CLIENT_ID_BYTES_MAX = 1_024;
@@ -22,6 +27,8 @@ export interface ConnectHandlerOptions {
   authenticator: Authenticator;
   log: ThrottledLog;
   isDraining: () => boolean;
+  offline: OfflineSessions;
+  serverReference: () => string;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
@@ -35,8 +42,6 @@ export interface Credentials {
 export class ConnectHandler {
   readonly #options: ConnectHandlerOptions;
   readonly #clientAuthenticator: ClientAuthenticator;
-  /** Client ids whose session was there before the CONNECT that is being answered. */
-  readonly #present = new Set<string>();
   /** Owners of the sessions that are being written to the journal, by session key. They count towards the limits. */
   readonly #creating = new Map<string, string>();
 
@@ -45,9 +50,25 @@ export class ConnectHandler {
     this.#clientAuthenticator = new ClientAuthenticator(options.authenticator, options.config.allowAnonymous);
   }
 
-  /** Whether a client's session was there before its CONNECT; asked for once. */
-  wasPresent(clientId: string): boolean {
-    return this.#present.delete(clientId);
+  /** Notes what CONNECT asks for, before Aedes reads it. */
+  prepare(
+    connection: Connection,
+    { clientId, protocolVersion, properties = {}, keepalive, will }: IConnectPacket,
+  ): void {
+    const { config, offline, serverReference } = this.#options;
+    const { client, stream } = connection;
+    connection.isIdMadeUp = clientId === '';
+    stream.replaceConnack = (code) => connackOf(connection, code, config.limits, serverReference);
+    if (protocolVersion !== 5) return;
+    const { keepaliveSMax, topicAliasesMax } = config.limits;
+    connection.mqtt5 = properties;
+    connection.aliases = new InboundAliases(topicAliasesMax);
+    connection.expiryS = offline.grantExpiry(properties.sessionExpiryInterval ?? 0);
+    if (keepaliveSMax !== undefined && (!keepalive || keepalive > keepaliveSMax))
+      client._serverKeepAlive = keepaliveSMax;
+    const block = stream.connect?.willProperties;
+    if (will === undefined || block === undefined) return;
+    Object.assign(will, { delayS: will.properties?.willDelayInterval, properties: forwardedProperties(block, 0, 0) });
   }
 
   /** Throws what keeps the client out. Its kept session, if it wants one, is there and durable afterwards. */
@@ -79,21 +100,34 @@ export class ConnectHandler {
     }
     if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(client.id, identity);
     await claim(connection, identity.username);
-    const session = client.clean ? undefined : await this.#lastingSession(client.id);
+    await this.#openSession(connection, identity, permissions);
+  }
+
+  /** An MQTT 5 client may start a new persistent session, or resume one that then ends with the connection. */
+  async #openSession(connection: Connection, identity: Identity, permissions: Permissions): Promise<void> {
+    const { store, offline } = this.#options;
+    const { client, expiryS } = connection;
+    const { id: clientId } = client;
+    const { username, role } = identity;
+    if (client._cleanStart || store.state.sessions.get(clientId)?.expiry?.intervalS === 0) await offline.end(clientId);
+    const session = await this.#lastingSession(clientId);
+    connection.isResumed = !client._cleanStart && (session !== undefined || connection.holders.length > 0);
+    if (connection.isResumed) client.clean = false;
     if (client.clean) return;
-    const isGateway = identity.role === 'gateway' && clientId === identity.username;
-    const record = { kind: 'session', clientId: client.id, username: identity.username, isGateway } as const;
-    if (session !== undefined) {
-      this.#present.add(client.id);
-      session.awaySinceMs = undefined;
-      if (session.username === undefined || isGateway !== (session.isGateway ?? false)) await store.commit(record);
-      this.#dropForbidden(client.id, session, permissions);
-      return;
+    const isGateway = role === 'gateway' && clientIdOf(clientId) === username;
+    const records: BrokerRecord[] = [];
+    if (session?.username === undefined || isGateway !== (session.isGateway ?? false))
+      records.push({ kind: 'session', clientId, username, isGateway });
+    const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
+    if (expiry !== undefined || session?.expiry !== undefined) records.push({ kind: 'expiry', clientId, expiry });
+    if (session === undefined) {
+      this.#checkSessions(clientId, identity);
+      this.#creating.set(clientId, username);
+    } else {
+      offline.resumed(session);
+      this.#dropForbidden(clientId, session, permissions);
     }
-    this.#checkSessions(client.id, identity);
-    this.#creating.set(client.id, identity.username);
-    await store.commit(record).finally(() => this.#creating.delete(client.id));
-    if (connection.holders.length > 0) this.#present.add(client.id);
+    await Promise.all(records.map((record) => store.commit(record))).finally(() => this.#creating.delete(clientId));
   }
 
   /**
@@ -107,9 +141,11 @@ export class ConnectHandler {
   }
 
   /** Counts and logs a refusal; returns it with the code that its CONNACK is to carry. */
-  refuse({ client, address, identity }: Connection, error: unknown): Error & { returnCode: number } {
+  refuse(connection: Connection, error: unknown): Error & { returnCode: number } {
     const { counters, log } = this.#options;
     const reason = error instanceof LatticeError ? error : new LatticeError('INTERNAL', messageOf(error));
+    const { client, address, identity } = connection;
+    connection.refusal = reason;
     counters.refused += 1;
     log.warn({ code: reason.code, clientId: client.id, address, username: identity?.username }, reason.message);
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
@@ -122,7 +158,7 @@ export class ConnectHandler {
     if (sessions.size + this.#creating.size >= sessionsMax) {
       throw new LatticeError(
         'SESSIONS_EXHAUSTED',
-        `The broker has reached its limit of ${sessionsMax} persistent sessions.`,
+        `The broker has reached its limit of ${sessionsMax} persistent sessions (limits.sessionsMax).`,
       );
     }
     const roleMax = ['operator', 'reader', 'client'].includes(role) ? sessionsPerAccountMax : sessionsPerMachineMax;

@@ -1,9 +1,11 @@
+import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { SessionSender } from './session-sender.ts';
+import type { InboundAliases } from './topic-aliases.ts';
 
 /** What the broker knows of one connected client, beside what Aedes does. */
 export interface Connection {
@@ -17,10 +19,15 @@ export interface Connection {
   sender: SessionSender | undefined;
   /** Publishes of this client that wait for the journal; what came after them must not overtake them. */
   pendingPublishes: number;
-  /** Filters that were granted and are not in effect yet. */
-  readonly granted: Set<string>;
-  /** Filters that were refused in the turn that goes on, for the log. */
-  refused: string[];
+  /** The properties of CONNECT; undefined for MQTT 3. */
+  mqtt5: IConnectPacket['properties'];
+  aliases: InboundAliases | undefined;
+  /** The Session Expiry Interval in effect; undefined for MQTT 3. */
+  expiryS: number | undefined;
+  /** Whether CONNECT found a session, here or on another broker. */
+  isResumed: boolean;
+  /** Why CONNECT was refused. */
+  refusal: LatticeError | undefined;
   /** Whether the broker made up the client id. */
   isIdMadeUp: boolean;
   /** Whether its will is in the journal. */
@@ -46,8 +53,11 @@ export class Connections {
       permissions: undefined,
       sender: undefined,
       pendingPublishes: 0,
-      granted: new Set(),
-      refused: [],
+      mqtt5: undefined,
+      aliases: undefined,
+      expiryS: undefined,
+      isResumed: false,
+      refusal: undefined,
       isIdMadeUp: false,
       hasStoredWill: false,
       holders: [],

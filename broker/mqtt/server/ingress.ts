@@ -13,15 +13,18 @@ import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
-  type Message,
-  type MessageMarks,
+  fingerprintOf,
+  isRetransmission,
   NO_SHARD,
   type PublishRecord,
   type Qos,
   type Session,
   type ShareTarget,
+  type VolatileMessage,
+  volatileMessage,
   type Will,
 } from '../../persistence/state/index.ts';
+import { type MessageProperties, receivedAt } from '../../properties/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
@@ -31,10 +34,11 @@ import type { MessageRouter } from './message-router.ts';
 /** A PUBLISH or a last will as Aedes hands it over. */
 export interface IncomingPacket {
   topic: string;
-  payload?: Buffer | string | undefined;
+  payload: Buffer;
   qos: Qos;
   retain: boolean;
   messageId?: number | undefined;
+  properties?: MessageProperties | undefined;
 }
 
 /** A message that a bridge took from the other broker, under its topic here. */
@@ -45,6 +49,7 @@ export interface BridgedMessage {
   retain: boolean;
   /** The brokers that it has passed, as far as it says so. */
   path: readonly string[];
+  properties?: MessageProperties | undefined;
   /** Asked of a retained message on an ingested topic: whether the remote broker only replays it. */
   isReplay?: (isRepeat: boolean) => boolean;
 }
@@ -70,7 +75,7 @@ export interface IngressOptions {
   /** Chooses members of the shared subscriptions that match a topic. */
   shares: ShareRouter<Session>;
   /** Told of each QoS 0, not retained message that was published here and that somebody elsewhere may want. */
-  onVolatile: (topic: string, payload: Buffer, shares?: readonly ShareTarget[]) => void;
+  onVolatile: (message: VolatileMessage, shares?: readonly ShareTarget[]) => void;
   isWantedElsewhere: (topic: string) => boolean;
   /** Whether a message of QoS 0 has to go into the journal, to keep its place there. */
   mustFollow: (topic: string) => boolean;
@@ -97,34 +102,44 @@ export class Ingress {
     this.#commandTopic = meshTopic(options.site, options.brokerId, 'cmd');
   }
 
-  /** A message of a client. `done` without an error means: it is durable (or QoS 0), and routed. */
-  take(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
-    if (packet.topic === FEED_REQUEST_TOPIC && !isWill) {
+  /** Returns, logs and counts the reason why a client may not publish a message, if there is one. */
+  check(connection: Connection, packet: IncomingPacket): LatticeError | undefined {
+    const refusal = this.#refusalOf(connection, packet);
+    if (refusal !== undefined) this.#refuse(connection, packet, refusal);
+    return refusal;
+  }
+
+  /** A PUBLISH that passed `check`, or a feed request. `done` without an error means: it is durable (or QoS 0), and routed. */
+  take(connection: Connection, packet: IncomingPacket, done: Done): void {
+    if (packet.topic === FEED_REQUEST_TOPIC) {
       done(this.#requestFeed(connection, packet));
       return;
     }
-    const refusal = this.#refusalOf(connection, packet);
-    if (refusal !== undefined) {
-      this.#refuse(connection, packet, refusal);
-      done(connection.permissions?.isLenient && !isWill ? undefined : refusal);
-      return;
-    }
-    const payload = Buffer.from((packet.payload ?? '') as string);
+    const payload = Buffer.from(packet.payload);
     // Here and not where it is routed: over a link nobody knows who published it.
-    if (packet.topic === this.#commandTopic && !isWill)
-      this.#options.onCommand(connection.identity as Identity, payload);
-    this.#admit(connection, { ...packet, payload }, isWill, done);
+    if (packet.topic === this.#commandTopic) this.#options.onCommand(connection.identity as Identity, payload);
+    this.#admit(connection, { ...packet, payload }, false, done);
+  }
+
+  takeWill(connection: Connection, will: IncomingPacket): void {
+    const { store, clock } = this.#options;
+    const isAllowed = this.check(connection, will) === undefined;
+    if (isAllowed)
+      this.#admit(connection, { ...will, properties: receivedAt(will.properties, clock.wallMs()) }, true, () => {});
+    // A will that is journalled is spent by its own record.
+    if (isAllowed && (will.qos > 0 || will.retain)) return;
+    store.commit({ kind: 'willGone', clientId: connection.client.id, connection: connection.number }).catch(() => {});
   }
 
   /** Returns the error if the request is refused. */
   #requestFeed(connection: Connection, packet: IncomingPacket): LatticeError | undefined {
     const { feed, messageRouter } = this.#options;
     const respond = (payload: Buffer): void => {
-      const message: Message = { position: -1, topic: FEED_RESPONSE_TOPIC, payload, qos: 0, retain: false };
+      const message = volatileMessage(FEED_RESPONSE_TOPIC, payload);
       if (connection.sender !== undefined) messageRouter.offer(connection.sender, message, message.topic, 0, false);
     };
     try {
-      feed.request(connection.identity as Identity, Buffer.from((packet.payload ?? '') as string), respond);
+      feed.request(connection.identity as Identity, Buffer.from(packet.payload), respond);
       return undefined;
     } catch (error) {
       if (!(error instanceof LatticeError)) throw error;
@@ -133,10 +148,9 @@ export class Ingress {
     }
   }
 
-  #admit(connection: Connection, packet: IncomingPacket & { payload: Buffer }, isWill: boolean, done: Done): void {
-    const { payload } = packet;
+  #admit(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
     if (packet.qos === 0 && !packet.retain && !this.#mustFollow(connection, packet.topic)) {
-      this.#takeVolatile(connection, packet.topic, payload, done);
+      this.#takeVolatile(connection, packet, done);
       return;
     }
     if (packet.qos === 2 && !isWill) this.#takeOnce(connection, packet, done);
@@ -152,7 +166,7 @@ export class Ingress {
   /** A message of the broker itself. */
   publishOwn(topic: string, payload: Buffer, { qos = 0, retain = false, onRefused }: OwnOptions = {}): void {
     if (qos === 0 && !retain) {
-      this.#routeVolatile(topic, payload);
+      this.#routeVolatile(volatileMessage(topic, payload));
       return;
     }
     const record = this.#recordOf({ topic, payload, qos, retain }, '');
@@ -162,16 +176,23 @@ export class Ingress {
       (error) => {
         this.noteRefusal(error);
         // Who listens now hears at least how the broker is, also when its disk is full.
-        if (qos === 0) this.#routeVolatile(topic, payload);
+        if (qos === 0) this.#routeVolatile(volatileMessage(topic, payload));
         onRefused?.();
       },
     );
   }
 
   /** The will of a connection that died with the last process. */
-  async publishWill({ clientId, topic, payload, qos, retain }: Will, stampMs: number): Promise<void> {
-    const record = this.#recordOf({ topic, payload, qos, retain }, accountOf(clientId));
-    await this.#options.store.commit({ ...record, stampMs, clientId, will: true });
+  async publishWill({ clientId, connection, ...will }: Will, stampMs: number): Promise<void> {
+    const properties = receivedAt(will.properties, this.#options.clock.wallMs());
+    const record = this.#recordOf({ ...will, properties }, accountOf(clientId));
+    await this.#options.store.commit({
+      ...record,
+      stampMs,
+      clientId,
+      will: true,
+      ...(connection !== undefined && { connection }),
+    });
   }
 
   /** A message that a bridge took from the other broker. Resolves once it is durable (or QoS 0), and routed. */
@@ -193,10 +214,11 @@ export class Ingress {
         });
         return;
       }
-      recorder.record(packet.topic, packet.payload, clientId);
+      const volatile = volatileMessage(packet.topic, packet.payload, { ...packet, marks: { via: clientId, path } });
+      recorder.record(volatile, clientId);
       // It must not overtake what came over the same bridge before it.
       store.after(() => {
-        this.#routeVolatile(packet.topic, packet.payload, { via: clientId, path });
+        this.#routeVolatile(volatile);
         route();
       });
     });
@@ -229,22 +251,23 @@ export class Ingress {
       code: error.code,
       reason: error.message,
       topic,
-      payload: Buffer.from((payload ?? '') as string),
+      payload,
       atMs: Math.floor(clock.wallMs()),
       by: brokerId,
     });
-    this.#routeVolatile(meshTopic(site, device, 'deadletter'), Buffer.from(JSON.stringify(letter)));
+    this.#routeVolatile(volatileMessage(meshTopic(site, device, 'deadletter'), Buffer.from(JSON.stringify(letter))));
   }
 
-  #takeVolatile(connection: Connection, topic: string, payload: Buffer, done: Done): void {
+  #takeVolatile(connection: Connection, { topic, payload, properties }: IncomingPacket, done: Done): void {
+    const message = volatileMessage(topic, payload, { properties, publisher: connection.client.id });
     this.#options.counters.published += 1;
     const route = (): void => {
-      this.#routeVolatile(topic, payload);
+      this.#routeVolatile(message);
       done();
     };
     // Seals this client's earlier messages into the journal first.
     if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
-    this.#options.recorder.record(topic, payload, connection.identity?.username ?? '');
+    this.#options.recorder.record(message, connection.identity?.username ?? '');
     if (connection.pendingPublishes === 0) {
       route();
       return;
@@ -257,12 +280,7 @@ export class Ingress {
     });
   }
 
-  #takeDurable(
-    connection: Connection,
-    packet: IncomingPacket & { payload: Buffer },
-    isWill: boolean,
-    done: Done,
-  ): void {
+  #takeDurable(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
     const { store, counters } = this.#options;
     const record: PublishRecord = {
       ...this.#recordOf(packet, connection.identity?.username ?? ''),
@@ -290,7 +308,7 @@ export class Ingress {
   }
 
   /** QoS 2: the packet id marks the message as taken until PUBREL, so that what is sent again is not taken again. */
-  #takeOnce(connection: Connection, packet: IncomingPacket & { payload: Buffer }, done: Done): void {
+  #takeOnce(connection: Connection, packet: IncomingPacket, done: Done): void {
     const messageId = packet.messageId as number;
     const session = connection.sender?.session;
     if (session === undefined) {
@@ -298,7 +316,7 @@ export class Ingress {
       return;
     }
     const taken = session.incoming.get(messageId);
-    if (taken !== undefined && isSame(taken, packet)) {
+    if (taken !== undefined && isRetransmission(taken, packet)) {
       done();
       return;
     }
@@ -308,9 +326,11 @@ export class Ingress {
       return;
     }
     if (session.incoming.size + session.pendingIncoming.size >= this.#options.inflightInboundMax) {
-      const { client } = connection;
       done(
-        new LatticeError('PACKET_MALFORMED', `"${clientIdOf(client.id)}" has too many QoS 2 messages awaiting PUBREL.`),
+        new LatticeError(
+          'RECEIVE_MAXIMUM_EXCEEDED',
+          `The limit is ${this.#options.inflightInboundMax} (limits.inflightInboundMax).`,
+        ),
       );
       return;
     }
@@ -318,18 +338,16 @@ export class Ingress {
     session.pendingIncoming.set(messageId, all);
     this.#takeDurable(connection, packet, false, (error) => {
       session.pendingIncoming.delete(messageId);
-      if (error === undefined && connection.client.clean) {
-        const { topic, payload } = packet;
-        session.incoming.set(messageId, { position: -1, topic, payload, qos: 2, retain: false });
-      }
+      if (error === undefined && connection.client.clean) session.incoming.set(messageId, fingerprintOf(-1, packet));
       for (const each of all) each(error);
     });
   }
 
-  #recordOf({ topic, payload, qos, retain }: IncomingPacket & { payload: Buffer }, account: string): PublishRecord {
+  #recordOf({ topic, payload, qos, retain, properties }: IncomingPacket, account: string): PublishRecord {
     const { brokerId, store, clock } = this.#options;
     const stampMs = retain ? store.hlc.now() : Math.floor(clock.wallMs());
     const record: PublishRecord = { kind: 'publish', topic, payload, qos, retain, stampMs, origin: brokerId };
+    if (properties !== undefined) record.properties = properties;
     const receipt = this.#options.recorder.receiptOf(topic, account);
     // An empty retained payload is a deletion.
     if (receipt !== undefined)
@@ -360,23 +378,16 @@ export class Ingress {
     this.#options.log.error(fields, 'journal write failed; publishes are not acknowledged until it recovers');
   }
 
-  #routeVolatile(topic: string, payload: Buffer, marks?: MessageMarks): void {
+  #routeVolatile(message: VolatileMessage): void {
+    const { topic } = message;
     const { messageRouter, onVolatile, isWantedElsewhere, shares, brokerId } = this.#options;
-    messageRouter.routeVolatile(topic, payload, marks);
+    messageRouter.routeVolatile(message);
     const remote: ShareTarget[] = [];
     for (const target of shares.targetsOf(topic)) {
-      if (target.broker === brokerId) messageRouter.shareVolatile(topic, payload, target);
+      if (target.broker === brokerId) messageRouter.shareVolatile(message, target);
       else remote.push(target);
     }
-    if (remote.length > 0) onVolatile(topic, payload, remote);
-    else if (isWantedElsewhere(topic)) onVolatile(topic, payload);
+    if (remote.length > 0) onVolatile(message, remote);
+    else if (isWantedElsewhere(topic)) onVolatile(message);
   }
-}
-
-/**
- * Whether a message is what was taken under its packet id before. A client that has lost its state, as with a restart, gives the id to
- * another one. Of what was taken at another broker nothing is known but the id.
- */
-function isSame(taken: Message, { topic, payload }: IncomingPacket & { payload: Buffer }): boolean {
-  return taken.topic === '' || (taken.topic === topic && payload.equals(Buffer.from(taken.payload as string)));
 }

@@ -97,13 +97,18 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
 
 /** Packets of the largest size that one WebSocket message of a client may hold together: MQTT.js in a browser puts all of a turn into one. */
 const PACKETS_IN_MESSAGE = 16;
+const MESSAGE_BYTES_MAX = 16 * 1_024 * 1_024;
+/** Room for packets that a client sends with CONNECT, before it is authenticated. */
+const PIPELINED_BYTES_MAX = 192 * 1_024;
+/** In order of preference. MQTT 3.1 clients offer the second. */
+const SUBPROTOCOLS = ['mqtt', 'mqttv3.1'];
 
 /** Of a socket that `ws` serves. It keeps a message as a whole in memory, so strangers may not send what clients may. */
 interface Receiving {
   _receiver: { _maxPayload: number };
 }
 
-/** An HTTP server that upgrades to WebSocket with the subprotocol `mqtt`, which is mandatory [MQTT-6.0.0-3], and to nothing else. */
+/** An HTTP server that upgrades to WebSocket with an MQTT subprotocol, which is mandatory [MQTT-6.0.0-3], and to nothing else. */
 function webSocketServer(
   limits: BrokerLimits,
   serve: (stream: Duplex, socket: net.Socket, told: { onClient: () => void }) => void,
@@ -114,15 +119,15 @@ function webSocketServer(
   );
   const sockets = new WebSocketServer({
     noServer: true,
-    maxPayload: limits.packetBytesMax,
+    maxPayload: limits.connectPacketBytesMax + PIPELINED_BYTES_MAX,
     perMessageDeflate: false,
-    handleProtocols: () => 'mqtt',
+    handleProtocols: (offered) => SUBPROTOCOLS.find((name) => offered.has(name)) ?? false,
   });
   http.on('upgrade', (request, socket, head) => {
     // Until the WebSocket takes over, and after it has let go, nobody else listens.
     socket.on('error', () => {});
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((each) => each.trim());
-    if (!offered.includes('mqtt')) {
+    if (!SUBPROTOCOLS.some((name) => offered.includes(name))) {
       socket.once('finish', () => socket.destroy());
       socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n');
       return;
@@ -132,7 +137,10 @@ function webSocketServer(
       const stream = createWebSocketStream(webSocket);
       stream.on('error', () => {});
       const onClient = (): void => {
-        (webSocket as unknown as Receiving)._receiver._maxPayload = PACKETS_IN_MESSAGE * limits.packetBytesMax;
+        (webSocket as unknown as Receiving)._receiver._maxPayload = Math.min(
+          PACKETS_IN_MESSAGE * limits.packetBytesMax,
+          MESSAGE_BYTES_MAX,
+        );
       };
       serve(stream, request.socket, { onClient });
     });

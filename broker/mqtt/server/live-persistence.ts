@@ -7,21 +7,11 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connections } from './connection.ts';
 import { DurablePersistence, type StoredPacket } from './persistence.ts';
 
-/**
- * Tells Aedes that a kept session was there. Aedes says session-present only of a session with subscriptions; this one stands
- * for all of them, and saves subscribing to each again, since the broker routes by itself.
- */
-export const SESSION_MARKER: StoredSubscription = { topic: 'lattice/session', qos: 0 };
-
 type ClientRef = { id: string };
 
 export interface LivePersistenceOptions {
   store: BrokerStore;
   connections: Connections;
-  /** Whether a client's session was there before this connection. */
-  wasPresent: (clientId: string) => boolean;
-  /** Whether the client was granted a filter that it asked for. */
-  wasGranted: (client: object, filter: string) => boolean;
   log: Logger;
 }
 
@@ -37,23 +27,12 @@ export class LivePersistence extends DurablePersistence {
     this.#options = options;
   }
 
-  override async subscriptionsByClient(client: ClientRef): Promise<StoredSubscription[]> {
-    return this.#options.wasPresent(client.id) ? [SESSION_MARKER] : [];
+  override async subscriptionsByClient(): Promise<StoredSubscription[]> {
+    return [];
   }
 
-  protected override permitted(client: ClientRef, subscriptions: StoredSubscription[]): StoredSubscription[] {
-    return subscriptions.filter(({ topic }) => this.#options.wasGranted(client, topic));
-  }
-
-  /** Aedes takes what comes in one chunk at once: a SUBSCRIBE just in front is stored when its filters have been judged, in this turn. */
-  override async removeSubscriptions(client: ClientRef, filters: string[]): Promise<void> {
-    await undefined;
-    await super.removeSubscriptions(client, filters);
-  }
-
-  override createRetainedStreamCombi(): Readable {
-    return Readable.from([]);
-  }
+  /** ConnectHandler has discarded the old session, and may have created a new one. */
+  override async cleanSubscriptions(): Promise<void> {}
 
   override outgoingStream(): Readable {
     return Readable.from([]);
@@ -68,7 +47,7 @@ export class LivePersistence extends DurablePersistence {
     const session = this.#options.connections.of(client)?.sender?.session;
     // A PUBREC for a message that was done long ago still gets its PUBREL, or the client would wait for ever.
     if (packet.messageId !== undefined && session?.queue.isInflight(packet.messageId))
-      await super.outgoingUpdate(client, packet);
+      await this.store.commit({ kind: 'received', clientId: client.id, messageId: packet.messageId });
   }
 
   override async outgoingClearMessageId(

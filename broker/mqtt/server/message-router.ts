@@ -5,13 +5,15 @@ import {
   type Delivery,
   lesserQos,
   type Message,
-  type MessageMarks,
   type Qos,
   type Receiver,
+  retainedMessage,
   type Session,
   type ShareTarget,
+  type StoredSubscription,
   SubscriptionIndex,
   shardedTopic,
+  volatileMessage,
 } from '../../persistence/state/index.ts';
 import { AdvertisedShares } from '../shared-subscriptions/index.ts';
 import type { SessionSender } from './session-sender.ts';
@@ -132,8 +134,7 @@ export class MessageRouter {
   }
 
   /** Routes a message that is in no journal. */
-  routeVolatile(topic: string, payload: Buffer, marks?: MessageMarks): void {
-    const message: Message = { position: -1, topic, payload, qos: 0, retain: false, marks };
+  routeVolatile(message: Message): void {
     this.routeVolatileToKept(message);
     this.#routeToClean(message);
   }
@@ -148,29 +149,28 @@ export class MessageRouter {
   }
 
   /** Sends a QoS 0 message to the member that was chosen, who is connected. */
-  shareVolatile(topic: string, payload: Buffer, target: ShareTarget): void {
-    this.#sendShared({ position: -1, topic, payload, qos: 0, retain: false }, target);
+  shareVolatile(message: Message, target: ShareTarget): void {
+    this.#sendShared(message, target);
   }
 
   /** Routes a message of the broker about itself, and keeps it for later subscribers, unless it is empty. It never leaves this broker. */
   publishSystem(topic: string, payload: Buffer): void {
     if (payload.length > 0) this.#system.set(topic, payload);
     else this.#system.delete(topic);
-    this.routeVolatile(topic, payload);
+    this.routeVolatile(volatileMessage(topic, payload));
   }
 
   /** Sends the retained messages that a new subscription asks for; those that are durable for a kept session it has already. */
-  sendRetained(sender: SessionConsumer, filter: string, qos: Qos): void {
+  sendRetained(sender: SessionConsumer, { topic: filter, qos, nl }: StoredSubscription): void {
     for (const { retained, topic } of this.#store.state.retainedFor(sender.session.indexedFilter(filter))) {
       const sentQos = lesserQos(retained.qos, qos);
-      if ((sender.isKept && sentQos > 0) || retained.via === sender.session.clientId) continue;
-      const { payload } = retained;
-      const message: Message = { position: -1, topic: retained.topic, payload, qos: retained.qos, retain: true };
-      this.offer(sender, message, topic, sentQos, false);
+      if ((sender.isKept && sentQos > 0) || (nl ? retained.publisher : retained.via) === sender.session.clientId)
+        continue;
+      this.offer(sender, retainedMessage(retained, -1, filter), topic, sentQos, false);
     }
     for (const [topic, payload] of this.#system) {
       if (!filterMatches(filter, topic)) continue;
-      this.offer(sender, { position: -1, topic, payload, qos: 0, retain: true }, topic, 0, false);
+      this.offer(sender, { position: -1, topic, payload, qos: 0, retain: true, marks: { filter } }, topic, 0, false);
     }
   }
 
@@ -188,8 +188,9 @@ export class MessageRouter {
       if (dropped > 0 && session.queue.dropped > 0) this.onDropped(session, session.queue.dropped);
       this.#senders.get(session)?.wake();
     }
-    for (const { session, message, topic } of volatile) {
-      this.#send(message, [{ subscriber: session, qos: 0 }], topic, false);
+    for (const { session, message, topic, share } of volatile) {
+      if (share !== undefined) this.#sendShared(message, { filter: share, clientId: session.clientId });
+      else this.#send(message, [{ subscriber: session, qos: 0 }], topic, false);
     }
   }
 
@@ -200,7 +201,7 @@ export class MessageRouter {
   }
 
   /** False when the member is not connected. */
-  #sendShared(message: Message, { filter, clientId }: ShareTarget): boolean {
+  #sendShared(message: Message, { filter, clientId }: Omit<ShareTarget, 'broker'>): boolean {
     const members = this.#store.state.shares.get(filter)?.members ?? [];
     const member = members.find(({ subscriber }) => subscriber.clientId === clientId);
     const sender = member && this.#senders.get(member.subscriber);
@@ -233,8 +234,9 @@ export class MessageRouter {
   #send(message: Message, receivers: readonly Receiver<Session>[], topic: string, sharded: boolean): void {
     for (const { subscriber, qos } of receivers) {
       const sender = this.#senders.get(subscriber);
-      if (sender === undefined || message.marks?.via === subscriber.clientId) continue;
-      this.offer(sender, message, topic, lesserQos(message.qos, qos), sharded);
+      const granted = subscriber.grantedQos(message, topic, qos);
+      if (sender === undefined || granted === undefined) continue;
+      this.offer(sender, message, topic, lesserQos(message.qos, granted), sharded);
     }
   }
 }

@@ -9,11 +9,13 @@ import {
   type StoredSubscription,
 } from '../../persistence/state/index.ts';
 import type { GivenSession, MoveStore } from '../../session-migration/index.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
 
 export interface MovedSessionsOptions {
   brokerId: string;
   incarnation: () => string;
   store: BrokerStore;
+  offline: Pick<OfflineSessions, 'end'>;
   isConnected: (session: Session) => boolean;
 }
 
@@ -31,8 +33,10 @@ export class MovedSessions implements MoveStore {
   readonly #isConnected: (session: Session) => boolean;
   readonly #brokerId: string;
   readonly #incarnation: () => string;
+  readonly end: (clientId: string) => Promise<void>;
 
-  constructor({ brokerId, incarnation, store, isConnected }: MovedSessionsOptions) {
+  constructor({ brokerId, incarnation, store, isConnected, offline }: MovedSessionsOptions) {
+    this.end = (clientId) => offline.end(clientId);
     this.#store = store;
     this.#isConnected = isConnected;
     this.#brokerId = brokerId;
@@ -67,10 +71,6 @@ export class MovedSessions implements MoveStore {
     const ids = deliveries.filter((each) => identities.has(this.#global(identityOf(each)))).map(({ id }) => id);
     const records = chunksOf(ids, IDS_PER_RECORD);
     await Promise.all(records.map((some) => this.#store.commit({ kind: 'given', clientId, ids: some })));
-  };
-
-  end = async (clientId: string): Promise<void> => {
-    if (this.#sessionOf(clientId) !== undefined) await this.#store.commit({ kind: 'end', clientId });
   };
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {
@@ -116,6 +116,9 @@ export class MovedSessions implements MoveStore {
       qos: qos === 2 ? 2 : 1,
       messageQos: message.qos,
       retain: message.retain,
+      properties: message.properties,
+      retained: message.marks?.retained,
+      filter: message.marks?.filter,
       ...(messageId === undefined ? {} : { messageId }),
       phase,
       ...(share === undefined ? {} : { share }),

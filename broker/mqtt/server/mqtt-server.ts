@@ -1,4 +1,6 @@
+import { forbiddenShares } from '../auth/index.ts';
 import { Aedes } from 'aedes';
+import { writeToStream } from 'mqtt-packet';
 import type { Logger } from 'pino';
 import type { Authenticator } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -6,8 +8,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { forbiddenShares } from '../auth/index.ts';
-import type { StrictStream } from '../validation/index.ts';
+import { REASON, type StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
 import { ConnectHandler } from './connect-handler.ts';
@@ -15,7 +16,11 @@ import { type Connection, Connections } from './connection.ts';
 import type { Ingress } from './ingress.ts';
 import { LivePersistence } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
+import { PacketHandlers } from './packet-handlers.ts';
+import { PacketPump } from './packet-pump.ts';
 import { Presence } from './presence.ts';
+import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { ThrottledLog } from './throttled-log.ts';
@@ -23,8 +28,6 @@ import { ThrottledLog } from './throttled-log.ts';
 /** Takes packets of a connection before Aedes does. It is told when Aedes has finished with one of those that it left. */
 export interface FastPathHandler {
   slowDone(): void;
-  /** Called for packets that were taken, so that the connection counts as alive. */
-  onTaken: () => void;
 }
 
 export interface MqttServerOptions {
@@ -35,6 +38,9 @@ export interface MqttServerOptions {
   ingress: Ingress;
   roaming: Roaming;
   isDraining: () => boolean;
+  /** The other brokers that clients can use, as an MQTT 5 Server Reference. */
+  serverReference: () => string;
+  offline: OfflineSessions;
   counters: Counters;
   clock: Clock;
   log: Logger;
@@ -48,8 +54,9 @@ export interface MqttServerOptions {
  * Aedes serves the protocol: parsing, CONNECT, keep-alive, acknowledgements. What it would do with a message is replaced:
  *
  * - authorizePublish, which it calls before PUBACK, makes the message durable and routes it (ingress.ts).
- * - publish, subscribe and unsubscribe of the broker do nothing more than `$SYS`, so that its emitter, its duplicate filter
+ * - publish of the broker does nothing more than `$SYS`, so that its emitter, its duplicate filter
  *   and its control topics (`$SYS/+/new/clients`) are out of reach of clients.
+ * - packets reach it in order (packet-pump.ts), except subscriptions and refusals (packet-handlers.ts).
  * - couriers deliver (session-sender.ts), each at the pace of its client.
  */
 export class MqttServer {
@@ -57,28 +64,25 @@ export class MqttServer {
   readonly #aedes: AedesInside;
   readonly #connections = new Connections();
   readonly #connectHandler: ConnectHandler;
-  readonly #subscriptions: Subscriptions;
+  readonly #handlers: PacketHandlers;
   readonly #presence: Presence;
 
   constructor(options: MqttServerOptions) {
     this.#options = options;
-    const { config, store, messageRouter, counters, log, clock } = options;
+    const { config, store, messageRouter, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
-    const shared = { config, store, counters, log: throttled };
     this.#connectHandler = new ConnectHandler({
-      ...shared,
-      authenticator: options.authenticator,
-      isDraining: options.isDraining,
+      ...options,
+      log: throttled,
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
-    this.#subscriptions = new Subscriptions({ ...shared, messageRouter });
+    const subscriptions = new Subscriptions({ ...options, log: throttled });
+    this.#handlers = new PacketHandlers({ ...options, subscriptions });
     const persistence = new LivePersistence({
       store,
       log,
       connections: this.#connections,
-      wasPresent: (clientId) => this.#connectHandler.wasPresent(clientId),
-      wasGranted: (client, filter) => this.#subscriptions.wasGranted(this.#connections.get(client), filter),
     });
     this.#aedes = new Aedes({
       id: config.id,
@@ -87,13 +91,16 @@ export class MqttServer {
       connectTimeout: config.limits.connectTimeoutMs,
       drainTimeout: config.limits.drainTimeoutMs,
       maxClientsIdLength: 65_535,
-      queueLimit: 1_000,
     }) as unknown as AedesInside;
     // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
     this.#aedes.clients = Object.create(null);
+    // The option is capped at 100 for the sake of its own matcher, which is unused. Topics are limited in bytes.
+    this.#aedes.maxTopicLevels = Number.POSITIVE_INFINITY;
     this.#presence = new Presence({
       ...options,
       connections: this.#connections,
+      throttled,
+      clientOf: (clientId) => this.#aedes.clients[clientId],
       unregister: (client) => this.#aedes.unregisterClient(client),
     });
     const hooks: AedesHooks = {
@@ -102,7 +109,7 @@ export class MqttServer {
       connections: this.#connections,
       connectHandler: this.#connectHandler,
       presence: this.#presence,
-      subscriptions: this.#subscriptions,
+      subscriptions,
       throttled,
     };
     replaceRouting(hooks);
@@ -123,11 +130,15 @@ export class MqttServer {
   }
 
   /** The connected clients that have to go when the broker drains. */
-  leavers(): AedesClient[] {
-    return Object.values(this.#aedes.clients).filter((client) => {
-      const identity = client && this.#connections.of(client)?.identity;
-      return identity !== undefined && !staysWhileDraining(identity.role);
-    }) as AedesClient[];
+  leavers(): { close(): void }[] {
+    return Object.values(this.#aedes.clients).flatMap((client) => {
+      const connection = client && this.#connections.of(client);
+      if (connection?.identity === undefined || staysWhileDraining(connection.identity.role)) return [];
+      return {
+        close: () =>
+          disconnect(connection, REASON.useAnotherServer, 'The broker is draining.', this.#options.serverReference()),
+      };
+    });
   }
 
   /** Subscriptions of clean and of kept sessions. */
@@ -136,6 +147,8 @@ export class MqttServer {
   }
 
   async start(): Promise<void> {
+    // Building the cache of 65,536 buffers would delay the first CONNACK.
+    writeToStream.cacheNumbers = false;
     await this.#aedes.listen();
     this.#leaveForbiddenShares();
   }
@@ -149,31 +162,28 @@ export class MqttServer {
   serve(stream: StrictStream, address: string): void {
     const client = this.#aedes.handle(stream);
     const connection = this.#connections.open(client, stream, address);
-    this.#subscriptions.watch(connection);
+    // Synchronous, unlike the original: a takeover must not wait for the old client to read.
+    client.disconnect = ({ reasonCode }, done) => {
+      disconnect(connection, reasonCode);
+      done();
+    };
     const fastPath = this.#options.openFastPath?.(connection, stream);
-    if (fastPath !== undefined) watchPackets(client, fastPath);
+    new PacketPump({
+      connection,
+      intercept: (packet, bytes) => this.#handlers.intercept(connection, packet, bytes),
+      onDone: () => fastPath?.slowDone(),
+    }).start();
     stream.once('close', () => this.#presence.detach(client));
   }
 
   /** Durably discards an account's persistent sessions here, queues included. */
   async #discardSessionsOf(username: string): Promise<void> {
-    const { store } = this.#options;
+    const { store, offline } = this.#options;
     // A session may still be on its way into the journal.
     await new Promise<void>((resolve) => store.after(resolve));
     const owned = [...store.state.sessions.values()].filter((session) => session.username === username);
-    await Promise.all(owned.map(({ clientId }) => store.commit({ kind: 'end', clientId })));
-  }
-
-  /** Ends sessions whose client has been away for too long. */
-  async expireSessions(): Promise<void> {
-    const { store, messageRouter, clock, config, log } = this.#options;
-    const deadlineMs = clock.monotonicMs() - config.limits.sessionExpiryMs;
-    for (const session of [...store.state.sessions.values()]) {
-      const { clientId, awaySinceMs } = session;
-      if (awaySinceMs === undefined || awaySinceMs > deadlineMs || messageRouter.isConnected(session)) continue;
-      log.info({ clientId }, 'persistent session expired');
-      await store.commit({ kind: 'end', clientId });
-    }
+    for (const { clientId } of owned) offline.discardWill(clientId);
+    await Promise.all(owned.map(({ clientId }) => offline.end(clientId)));
   }
 
   /** A member that may not read would swallow its share of the group's messages. Closing it reassigns those it holds. */
@@ -198,22 +208,6 @@ export class MqttServer {
     log.info({ username: identity.username, address }, 'disconnected a client whose password was revoked');
     // A removed device's will would recreate its live state.
     if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
-    client.close();
+    disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password was revoked.');
   }
-}
-
-/** Aedes calls _nextBatch back for each packet that it has finished, and once more when it has resumed. */
-function watchPackets(client: AedesClient, fastPath: FastPathHandler): void {
-  const nextBatch = client._nextBatch;
-  client._nextBatch = (error) => {
-    fastPath.slowDone();
-    nextBatch(error);
-  };
-  client.resume = () => {
-    client._paused = false;
-    nextBatch();
-  };
-  fastPath.onTaken = () => {
-    if (client._keepaliveInterval > 0) client._keepaliveTimer?.refresh();
-  };
 }

@@ -36,8 +36,6 @@ type WillOut = WillPacket & { clientId: string; brokerId: string; payload: Buffe
 export class DurablePersistence {
   protected readonly store: BrokerStore;
   broker: { id: string } | undefined;
-  /** Aedes hands the whole list of a SUBSCRIBE over once for each filter in it; it is stored once. */
-  readonly #storing = new WeakMap<object, Map<string, Promise<void>>>();
 
   constructor(store: BrokerStore) {
     this.store = store;
@@ -80,14 +78,6 @@ export class DurablePersistence {
   // Subscriptions
 
   async addSubscriptions(client: ClientRef, subscriptions: StoredSubscription[]): Promise<void> {
-    const byClient = this.#storing.get(subscriptions) ?? new Map<string, Promise<void>>();
-    this.#storing.set(subscriptions, byClient);
-    const storing = byClient.get(client.id) ?? this.#storeSubscriptions(client, this.permitted(client, subscriptions));
-    byClient.set(client.id, storing);
-    await storing;
-  }
-
-  async #storeSubscriptions(client: ClientRef, subscriptions: StoredSubscription[]): Promise<void> {
     const copies = subscriptions.map(({ topic, qos, rh, rap, nl, subscriptionIdentifier }) => ({
       topic,
       qos,
@@ -97,11 +87,6 @@ export class DurablePersistence {
       ...(subscriptionIdentifier === undefined ? {} : { subscriptionIdentifier }),
     }));
     await this.store.commit({ kind: 'subscribe', clientId: client.id, subscriptions: copies });
-  }
-
-  /** Those of a SUBSCRIBE that are to be stored; Aedes also passes on the ones that it refuses. */
-  protected permitted(_client: ClientRef, subscriptions: StoredSubscription[]): StoredSubscription[] {
-    return subscriptions;
   }
 
   async removeSubscriptions(client: ClientRef, filters: string[]): Promise<void> {
@@ -217,10 +202,10 @@ export class DurablePersistence {
     const brokerId = this.broker?.id ?? this.store.state.brokerId;
     // Part of the port: the caller's packet is given its owner.
     Object.assign(packet, { brokerId, clientId: client.id });
-    const { topic, qos, retain } = packet;
+    const { topic, qos, retain, properties, delayS } = packet;
     const payload = Buffer.from((packet.payload ?? '') as string);
     const connection = this.connectionOf(client);
-    const will = { topic, qos, retain };
+    const will = { topic, qos, retain, properties, delayS };
     await this.store.commit({ kind: 'will', clientId: client.id, brokerId, connection, will, payload });
   }
 

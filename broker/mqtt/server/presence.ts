@@ -4,11 +4,15 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
+import { REASON } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { Connection, Connections } from './connection.ts';
 import type { MessageRouter } from './message-router.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
+import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { SessionSender } from './session-sender.ts';
+import type { ThrottledLog } from './throttled-log.ts';
 
 export interface PresenceOptions {
   config: BrokerConfig;
@@ -19,6 +23,10 @@ export interface PresenceOptions {
   counters: Counters;
   clock: Clock;
   log: Logger;
+  throttled: ThrottledLog;
+  offline: OfflineSessions;
+  /** The connected client with a session key. */
+  clientOf: (clientId: string) => AedesClient | undefined;
   /** Makes Aedes forget a client. */
   unregister: (client: AedesClient) => void;
 }
@@ -28,6 +36,8 @@ export class Presence {
   readonly #options: PresenceOptions;
   /** By number, the authenticated connections, including those that still wait for CONNACK. */
   readonly #claimed = new Map<number, AedesClient>();
+  /** How many of them there are for each session key. */
+  readonly #claims = new Map<string, number>();
 
   constructor(options: PresenceOptions) {
     this.#options = options;
@@ -35,14 +45,17 @@ export class Presence {
 
   /** Asks the other brokers for the client id; then the client is nowhere else. */
   async claim(connection: Connection, username: string): Promise<void> {
-    const { roaming } = this.#options;
+    const { roaming, connections, clientOf } = this.#options;
     const { client, number, isIdMadeUp } = connection;
     if (client.closed) throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
     this.#claimed.set(number, client);
-    // An id that the broker made up is nobody's.
-    if (isIdMadeUp) return;
-    const request = { clientId: client.id, connection: number, username, isClean: client.clean };
+    this.#claims.set(client.id, (this.#claims.get(client.id) ?? 0) + 1);
+    // An MQTT 3 client never learns an assigned id, so it cannot use it elsewhere.
+    if (isIdMadeUp && connection.mqtt5 === undefined) return;
+    const request = { clientId: client.id, connection: number, username, isClean: client._cleanStart };
     connection.holders = await roaming.claim(request);
+    const previous = client.closed ? undefined : clientOf(client.id);
+    if (previous !== undefined) disconnect(connections.get(previous), REASON.sessionTakenOver);
   }
 
   /** The client has connected to another broker, which is none of its doing here: its will stays unsaid, unless configured. */
@@ -53,7 +66,7 @@ export class Presence {
     const connection = connections.get(client);
     log.info({ code: error.code, clientId, address: connection.address }, error.message);
     if (!config.sessions.moveFiresWill) this.discardWill(client);
-    client.close();
+    disconnect(connection, REASON.sessionTakenOver, error.message);
   }
 
   discardWill(client: AedesClient): void {
@@ -71,6 +84,8 @@ export class Presence {
     const { connections, store, messageRouter, config, counters, clock, log, unregister } = this.#options;
     const connection = connections.get(client);
     const kept = client.clean ? undefined : store.state.sessions.get(client.id);
+    const { mqtt5, address } = connection;
+    const { inflightMessagesMax, topicAliasesMax } = config.limits;
     const sender = new SessionSender({
       stream: connection.stream,
       outbox: connection.stream.outbox,
@@ -78,22 +93,26 @@ export class Presence {
       isKept: kept !== undefined,
       store,
       clock,
-      inflightMessagesMax: config.limits.inflightMessagesMax,
+      inflightMessagesMax: Math.min(inflightMessagesMax, mqtt5?.receiveMaximum ?? inflightMessagesMax),
+      mqtt5: mqtt5 && {
+        packetBytesMax: mqtt5.maximumPacketSize,
+        aliasesMax: Math.min(topicAliasesMax, mqtt5.topicAliasMaximum ?? 0),
+      },
       drainTimeoutMs: config.limits.drainTimeoutMs,
       onDelivered: () => {
         counters.delivered += 1;
       },
       onUnsendable: (error) => {
         counters.dropped += 1;
-        const fields = { code: codeOf(error), clientId: client.id, error: messageOf(error) };
-        log.error(fields, 'dropped a message that cannot be sent');
+        const fields = { code: codeOf(error), clientId: client.id, address, error: messageOf(error) };
+        this.#options.throttled.warn(fields, 'dropped a message that cannot be sent');
       },
       onSlow: (error) =>
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
     connection.sender = sender;
     sender.session.permissions = connection.permissions;
-    if (kept !== undefined) kept.awaySinceMs = undefined;
+    if (kept !== undefined) this.#options.offline.resumed(kept);
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
     }
@@ -108,20 +127,25 @@ export class Presence {
 
   /** Its connection has ended. Safe twice, and for one that was never let in. */
   detach(client: AedesClient): void {
-    const { connections, store, messageRouter, clock, roaming } = this.#options;
+    const { connections, store, messageRouter, roaming } = this.#options;
     const connection = connections.of(client);
     if (connection === undefined) return;
     const { sender } = connection;
     connection.sender = undefined;
     if (sender !== undefined) messageRouter.detach(sender);
-    if (this.#claimed.delete(connection.number)) roaming.gone(client.id, connection.number);
+    if (this.#claimed.delete(connection.number)) {
+      roaming.gone(client.id, connection.number);
+      const left = (this.#claims.get(client.id) as number) - 1;
+      if (left === 0) this.#claims.delete(client.id);
+      else this.#claims.set(client.id, left);
+    }
     if (connection.hasStoredWill && client._disconnected) {
       connection.hasStoredWill = false;
       store.commit({ kind: 'willGone', clientId: client.id, connection: connection.number }).catch(() => {});
     }
-    if (client.clean) return;
     const session = store.state.sessions.get(client.id);
-    if (session !== undefined && !messageRouter.isConnected(session)) session.awaySinceMs ??= clock.monotonicMs();
+    if (session !== undefined && !this.#claims.has(client.id) && !messageRouter.isConnected(session))
+      this.#options.offline.disconnected(session);
   }
 }
 

@@ -16,16 +16,28 @@ export interface PublishPacket {
   dup: boolean;
   /** Above QoS 0. */
   packetId: number | undefined;
+  /** The encoded properties, for MQTT 5 only. */
+  properties?: Buffer;
 }
 
-/** Puts a PUBLISH packet into an outbox, MQTT 3.1.1, 3.3. Throws TOPIC_INVALID or PACKET_TOO_LARGE for what MQTT cannot carry. */
+export function publishBytes({ topic, qos, payload, properties }: PublishPacket): number {
+  const remaining = remainingBytes(Buffer.byteLength(topic) + Buffer.byteLength(payload), qos, properties);
+  return 1 + varintBytes(remaining) + remaining;
+}
+
+function remainingBytes(contentBytes: number, qos: Qos, properties: Buffer | undefined): number {
+  const propertyBytes = properties === undefined ? 0 : varintBytes(properties.length) + properties.length;
+  return 2 + contentBytes + (qos > 0 ? 2 : 0) + propertyBytes;
+}
+
+/** Puts a PUBLISH packet into an outbox, section 3.3. Throws TOPIC_INVALID or PACKET_TOO_LARGE for what MQTT cannot carry. */
 export function writePublish(outbox: Outbox, packet: PublishPacket): void {
-  const { topic, qos, packetId } = packet;
+  const { topic, qos, packetId, properties } = packet;
   const payload = typeof packet.payload === 'string' ? Buffer.from(packet.payload) : packet.payload;
   const topicBytes = Buffer.byteLength(topic);
   if (topicBytes > TEXT_BYTES_MAX)
     throw new LatticeError('TOPIC_INVALID', `Invalid topic length: ${topicBytes} bytes.`);
-  const remaining = 2 + topicBytes + (qos > 0 ? 2 : 0) + payload.length;
+  const remaining = remainingBytes(topicBytes + payload.length, qos, properties);
   if (remaining > REMAINING_BYTES_MAX)
     throw new LatticeError('PACKET_TOO_LARGE', `Packet too large: ${remaining} bytes.`);
   let at = outbox.reserve(1 + varintBytes(remaining) + remaining);
@@ -39,10 +51,15 @@ export function writePublish(outbox: Outbox, packet: PublishPacket): void {
     into[at++] = packetId >> 8;
     into[at++] = packetId & 0xff;
   }
+  if (properties !== undefined) {
+    at = writeVarint(into, at, properties.length);
+    into.set(properties, at);
+    at += properties.length;
+  }
   into.set(payload, at);
 }
 
-function varintBytes(value: number): number {
+export function varintBytes(value: number): number {
   if (value < 128) return 1;
   if (value < 16_384) return 2;
   return value < 2_097_152 ? 3 : 4;

@@ -6,6 +6,7 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type ClaimRequest, Claims, Mover } from '../../session-migration/index.ts';
 import type { MessageRouter } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
 
 export interface RoamingOptions {
   cluster: Cluster;
@@ -13,6 +14,7 @@ export interface RoamingOptions {
   incarnation: () => string;
   store: BrokerStore;
   messageRouter: MessageRouter;
+  offline: OfflineSessions;
   clock: Clock;
   log: Logger;
   claimTimeoutMs: number;
@@ -32,13 +34,23 @@ export class Roaming {
   constructor(options: RoamingOptions) {
     const { cluster, incarnation, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
     const isConnected = messageRouter.isConnected.bind(messageRouter);
-    const sessions = new MovedSessions({ brokerId: cluster.brokerId, incarnation, store, isConnected });
+    const sessions = new MovedSessions({
+      brokerId: cluster.brokerId,
+      incarnation,
+      store,
+      isConnected,
+      offline: options.offline,
+    });
     this.#mover = new Mover({
       cluster,
       clock,
       log,
       store: sessions,
-      isCurrent: (clientId, stampMs, broker) => this.#claims.isCurrent(clientId, stampMs, broker),
+      isCurrent: (clientId, stampMs, broker) => {
+        const isCurrent = this.#claims.isCurrent(clientId, stampMs, broker);
+        if (isCurrent) options.offline.resumedElsewhere(clientId);
+        return isCurrent;
+      },
       timeoutMs: transferTimeoutMs,
       settleTimeoutMs: SETTLE_TIMEOUT_MS,
     });
@@ -47,14 +59,18 @@ export class Roaming {
       clock,
       hlc: store.hlc,
       timeoutMs: claimTimeoutMs,
-      sessionOf: (clientId) => store.state.sessions.get(clientId),
+      sessionOf: (clientId) => {
+        const session = store.state.sessions.get(clientId);
+        // With an expiry of 0 it ends with its connection.
+        return session?.expiry?.intervalS === 0 ? undefined : session;
+      },
       close: (clientId, connection, error) => {
         this.#mover.abort(clientId);
         this.onTakenOver(clientId, connection, error);
       },
       end: (clientId) => {
         this.#mover.abort(clientId);
-        sessions.end(clientId).then(
+        options.offline.end(clientId).then(
           () =>
             log.info({ clientId }, 'persistent session discarded; its client started a new session on another broker'),
           (error: unknown) => {

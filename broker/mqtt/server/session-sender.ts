@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
-import { writeToStream } from 'mqtt-packet';
+import { generate } from 'mqtt-packet';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   createDelivery,
@@ -14,19 +14,15 @@ import {
   sequenceOf,
   shareIdOf,
 } from '../../persistence/state/index.ts';
+import { isExpired } from '../../properties/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
-import type { Outbox } from '../validation/index.ts';
-import { writePublish } from './publish-packet.ts';
+import { type Outgoing, PublishEncoder, type PublishEncoderOptions } from './publish-encoder.ts';
 
-export interface SessionSenderOptions {
+export interface SessionSenderOptions extends PublishEncoderOptions {
   stream: Duplex;
-  /** Of that stream. */
-  outbox: Outbox;
-  session: Session;
   /** Whether the session outlives the connection, so that what happens to it goes into the journal. */
   isKept: boolean;
   store: BrokerStore;
-  clock: Clock;
   inflightMessagesMax: number;
   drainTimeoutMs: number;
   /** Told of each message written. */
@@ -37,6 +33,7 @@ export interface SessionSenderOptions {
   onSlow: (error: LatticeError) => void;
 }
 
+const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
 
 /**
@@ -50,8 +47,10 @@ export class SessionSender {
   readonly isKept: boolean;
   readonly #options: SessionSenderOptions;
   readonly #onDrain = (): void => this.#drained();
-  /** In flight from the last connection, to be sent again (MQTT 3.1.1, 4.4); the next one last. */
-  #again: Delivery[] = [];
+  /** In flight from the last connection, to be sent again (MQTT 3.1.1, 4.4). */
+  #again = new Set<Delivery>();
+  readonly #encoder: PublishEncoder;
+  #pauses = 0;
   #isRunning = false;
   #drainTimer: Timer | undefined;
   /** Acknowledgements that came. */
@@ -61,19 +60,29 @@ export class SessionSender {
     this.#options = options;
     this.session = options.session;
     this.isKept = options.isKept;
+    this.#encoder = new PublishEncoder(options);
   }
 
   /** Begins, once CONNACK is out. */
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#again = [...this.session.queue.inflight].reverse();
+    this.#again = new Set(this.session.queue.inflight);
     this.wake();
   }
 
   /** Sends again what came with the session from another broker, and was in flight there. */
   resume(deliveries: readonly Delivery[]): void {
-    if (this.#isRunning) this.#again.unshift(...[...deliveries].reverse());
+    if (this.#isRunning) for (const delivery of deliveries) this.#again.add(delivery);
+  }
+
+  /** Queues messages until the returned function is called. */
+  pause(): () => void {
+    this.#pauses += 1;
+    return () => {
+      this.#pauses -= 1;
+      this.wake();
+    };
   }
 
   /** Ends with the connection. What is in flight and queued stays in the session. */
@@ -81,7 +90,7 @@ export class SessionSender {
     this.#isRunning = false;
     this.#drainTimer?.cancel();
     this.#options.outbox.offDrained(this.#onDrain);
-    this.#again = [];
+    this.#again.clear();
     this.session.queue.dropVolatile();
   }
 
@@ -90,9 +99,11 @@ export class SessionSender {
    * bound of the queue has cost.
    */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number {
+    if (this.#isExpired(message)) return 0;
     if (qos < 2 && this.#maySendAtOnce(qos)) {
       const packetId = qos === 0 ? undefined : this.#takeBarePacketId();
-      if (!this.#write(message, topic, qos, packetId, false) && packetId !== undefined) this.#land(packetId);
+      if (!this.#write({ message, topic, qos, share: undefined }, packetId, false) && packetId !== undefined)
+        this.#land(packetId);
       return 0;
     }
     const delivery = createDelivery(deliveryIdOf(message, sharded), ownMessage(message), topic, qos);
@@ -115,15 +126,16 @@ export class SessionSender {
    * when something is in its way: then it is to be offered as a message.
    */
   sendPacket(bytes: Buffer, start: number, end: number, idAt: number): boolean {
+    if (!this.#encoder.acceptsCopy(bytes[start] as number, end - start)) return false;
     if (!this.#maySendAtOnce(idAt === 0 ? 0 : 1)) return false;
     const { outbox } = this.#options;
     const at = outbox.reserve(end - start);
     const into = outbox.buffer;
     bytes.copy(into, at, start, end);
+    // Clears MQTT5_MARK, and the publisher's DUP [MQTT-3.3.1-3].
+    into[at] = idAt > 0 ? PUBLISH_QOS_1 : PUBLISH_QOS_0;
     if (idAt > 0) {
       const packetId = this.#takeBarePacketId();
-      // DUP was between the publisher and this broker [MQTT-3.3.1-3].
-      into[at] = PUBLISH_QOS_1;
       into[at + idAt - start] = packetId >> 8;
       into[at + idAt - start + 1] = packetId & 0xff;
     }
@@ -134,14 +146,18 @@ export class SessionSender {
   /** Sends as much as may be sent now. */
   wake(): void {
     const { queue } = this.session;
-    while (this.#isRunning && !this.isBlocked()) {
-      const again = this.#again.pop();
-      if (again !== undefined) {
-        this.#sendAgain(again);
-        continue;
+    while (this.#isRunning && this.#pauses === 0 && !this.isBlocked()) {
+      if (this.#again.size > 0) {
+        if (this.#resendNext()) continue;
+        return;
       }
       const next = queue.peek();
       if (next === undefined) return;
+      if (this.#isExpired(next.message)) {
+        queue.take();
+        if (this.isKept && next.qos > 0) this.#options.store.acknowledged(this.session.clientId, next.id);
+        continue;
+      }
       if (next.qos === 0) {
         queue.take();
         this.#send(next, undefined, false);
@@ -164,7 +180,7 @@ export class SessionSender {
   acknowledge(messageId: number): void {
     this.#landed += 1;
     this.#land(messageId);
-    if (this.session.queue.waiting > 0 || this.#again.length > 0) this.wake();
+    if (this.session.queue.waiting > 0 || this.#again.size > 0) this.wake();
   }
 
   /** Whether the client leaves its socket full; if so, a time runs for it, and what waits goes on when it reads again. */
@@ -190,14 +206,19 @@ export class SessionSender {
         return;
       }
       const { clientId } = this.session;
-      onSlow(new LatticeError('CLIENT_SLOW', `"${clientIdOf(clientId)}" read nothing for ${drainTimeoutMs} ms.`));
+      onSlow(
+        new LatticeError(
+          'CLIENT_SLOW',
+          `"${clientIdOf(clientId)}" read nothing for ${drainTimeoutMs} ms (limits.drainTimeoutMs).`,
+        ),
+      );
       stream.destroy();
     });
   }
 
   #maySendAtOnce(qos: Qos): boolean {
     const { queue } = this.session;
-    if (!this.#isRunning || queue.waiting > 0 || this.#again.length > 0) return false;
+    if (!this.#isRunning || this.#pauses > 0 || queue.waiting > 0 || this.#again.size > 0) return false;
     if (qos > 0 && (this.isKept || queue.inflightSize >= this.#options.inflightMessagesMax)) return false;
     return !this.isBlocked();
   }
@@ -215,36 +236,47 @@ export class SessionSender {
       { kind: 'sent', clientId, id: delivery.id, messageId },
       () => {
         if (this.#isRunning && delivery.messageId === messageId) this.#send(delivery, messageId, false);
+        // A message that was dropped frees its place in the window.
+        if (!this.session.queue.isInflight(messageId)) this.wake();
       },
       // The disk is full: the client gets it after its next CONNECT, and its socket is closed to bring that about.
       (error) => this.#options.stream.destroy(error as Error),
     );
   }
 
-  #sendAgain(delivery: Delivery): void {
+  #isExpired({ properties }: Message): boolean {
+    return properties !== undefined && isExpired(properties, this.#options.clock.wallMs());
+  }
+
+  /** False when the window is full: this connection's Receive Maximum may be smaller than the last one's. */
+  #resendNext(): boolean {
     const { queue } = this.session;
-    if (!queue.inflight.has(delivery)) return;
+    const delivery = this.#again.values().next().value as Delivery;
+    const isFull = queue.inflightSize - this.#again.size >= this.#options.inflightMessagesMax;
+    if (isFull && delivery.phase !== 'released') return false;
+    this.#again.delete(delivery);
+    if (!queue.inflight.has(delivery)) return true;
     if (delivery.messageId === undefined) queue.assignPacketId(delivery, this.session.takeMessageId());
     if (delivery.phase === 'released') {
-      writeToStream({ cmd: 'pubrel', messageId: delivery.messageId as number }, this.#options.stream);
+      this.#options.outbox.write(generate({ cmd: 'pubrel', messageId: delivery.messageId as number }));
     } else {
       this.#send(delivery, delivery.messageId, true);
     }
+    return true;
   }
 
-  #send({ message, topic, qos }: Delivery, packetId: number | undefined, dup: boolean): void {
+  #send(delivery: Delivery, packetId: number | undefined, dup: boolean): void {
     // The ACL may have changed since the message was queued.
-    const isSent = this.session.mayRead(message.topic) && this.#write(message, topic, qos, packetId, dup);
+    const isSent = this.session.mayRead(delivery.message.topic) && this.#write(delivery, packetId, dup);
     // What cannot be sent is done with, so that the client gets the others.
     if (!isSent && packetId !== undefined) this.#land(packetId);
   }
 
-  /** False for a message that MQTT cannot carry, from a journal that was written before topics had a bound. */
-  #write(message: Message, topic: string, qos: Qos, packetId: number | undefined, dup: boolean): boolean {
-    const { outbox, onDelivered, onUnsendable } = this.#options;
-    const { payload, retain } = message;
+  /** False for a message that MQTT cannot carry, or that exceeds the client's Maximum Packet Size [MQTT-3.1.2-25]. */
+  #write(outgoing: Outgoing, packetId: number | undefined, dup: boolean): boolean {
+    const { onDelivered, onUnsendable } = this.#options;
     try {
-      writePublish(outbox, { topic, payload, qos, retain, dup, packetId });
+      this.#encoder.write(outgoing, packetId, dup);
     } catch (error) {
       onUnsendable(error);
       return false;
@@ -258,7 +290,9 @@ export class SessionSender {
     const { queue, clientId } = this.session;
     if (queue.landBare(packetId)) return;
     const delivery = queue.acknowledge(packetId);
-    if (delivery !== undefined && this.isKept) this.#options.store.acknowledged(clientId, delivery.id);
+    if (delivery === undefined) return;
+    this.#again.delete(delivery);
+    if (this.isKept) this.#options.store.acknowledged(clientId, delivery.id);
   }
 
   #drained(): void {

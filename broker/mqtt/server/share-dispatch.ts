@@ -11,6 +11,7 @@ import {
   type Session,
   type ShareTarget,
 } from '../../persistence/state/index.ts';
+import { encodedBytes } from '../../properties/index.ts';
 import type { Except, ShareRouter } from '../shared-subscriptions/index.ts';
 
 export interface ShareDispatchOptions {
@@ -98,16 +99,16 @@ export class ShareDispatch {
   }
 }
 
-function batchMessageOf({ topic, payload, qos }: Message, target: ShareTarget): BatchMessage {
+function batchMessageOf({ topic, payload, qos, properties }: Message, target: ShareTarget): BatchMessage {
   const bytes = Buffer.from(payload as string);
-  return { topic, payload: bytes, qos, retain: false, shares: [target], isForShareOnly: true };
+  return { topic, payload: bytes, properties, qos, retain: false, shares: [target], isForShareOnly: true };
 }
 
 function* batchesOf(messages: readonly BatchMessage[]): Generator<BatchMessage[]> {
   let batch: BatchMessage[] = [];
   let bytes = 0;
   for (const message of messages) {
-    const messageBytes = message.payload.length + message.topic.length;
+    const messageBytes = message.payload.length + message.topic.length + encodedBytes(message.properties);
     if (batch.length > 0 && (bytes + messageBytes > BATCH_BYTES_MAX || batch.length === BATCH_MESSAGES_MAX)) {
       yield batch;
       batch = [];

@@ -1,11 +1,16 @@
+import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
+import { parseShareFilter } from '../../../core/protocol/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { Session, StoredSubscription } from '../../persistence/state/index.ts';
+import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
+import { clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
+import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
-import { SESSION_MARKER } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
+import { reply } from './replies.ts';
+import type { SessionSender } from './session-sender.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface SubscriptionsOptions {
@@ -14,107 +19,198 @@ export interface SubscriptionsOptions {
   messageRouter: MessageRouter;
   counters: Counters;
   log: ThrottledLog;
+  /** Resolves when the other brokers route by the present subscriptions, or after a timeout. */
+  interestSettled: () => Promise<unknown>;
 }
 
-export type Granted = (error: Error | null, subscription?: unknown) => void;
+const REASON_CODES = {
+  TOPIC_INVALID: REASON.topicFilterInvalid,
+  TOPIC_FORBIDDEN: REASON.notAuthorized,
+  SUBSCRIPTIONS_EXHAUSTED: REASON.quotaExceeded,
+};
+
+interface Refusal {
+  filter: string;
+  code: keyof typeof REASON_CODES;
+  reason: string;
+}
+
+/** A connection's changes that are not acknowledged yet. */
+interface Pending {
+  /** Whether each changed filter will be subscribed. */
+  filters: Map<string, boolean>;
+  /** How many filters the session will have. */
+  count: number;
+  last: Promise<void> | undefined;
+}
 
 const REFUSED_FILTERS_LOGGED_MAX = 10;
 const FILTER_CHARS_LOGGED_MAX = 256;
 
-/** Decides what clients may subscribe to, and notes what clean sessions have subscribed to. */
+/** Handles SUBSCRIBE and UNSUBSCRIBE. Changes take effect in journal order, and are acknowledged in that order. */
 export class Subscriptions {
   readonly #options: SubscriptionsOptions;
+  readonly #pending = new WeakMap<SessionSender, Pending>();
 
   constructor(options: SubscriptionsOptions) {
     this.#options = options;
   }
 
-  /** Answers with the subscription, or with null when it is refused. */
-  authorize(connection: Connection, subscription: StoredSubscription, done: Granted): void {
-    const { topic } = subscription;
-    // Only Aedes itself subscribes before there is a courier: it restores what LivePersistence told it.
-    if (connection.sender === undefined && topic === SESSION_MARKER.topic) {
-      done(null, subscription);
-      return;
-    }
-    const held = connection.sender?.session.subscriptions;
-    const isHeld = held?.has(topic) === true || connection.granted.has(topic);
-    const count = (held?.size ?? 0) + connection.granted.size;
-    const isTooMany = !isHeld && count >= this.#options.config.limits.subscriptionsPerClientMax;
-    if (held === undefined || isTooMany || !this.#maySubscribe(connection, topic)) {
-      this.#refuse(connection, topic);
-      done(null, null);
-      return;
-    }
-    if (!isHeld) connection.granted.add(topic);
-    // What was published before must be retained before, or the subscriber would miss it or see it unflagged. For a kept
-    // session the journal sees to that, since the subscription goes into it; but every filter of the SUBSCRIBE must have
-    // been judged before the first is stored, since they are stored together.
-    if (connection.client.clean) this.#options.store.after(() => done(null, subscription));
-    else queueMicrotask(() => done(null, subscription));
-  }
-
-  /** Whether the client was granted a filter that it asked for. */
-  wasGranted(connection: Connection, filter: string): boolean {
-    const { granted, sender } = connection;
-    const isGranted = granted.has(filter) || sender?.session.subscriptions.has(filter) === true;
-    return isGranted && this.#maySubscribe(connection, filter);
-  }
-
-  /** A clean session may have asked for these just before; then they come into effect only now. */
-  withdraw({ client }: Connection, filters: readonly string[]): void {
-    if (!client.clean || client.closed) return;
-    this.#options.store.after(() => {
-      for (const filter of filters) delete client.subscriptions[filter];
+  subscribe(connection: Connection, sender: SessionSender, packet: ISubscribePacket): Promise<void> {
+    const { messageRouter, interestSettled } = this.#options;
+    const subscriptionIdentifier = packet.properties?.subscriptionIdentifier;
+    const accepted = new Map<string, StoredSubscription>();
+    const withRetained = new Map<string, StoredSubscription>();
+    const refusals: Refusal[] = [];
+    const granted = packet.subscriptions.map((requested) => {
+      const refusal = this.#refusalOf(connection, sender, requested.topic);
+      if (refusal !== undefined) {
+        refusals.push(refusal);
+        return connection.mqtt5 === undefined ? REASON.unspecifiedError : REASON_CODES[refusal.code];
+      }
+      const subscription = subscriptionIdentifier === undefined ? requested : { ...requested, subscriptionIdentifier };
+      accepted.set(requested.topic, subscription);
+      if (wantsRetained(subscription, this.#plan(sender, requested.topic, true)))
+        withRetained.set(requested.topic, subscription);
+      return requested.qos;
+    });
+    this.#report(connection, refusals);
+    // The journal queues a persistent session's retained messages, and clients expect SUBACK first.
+    const resume = sender.isKept ? sender.pause() : undefined;
+    // SUBACK waits for the links, so that a message published anywhere after it arrives.
+    const added =
+      accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(interestSettled);
+    return this.#acknowledge(connection, sender, added, () => {
+      reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
+      resume?.();
+      for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription);
+      this.announce(
+        connection,
+        'subscribes',
+        packet.subscriptions.map((each, at) => ({ ...each, qos: granted[at] })),
+      );
     });
   }
 
-  /** Clean sessions are subscribed where Aedes notes that they are; its events do not tell of every case. */
-  watch(connection: Connection): void {
-    const { clean } = this.#options.messageRouter;
-    const { client } = connection;
-    const sessionOf = (): Session | undefined => {
-      const { sender } = connection;
-      return sender?.isKept === false ? sender.session : undefined;
+  unsubscribe(connection: Connection, sender: SessionSender, packet: IUnsubscribePacket): Promise<void> {
+    const filters = packet.unsubscriptions;
+    const granted = filters.map((filter) =>
+      this.#plan(sender, filter, false) ? REASON.success : REASON.noSubscriptionExisted,
+    );
+    return this.#acknowledge(connection, sender, this.#remove(connection, sender, filters), () => {
+      reply(connection, { cmd: 'unsuback', messageId: packet.messageId as number, granted });
+      this.announce(connection, 'unsubscribes', filters);
+    });
+  }
+
+  /** Publishes a `$SYS` event in the format of Aedes. */
+  announce({ client }: Connection, event: 'subscribes' | 'unsubscribes', subs: readonly unknown[]): void {
+    if (subs.length === 0) return;
+    const { config, messageRouter } = this.#options;
+    const payload = Buffer.from(JSON.stringify({ clientId: clientIdOf(client.id), subs }));
+    messageRouter.routeVolatile(volatileMessage(`$SYS/${config.id}/new/${event}`, payload));
+  }
+
+  #add(
+    connection: Connection,
+    { isKept, session }: SessionSender,
+    subscriptions: StoredSubscription[],
+  ): Promise<unknown> {
+    const { store, messageRouter } = this.#options;
+    if (isKept) return store.commit({ kind: 'subscribe', clientId: session.clientId, subscriptions });
+    return this.#inJournalOrder(connection, () => {
+      for (const subscription of subscriptions) {
+        session.subscriptions.set(subscription.topic, subscription);
+        messageRouter.clean.add(subscription.topic, session, subscription.qos);
+      }
+    });
+  }
+
+  #remove(connection: Connection, { isKept, session }: SessionSender, filters: string[]): Promise<unknown> {
+    const { store, messageRouter } = this.#options;
+    if (isKept) return store.commit({ kind: 'unsubscribe', clientId: session.clientId, filters });
+    return this.#inJournalOrder(connection, () => {
+      for (const filter of filters)
+        if (session.subscriptions.delete(filter)) messageRouter.clean.remove(filter, session);
+    });
+  }
+
+  /** Earlier publishes must be retained first, or the subscriber would miss them or receive them without the retain flag. */
+  #inJournalOrder(connection: Connection, change: () => void): Promise<void> {
+    return new Promise((resolve) => {
+      this.#options.store.after(() => {
+        if (connection.sender !== undefined) change();
+        resolve();
+      });
+    });
+  }
+
+  #acknowledge(
+    connection: Connection,
+    sender: SessionSender,
+    change: Promise<unknown> | undefined,
+    send: () => void,
+  ): Promise<void> {
+    const pending = this.#pendingOf(sender);
+    const done: Promise<void> = Promise.all([pending.last, change]).then(() => {
+      if (pending.last === done) this.#pending.delete(sender);
+      if (connection.sender !== undefined) send();
+    });
+    pending.last = done;
+    return done;
+  }
+
+  #pendingOf(sender: SessionSender): Pending {
+    const pending = this.#pending.get(sender) ?? {
+      filters: new Map(),
+      count: sender.session.subscriptions.size,
+      last: undefined,
     };
-    client.subscriptions = new Proxy(Object.create(null), {
-      set: (target, filter: string, value: { qos: 0 | 1 | 2 }) => {
-        target[filter] = value;
-        connection.granted.delete(filter);
-        const session = sessionOf();
-        if (session !== undefined) {
-          session.subscriptions.set(filter, { topic: filter, qos: value.qos });
-          clean.add(filter, session, value.qos);
-        }
-        return true;
-      },
-      deleteProperty: (target, filter: string) => {
-        delete target[filter];
-        const session = sessionOf();
-        if (session?.subscriptions.delete(filter)) clean.remove(filter, session);
-        return true;
-      },
-    });
+    this.#pending.set(sender, pending);
+    return pending;
   }
 
-  /** One line for all that are refused in one turn, since a SUBSCRIBE may hold tens of thousands. */
-  #refuse(connection: Connection, filter: string): void {
-    this.#options.counters.refused += 1;
-    connection.refused.push(filter);
-    if (connection.refused.length > 1) return;
-    queueMicrotask(() => {
-      const { refused, identity, client, address } = connection;
-      connection.refused = [];
-      const filters = refused
+  #willHave(sender: SessionSender, filter: string): boolean {
+    return this.#pendingOf(sender).filters.get(filter) ?? sender.session.subscriptions.has(filter);
+  }
+
+  /** Returns whether this adds or removes a filter. */
+  #plan(sender: SessionSender, filter: string, isSubscribed: boolean): boolean {
+    if (this.#willHave(sender, filter) === isSubscribed) return false;
+    const pending = this.#pendingOf(sender);
+    pending.filters.set(filter, isSubscribed);
+    pending.count += isSubscribed ? 1 : -1;
+    return true;
+  }
+
+  #refusalOf({ permissions }: Connection, sender: SessionSender, filter: string): Refusal | undefined {
+    const fault = topicFault(filter);
+    if (fault !== undefined) return { filter, code: 'TOPIC_INVALID', reason: fault.message };
+    if (filter.startsWith('$share/') && parseShareFilter(filter) === undefined) {
+      return { filter, code: 'TOPIC_INVALID', reason: 'Expected $share/GROUP/FILTER.' };
+    }
+    if (!permissions?.maySubscribe(filter))
+      return { filter, code: 'TOPIC_FORBIDDEN', reason: `The account may not subscribe to "${filter}".` };
+    const max = this.#options.config.limits.subscriptionsPerClientMax;
+    if (this.#pendingOf(sender).count < max || this.#willHave(sender, filter)) return undefined;
+    return {
+      filter,
+      code: 'SUBSCRIPTIONS_EXHAUSTED',
+      reason: `The limit is ${max} filters (limits.subscriptionsPerClientMax).`,
+    };
+  }
+
+  /** One line per cause, since a SUBSCRIBE may hold tens of thousands of filters. */
+  #report({ identity, client, address }: Connection, refusals: readonly Refusal[]): void {
+    const { counters, log } = this.#options;
+    counters.refused += refusals.length;
+    for (const code of new Set(refusals.map((each) => each.code))) {
+      const some = refusals.filter((each) => each.code === code);
+      const filters = some
         .slice(0, REFUSED_FILTERS_LOGGED_MAX)
-        .map((each) => each.slice(0, FILTER_CHARS_LOGGED_MAX));
-      const fields = { code: 'TOPIC_FORBIDDEN', address, username: identity?.username, clientId: client.id, filters };
-      this.#options.log.warn({ ...fields, count: refused.length }, 'subscriptions rejected');
-    });
-  }
-
-  #maySubscribe({ permissions }: Connection, filter: string): boolean {
-    if (permissions === undefined || topicFault(filter) !== undefined) return false;
-    return permissions.maySubscribe(filter);
+        .map(({ filter }) => filter.slice(0, FILTER_CHARS_LOGGED_MAX));
+      const fields = { code, address, username: identity?.username, clientId: client.id, filters };
+      log.warn({ ...fields, count: some.length, reason: some[0]?.reason }, 'subscriptions rejected');
+    }
   }
 }

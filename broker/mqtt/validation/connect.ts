@@ -1,9 +1,16 @@
+import { asBuffer } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { findProperty, PROPERTY } from '../../properties/index.ts';
+import { checkProperties } from './properties.ts';
 import { textFault, topicNameFault } from './text.ts';
 import { malformed, type Violation } from './violation.ts';
 
 const LEVEL_31 = 3;
 const LEVEL_311 = 4;
+const LEVEL_5 = 5;
+/** Mosquitto's bridges set it in a 3.1 or 3.1.1 protocol level, to ask for No Local and Retain As Published. */
+const BRIDGE_BIT = 0x80;
+const MQTT5_PREFIX = Buffer.from('\0\x04MQTT\x05');
 
 const FLAG_RESERVED = 0x01;
 const FLAG_CLEAN = 0x02;
@@ -16,9 +23,18 @@ const FLAG_USER_NAME = 0x80;
 export interface ConnectSummary {
   clientId: string;
   protocolLevel: number;
+  /** The client's Maximum Packet Size. */
+  packetBytesMax?: number;
+  /** The will's property block. */
+  willProperties?: Buffer;
 }
 
-/** Checks the body of a CONNECT packet, MQTT 3.1.1 section 3.1. */
+/** Whether a CONNECT body, valid or not, asks for MQTT 5. */
+export function isMqtt5Connect(body: Uint8Array): boolean {
+  return MQTT5_PREFIX.equals(body.subarray(0, MQTT5_PREFIX.length));
+}
+
+/** Checks the body of a CONNECT packet, section 3.1. */
 export function checkConnect(bytes: Uint8Array, start: number, end: number): Violation | ConnectSummary {
   let at = start;
   /** Reads a length-prefixed field: sets fieldStart and moves on; false when it overruns the packet. */
@@ -36,9 +52,11 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
     return unsupported('The protocol name is neither MQTT nor MQIsdp [MQTT-3.1.2-1].');
   }
   if (at >= end) return overrun('protocol level');
-  const protocolLevel = bytes[at++] as number;
-  if (protocolLevel !== (name === 'MQTT' ? LEVEL_311 : LEVEL_31)) {
-    return { ...unsupported(`Protocol level ${protocolLevel} of ${name} [MQTT-3.1.2-2].`), connackCode: 1 };
+  const level = bytes[at++] as number;
+  const protocolLevel = level & ~BRIDGE_BIT;
+  const isMqtt5 = name === 'MQTT' && level === LEVEL_5;
+  if (!isMqtt5 && protocolLevel !== (name === 'MQTT' ? LEVEL_311 : LEVEL_31)) {
+    return { ...unsupported(`Protocol level ${level} of ${name} [MQTT-3.1.2-2].`), connackCode: 1 };
   }
 
   if (at + 3 > end) return overrun('connect flags and keep alive');
@@ -53,15 +71,30 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
   if (willQos === 3) return malformed('MQTT-3.1.2-14', 'Will QoS 3');
   const hasUserName = (flags & FLAG_USER_NAME) !== 0;
   const hasPassword = (flags & FLAG_PASSWORD) !== 0;
-  if (hasPassword && !hasUserName) return malformed('MQTT-3.1.2-22', 'A password without a user name');
+  if (hasPassword && !hasUserName && !isMqtt5) return malformed('MQTT-3.1.2-22', 'A password without a user name');
+
+  const summary: Omit<ConnectSummary, 'clientId'> = { protocolLevel };
+  if (isMqtt5) {
+    const next = checkProperties(bytes, at, end, 'CONNECT');
+    if (typeof next !== 'number') return next;
+    const limitAt = findProperty(bytes, at, PROPERTY.maximumPacketSize);
+    if (limitAt >= 0) summary.packetBytesMax = asBuffer(bytes).readUInt32BE(limitAt);
+    at = next;
+  }
 
   if (!takeField()) return overrun('client id');
   const clientIdFault = textFault(bytes, fieldStart, at, 'client id');
   if (clientIdFault !== undefined) return clientIdFault;
   const clientId = Buffer.from(bytes.buffer, bytes.byteOffset + fieldStart, at - fieldStart).toString('utf8');
   // MQTT 3.1 has no empty client ids at all; 3.1.1 makes one up, but a session that outlives the connection needs a name.
-  const rejected = clientId === '' && ((flags & FLAG_CLEAN) === 0 || protocolLevel === LEVEL_31);
+  const rejected = !isMqtt5 && clientId === '' && ((flags & FLAG_CLEAN) === 0 || protocolLevel === LEVEL_31);
 
+  if (hasWill && isMqtt5) {
+    const next = checkProperties(bytes, at, end, 'a will');
+    if (typeof next !== 'number') return next;
+    summary.willProperties = Buffer.from(bytes.subarray(at, next));
+    at = next;
+  }
   if (hasWill) {
     if (!takeField()) return overrun('will topic');
     const willFault = topicNameFault(bytes, fieldStart, at, 'will topic');
@@ -78,7 +111,7 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
   if (rejected) {
     return { ...malformed('MQTT-3.1.3-8', 'A persistent session requires a client id'), connackCode: 2 };
   }
-  return { clientId, protocolLevel };
+  return { clientId, ...summary };
 }
 
 function overrun(field: string): Violation {

@@ -1,8 +1,11 @@
 import { Duplex } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
+import { varintEnd, varintValue } from '../../properties/index.ts';
+import type { ConnectSummary } from './connect.ts';
 import { Outbox, TurnEnd } from './outbox.ts';
 import type { PacketInterceptor } from './packet-interceptor.ts';
+import { encodeReply, REASON } from './reasons.ts';
 import { type PacketLimits, PacketScanner } from './scanner.ts';
 import type { Violation } from './violation.ts';
 
@@ -26,6 +29,16 @@ export interface StrictStream extends Duplex {
   useInterceptor(interceptor: PacketInterceptor): void;
   /** Reads on after the lane has wanted no more. */
   readOn(): void;
+  /** Undefined before a valid CONNECT. */
+  readonly connect: ConnectSummary | undefined;
+  /** Makes the packet that is sent in place of the CONNACK written to the stream, from its return or reason code. */
+  replaceConnack: ((code: number) => Buffer) | undefined;
+  /** Whether a CONNACK has accepted the client. */
+  readonly isAccepted: boolean;
+  /** Sends a last packet, gives the client time to read it, and destroys the stream. */
+  closeWith(packet: Uint8Array): void;
+  /** Ends the connection for a violation that depends on session state. */
+  violate(violation: Violation): void;
 }
 
 export interface ViolationContext {
@@ -33,16 +46,16 @@ export interface ViolationContext {
   clientId: string | undefined;
 }
 
-/** How long a refused client has to read its CONNACK. */
+/** How long a client has to read the last packet, before and after authentication. */
 const REFUSAL_LINGER_MS = 1_000;
-const CONNACK_BYTES = 4;
+const DISCONNECT_LINGER_MS = 30_000;
 
 /**
- * Stands between a client's socket and the broker. What the broker reads are whole packets that MQTT 3.1 or 3.1.1 allows;
+ * Stands between a client's socket and the broker. What the broker reads are whole packets that MQTT allows;
  * what it writes goes through untouched; backpressure, end, close and errors pass both ways.
  *
  * At the first violation onViolation is called, once, with PACKET_MALFORMED, PACKET_TOO_LARGE, PROTOCOL_UNSUPPORTED or
- * CONNECT_TIMEOUT. Nothing of the bad packet reaches the broker, the socket is destroyed (after a CONNACK, where the
+ * CONNECT_TIMEOUT. Nothing of the bad packet reaches the broker, the socket is destroyed (after a CONNACK or DISCONNECT, where the
  * standard wants one) and the broker sees its end of the connection close, without an error. Valid packets just in front of
  * the bad one may be lost with it; none of them has been acknowledged.
  *
@@ -59,6 +72,8 @@ export function strictDuplex(
 
 class StrictDuplex extends Duplex implements StrictStream {
   readonly outbox: Outbox;
+  replaceConnack: ((code: number) => Buffer) | undefined;
+  isAccepted = false;
   readonly #socket: Duplex;
   readonly #clock: Clock;
   readonly #scanner: PacketScanner;
@@ -71,7 +86,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   /** Whether CONNECT has passed and its CONNACK has not. */
   #awaitsConnack = false;
   /** The first bytes that the broker wrote, until they make a CONNACK; then undefined. */
-  #connack: number[] | undefined = [];
+  #connack: Buffer | undefined = Buffer.alloc(0);
   /** What came behind CONNECT in the same chunk. */
   #held: Buffer | undefined;
   #pendingWrite: ((error?: Error | null) => void) | undefined;
@@ -101,7 +116,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (options.connectTimeoutMs !== undefined) {
       const timeoutMs = options.connectTimeoutMs;
       this.#connectTimer = options.clock.setTimer(timeoutMs, () => {
-        this.#violate({ error: new LatticeError('CONNECT_TIMEOUT', `No CONNECT within ${timeoutMs} ms.`) });
+        this.violate({ error: new LatticeError('CONNECT_TIMEOUT', `No CONNECT within ${timeoutMs} ms.`) });
       });
     }
     if (options.onChunk === undefined) socket.on('data', this.#onData);
@@ -109,6 +124,10 @@ class StrictDuplex extends Duplex implements StrictStream {
     socket.on('end', this.#onEnd);
     socket.on('error', this.#onError);
     socket.on('close', this.#onClose);
+  }
+
+  get connect(): ConnectSummary | undefined {
+    return this.#scanner.connect;
   }
 
   useInterceptor(interceptor: PacketInterceptor): void {
@@ -131,8 +150,9 @@ class StrictDuplex extends Duplex implements StrictStream {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
     for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
     if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
+    if (this.destroyed) return;
     if (violation !== undefined) {
-      this.#violate(violation);
+      this.violate(violation);
       return;
     }
     if (this.#scanner.connect !== undefined && !this.#connectSeen) {
@@ -174,14 +194,12 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.outbox.write(chunk);
-    this.#watchForConnack(chunk);
+    this.#forward(chunk);
     this.#passOn(done);
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: (error?: Error | null) => void): void {
-    for (const { chunk } of chunks) this.outbox.write(chunk);
-    for (const { chunk } of chunks) this.#watchForConnack(chunk);
+    for (const { chunk } of chunks) this.#forward(chunk);
     this.#passOn(done);
   }
 
@@ -200,7 +218,7 @@ class StrictDuplex extends Duplex implements StrictStream {
 
   /** Backpressure towards the client: a write is done once the socket has room for the next. */
   #passOn(done: (error?: Error | null) => void): void {
-    if (!this.outbox.isBlocked) {
+    if (!this.outbox.isBlocked || this.#socket.destroyed) {
       done();
       return;
     }
@@ -217,20 +235,26 @@ class StrictDuplex extends Duplex implements StrictStream {
     done?.(error);
   }
 
-  /**
-   * The broker's first packet is its CONNACK, section 3.2: type 2, length 2, session present, return code. To be called when the
-   * chunk is in the outbox: the lane may answer at once what was held, and its answer belongs behind the CONNACK.
-   */
-  #watchForConnack(chunk: Buffer): void {
-    if (this.#connack === undefined) return;
-    for (const byte of chunk.subarray(0, CONNACK_BYTES - this.#connack.length)) this.#connack.push(byte);
-    if (this.#connack.length < CONNACK_BYTES) return;
-    const accepted = this.#connack[0] === 0x20 && this.#connack[3] === 0;
-    this.#connack = undefined;
-    if (accepted) this.#goOn();
+  /** The broker's first packet is its CONNACK, section 3.2: fixed header, session present, return code. */
+  #forward(chunk: Buffer): void {
+    if (this.#connack === undefined) {
+      this.outbox.write(chunk);
+      return;
+    }
+    const written = Buffer.concat([this.#connack, chunk]);
+    const bodyAt = varintEnd(written, 1);
+    const end = bodyAt + varintValue(written, 1);
+    this.#connack = written.length < end ? written : undefined;
+    if (written.length < end) return;
+    const code = written[bodyAt + 1] as number;
+    this.outbox.write(this.replaceConnack?.(code) ?? written.subarray(0, end));
+    this.outbox.write(written.subarray(end));
+    // Last, because the fast path may respond at once to packets that were held.
+    if (written[0] === 0x20 && code === 0) this.#goOn();
   }
 
   #goOn(): void {
+    this.isAccepted = true;
     this.#awaitsConnack = false;
     this.#onAccepted?.();
     this.#socket.resume();
@@ -241,23 +265,33 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (this.#socketEnded && !this.#refused && !this.destroyed) this.push(null);
   }
 
-  #violate({ error, connackCode }: Violation): void {
-    if (this.#refused || this.destroyed) return;
-    this.#refused = true;
-    this.#socket.removeListener('data', this.#onData);
-    this.outbox.close();
-    this.#onViolation(error, { clientId: this.#scanner.connect?.clientId });
-    if (connackCode === undefined) this.#socket.destroy();
-    else this.#refuse(connackCode);
-    this.destroy();
+  violate({ error, connackCode, reasonCode = REASON.malformedPacket }: Violation): void {
+    if (this.destroyed) return;
+    const { connect, isMqtt5 } = this.#scanner;
+    this.#onViolation(error, { clientId: connect?.clientId });
+    if (isMqtt5 && error.code !== 'CONNECT_TIMEOUT') {
+      const cmd = this.isAccepted ? 'disconnect' : 'connack';
+      // The Maximum Packet Size of an invalid CONNECT is unknown.
+      this.closeWith(
+        encodeReply({ cmd, reasonCode, sessionPresent: false }, connect && error.message, connect?.packetBytesMax),
+      );
+    } else if (connackCode === undefined) this.destroy();
+    else this.closeWith(Uint8Array.of(0x20, 2, 0, connackCode));
   }
 
-  /** Sends the CONNACK and closes. Input is read and thrown away meanwhile: unread input would turn the close into a reset. */
-  #refuse(connackCode: number): void {
+  /** Input is read and discarded meanwhile: unread input would turn the close into a reset. */
+  closeWith(packet: Uint8Array): void {
+    if (this.destroyed) return;
     const socket = this.#socket;
-    const timer = this.#clock.setTimer(REFUSAL_LINGER_MS, () => socket.destroy());
+    this.#refused = true;
+    socket.removeListener('data', this.#onData);
+    this.destroy();
+    if (socket.destroyed) return;
+    const timer = this.#clock.setTimer(this.isAccepted ? DISCONNECT_LINGER_MS : REFUSAL_LINGER_MS, () =>
+      socket.destroy(),
+    );
     socket.once('close', () => timer.cancel());
-    socket.end(Uint8Array.of(0x20, 2, 0, connackCode));
+    socket.end(packet);
     socket.resume();
   }
 }

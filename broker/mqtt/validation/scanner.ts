@@ -1,4 +1,4 @@
-import { type ConnectSummary, checkConnect } from './connect.ts';
+import { type ConnectSummary, checkConnect, isMqtt5Connect } from './connect.ts';
 import type { PacketInterceptor } from './packet-interceptor.ts';
 import { CONNECT, checkBody, checkFirstByte, DISCONNECT } from './packets.ts';
 import { malformed, tooLarge, type Violation } from './violation.ts';
@@ -22,7 +22,7 @@ export interface ScanResult {
 const PARTIAL_BYTES_MIN = 256;
 
 /**
- * Cuts a client's byte stream into MQTT packets and checks each against MQTT 3.1 and 3.1.1. Pure: bytes in, runs of packets
+ * Cuts a client's byte stream into MQTT packets and checks each against its MQTT version. Pure: bytes in, runs of packets
  * or a violation out, the same for every way in which the stream is cut into chunks.
  *
  * A packet that lies whole in a chunk is checked in place and not copied. One that comes in pieces is gathered in a buffer
@@ -38,6 +38,8 @@ export class PacketScanner {
   #headerBytes = 0;
   #packetBytes = 0;
   #violation: Violation | undefined;
+  /** Whether CONNECT asked for MQTT 5, even if it was invalid. */
+  isMqtt5 = false;
   /** Where packets are offered first, once the connection is open. */
   interceptor: PacketInterceptor | undefined;
 
@@ -143,12 +145,18 @@ export class PacketScanner {
       const at = start + 1 + digit;
       if (at >= end) return 'partial';
       const byte = bytes[at] as number;
-      remaining += (byte & 0x7f) * 128 ** digit;
+      remaining += (byte & 0x7f) << (7 * digit);
       if (byte < 0x80) {
         this.#headerBytes = 2 + digit;
         this.#packetBytes = this.#headerBytes + remaining;
+        if (!connected) this.isMqtt5 = isMqtt5Connect(bytes.subarray(at + 1, end));
+        else if (byte === 0 && digit > 0 && this.isMqtt5)
+          return this.#violate(malformed('MQTT-1.5.5-1', 'The remaining length is not minimally encoded'));
         const bytesMax = connected ? this.#limits.packetBytesMax : this.#limits.connectPacketBytesMax;
-        return this.#packetBytes > bytesMax ? this.#violate(tooLarge(this.#packetBytes, bytesMax)) : 'whole';
+        if (this.#packetBytes <= bytesMax) return 'whole';
+        return this.#violate(
+          tooLarge(this.#packetBytes, connected ? 'packetBytesMax' : 'connectPacketBytesMax', bytesMax),
+        );
       }
     }
     return this.#violate(malformed('MQTT-4.8.0-1, section 2.2.3', 'The remaining length has more than four bytes'));
@@ -164,10 +172,11 @@ export class PacketScanner {
     const bodyStart = start + this.#headerBytes;
     const end = start + this.#packetBytes;
     if (first >> 4 !== CONNECT) {
-      const fault = checkBody(first, bytes, bodyStart, end);
+      const fault = checkBody(first, bytes, bodyStart, end, this.isMqtt5);
       if (fault !== undefined) this.#violate(fault);
       return fault === undefined;
     }
+    this.isMqtt5 = isMqtt5Connect(bytes.subarray(bodyStart, end));
     const connect = checkConnect(bytes, bodyStart, end);
     if ('error' in connect) {
       this.#violate(connect);

@@ -1,4 +1,4 @@
-import { malformed, type Violation } from './violation.ts';
+import { malformed, protocolError, type Violation } from './violation.ts';
 
 const SLASH = 0x2f;
 const PLUS = 0x2b;
@@ -27,10 +27,10 @@ export function textFault(bytes: Uint8Array, start: number, end: number, what: s
 
 /** A topic that is published to. */
 export function topicNameFault(bytes: Uint8Array, start: number, end: number, what: string): Violation | undefined {
-  if (start === end) return malformed('MQTT-4.7.3-1', `The ${what} is empty`);
+  if (start === end) return protocolError('MQTT-4.7.3-1', `The ${what} is empty`);
   for (let at = start; at < end; at++) {
     const byte = bytes[at] as number;
-    if (byte === PLUS || byte === HASH) return malformed('MQTT-3.3.2-2', `A wildcard in the ${what}`);
+    if (byte === PLUS || byte === HASH) return protocolError('MQTT-3.3.2-2', `A wildcard in the ${what}`);
   }
   return textFault(bytes, start, end, what);
 }

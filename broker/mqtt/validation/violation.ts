@@ -1,9 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { REASON } from './reasons.ts';
 
 /** Why a client is sent away, and the CONNACK return code that it is told first, if the standard has one for the case. */
 export interface Violation {
   error: LatticeError;
   connackCode?: 1 | 2;
+  /** For MQTT 5 clients. Default: Malformed Packet. */
+  reasonCode?: number;
 }
 
 /** PACKET_MALFORMED; `clause` is the number of the normative statement in MQTT 3.1.1, or the section where it has none. */
@@ -11,8 +14,12 @@ export function malformed(clause: string, detail: string): Violation {
   return { error: new LatticeError('PACKET_MALFORMED', `${detail} [${clause}].`) };
 }
 
-export function tooLarge(packetBytes: number, bytesMax: number): Violation {
-  return {
-    error: new LatticeError('PACKET_TOO_LARGE', `The packet is ${packetBytes} bytes long; the limit is ${bytesMax}.`),
-  };
+/** A packet that can be parsed but is not allowed (MQTT 5, section 4.13). */
+export function protocolError(clause: string, detail: string, reasonCode: number = REASON.protocolError): Violation {
+  return { ...malformed(clause, detail), reasonCode };
+}
+
+export function tooLarge(packetBytes: number, limit: string, bytesMax: number): Violation {
+  const detail = `The packet is ${packetBytes} bytes long; the limit is ${bytesMax} (limits.${limit}).`;
+  return { error: new LatticeError('PACKET_TOO_LARGE', detail), reasonCode: REASON.packetTooLarge };
 }

@@ -7,7 +7,7 @@ export interface Applied {
   /** Sessions that got a message of QoS 1 or 2. */
   woken: Session[];
   /** Kept sessions that want a message as QoS 0; it is not queued for those that are away. */
-  volatile: { session: Session; message: Message; topic: string }[];
+  volatile: { session: Session; message: Message; topic: string; share?: string }[];
   /** The messages to be routed to clean sessions too, in order. */
   messages: Message[];
   /** For members of share groups here that are no kept sessions (any more). */

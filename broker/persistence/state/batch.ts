@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { type MessageProperties, PROPERTIES_MARKER, readProperties, writeProperties } from '../../properties/index.ts';
 import type { Qos } from './message.ts';
-import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, shardsOf } from './receipts.ts';
+import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, readPacket, shardsOf } from './receipts.ts';
 import type { LinkOrigin } from './records.ts';
 
 /**
@@ -13,6 +14,7 @@ import type { LinkOrigin } from './records.ts';
  *   16 shares, 32 for members of
  *   shares only, 64 sequence, 128 in its origin's feed), u16 length and topic, u32 length and payload, then for a stamp f64 ms and u8 length and broker, for a sequence f64, and for shares u16
  *   count and for each u16 length and filter, u8 length and broker, u8 whether a client is named and, if so, u16 length and client id.
+ *   MQTT 5 properties precede a message's flags; see writeProperties.
  * - version 4: packets with receipts; see receipts.ts.
  *
  * All numbers are big-endian, as in MQTT.
@@ -29,6 +31,7 @@ export interface BatchRecord {
 export interface BatchMessage {
   topic: string;
   payload: Buffer;
+  properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
   /** With stampBroker: a retained message, to be merged by the later stamp; an empty payload deletes. */
@@ -70,7 +73,6 @@ const FLAG_SHARES = 16;
 const FLAG_SHARE_ONLY = 32;
 const FLAG_SEQUENCE = 64;
 const FLAG_FED = 128;
-const PUBLISH_RETAIN = 1;
 
 /** Encodes a batch as version 3. */
 export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
@@ -84,7 +86,10 @@ export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
     writer.finite(link.position);
     writer.finite(link.previous);
   }
-  for (const message of messages) writeMessage(writer, message);
+  for (const message of messages) {
+    writeProperties(writer, message.properties);
+    writeMessage(writer, message);
+  }
   return writer.written();
 }
 
@@ -95,12 +100,12 @@ export function decodeBatch(bytes: Buffer): BatchRecord {
   const stampMs = reader.double();
   const messages: BatchMessage[] = [];
   if (version === PACKETS_VERSION) {
-    while (reader.hasMore) messages.push(readPacket(reader));
+    while (reader.hasMore) messages.push(readPacket(reader, stampMs));
     return { kind: 'batch', stampMs, messages };
   }
   if (version === RECEIPTS_VERSION) {
     for (const shard of isFeedOnly(bytes) ? [] : shardsOf(bytes)) {
-      const message = readPacket(reader);
+      const message: BatchMessage = readPacket(reader, stampMs);
       if (shard !== NO_SHARD) message.isFed = true;
       messages.push(message);
     }
@@ -144,13 +149,16 @@ function writeMessage(
 }
 
 function readMessage(reader: ByteReader): BatchMessage {
-  const flags = reader.byte();
+  const first = reader.byte();
+  const properties = first === PROPERTIES_MARKER ? readProperties(reader) : undefined;
+  const flags = properties === undefined ? first : reader.byte();
   const message: BatchMessage = {
     topic: reader.prefixedText(2),
     payload: reader.bytes(reader.uint(4)),
     qos: (flags & QOS_MASK) as Qos,
     retain: (flags & FLAG_RETAIN) !== 0,
   };
+  if (properties !== undefined) message.properties = properties;
   if ((flags & FLAG_STAMP) !== 0) {
     message.stampMs = reader.double();
     message.stampBroker = reader.prefixedText(1);
@@ -164,17 +172,6 @@ function readMessage(reader: ByteReader): BatchMessage {
     return reader.byte() === 0 ? target : { ...target, clientId: reader.prefixedText(2) };
   });
   return message;
-}
-
-/** A PUBLISH packet, MQTT 3.1.1, 3.3. */
-function readPacket(reader: ByteReader): BatchMessage {
-  const first = reader.byte();
-  const qos = ((first >> 1) & 3) as Qos;
-  const bodyBytes = reader.varint();
-  const end = reader.at + bodyBytes;
-  const topic = reader.prefixedText(2);
-  if (qos > 0) reader.uint(2);
-  return { topic, payload: reader.bytes(end - reader.at), qos, retain: (first & PUBLISH_RETAIN) !== 0 };
 }
 
 function readLink(reader: ByteReader): LinkOrigin {

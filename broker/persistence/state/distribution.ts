@@ -54,8 +54,9 @@ export class Distribution {
     applied: Applied,
   ): void {
     for (const { subscriber, qos } of receivers) {
-      if (message.position <= subscriber.appliedPosition || message.marks?.via === subscriber.clientId) continue;
-      const deliveryQos = lesserQos(message.qos, qos);
+      const granted = subscriber.grantedQos(message, topic, qos);
+      if (message.position <= subscriber.appliedPosition || granted === undefined) continue;
+      const deliveryQos = lesserQos(message.qos, granted);
       if (deliveryQos === 0) applied.volatile.push({ session: subscriber, message, topic });
       else this.enqueue(subscriber, deliveryIdOf(message, sharded), message, topic, deliveryQos, applied);
     }
@@ -92,7 +93,7 @@ export class Distribution {
       if (message.position <= session.appliedPosition) continue;
       const qos = lesserQos(message.qos, subscription.qos);
       if (qos === 0) {
-        applied.volatile.push({ session, message, topic: message.topic });
+        applied.volatile.push({ session, message, topic: message.topic, share: target.filter });
         continue;
       }
       const id = shareIdOf(sequenceOf(message), target.filter);

@@ -7,6 +7,7 @@ export {
   type ShareTarget,
 } from './batch.ts';
 export { type FeedMark, zeroPerShard } from './feed-state.ts';
+export { fingerprintOf, isRetransmission } from './fingerprint.ts';
 export { visitIngested } from './ingested.ts';
 export {
   createDelivery,
@@ -17,11 +18,14 @@ export {
   lesserQos,
   type Message,
   type MessageMarks,
+  ownBytes,
   ownMessage,
   type Qos,
   sequenceOf,
   shardedTopic,
   shareIdOf,
+  type VolatileMessage,
+  volatileMessage,
 } from './message.ts';
 export { type LocalMessage, messagesOf } from './messages-of.ts';
 export {
@@ -34,12 +38,14 @@ export {
 } from './moved.ts';
 export { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
 export {
+  MQTT5_MARK,
   NO_SHARD,
   type Receipt,
   type ReceiptContext,
   ReceiptsWriter,
   type ReceiptVisitor,
   shardsOf,
+  withProperties,
 } from './receipts.ts';
 export {
   type BrokerRecord,
@@ -51,8 +57,9 @@ export {
   unknownRecordFormat,
   type WillPacket,
 } from './records.ts';
-export { type Retained, RetainedStore } from './retained-store.ts';
+export { type Retained, RetainedStore, retainedMessage } from './retained-store.ts';
 export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
+export { wantsRetained } from './session-subscriptions.ts';
 export { ShareGroup, ShareGroups, type ShareMember } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';
 export { BrokerState, type StateBounds } from './state.ts';

@@ -1,5 +1,5 @@
 import { BATCH_VERSION, PACKETS_VERSION } from './batch.ts';
-import { NO_SHARD, RECEIPTS_VERSION, type ReceiptVisitor, visitReceipts } from './receipts.ts';
+import { NO_SHARD, RECEIPTS_VERSION, type ReceiptVisitor, visitReceipts, withProperties } from './receipts.ts';
 import { decodeRecord } from './records.ts';
 
 /** Visits the ingested messages of any journal record. A loss record has none and returns its counts by shard. */
@@ -11,7 +11,7 @@ export function visitIngested(bytes: Buffer, visitor: ReceiptVisitor): number[] 
     if (record.kind !== 'publish' || record.receipt === undefined) return undefined;
     const { receipt, topic, payload } = record;
     if (receipt.shard !== NO_SHARD && visitor.wants(receipt.shard))
-      visitor.take(receipt.shard, 0, receipt, topic, payload);
+      visitor.take(receipt.shard, 0, withProperties(receipt, record.properties), topic, payload);
   }
   return undefined;
 }

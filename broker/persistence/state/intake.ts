@@ -2,6 +2,7 @@ import { isIngestedMeshTopic } from '../../topic-filters/index.ts';
 import { type Applied, isApplied } from './applied.ts';
 import type { BatchRecord } from './batch.ts';
 import type { Distribution } from './distribution.ts';
+import { fingerprintOf } from './fingerprint.ts';
 import { type Message, type MessageMarks, ownBytes } from './message.ts';
 import type { BrokerRecord, LinkOrigin, PublishRecord } from './records.ts';
 import type { RetainedStore } from './retained-store.ts';
@@ -35,17 +36,27 @@ export class Intake {
       applied.taken = false;
       return;
     }
-    const { topic, payload, qos, clientId, messageId } = record;
+    const { topic, payload, qos, clientId, messageId, properties } = record;
     const marks = marksOf(record);
-    const message: Message = { position, topic, payload, qos, retain: false, marks };
+    const message: Message = { position, topic, payload, qos, retain: false, marks, properties, publisher: clientId };
     if (record.retain && record.link === undefined) {
       const { stampMs, origin: stampBroker } = record;
-      this.#options.retained.merge({ topic, payload, qos, stampMs, stampBroker, via: marks?.via });
+      this.#options.retained.merge({
+        topic,
+        payload,
+        qos,
+        stampMs,
+        stampBroker,
+        via: marks?.via,
+        properties,
+        publisher: clientId,
+      });
     }
     if (clientId !== undefined && record.will) this.#options.wills.spend(position, clientId, record.connection);
     if (clientId !== undefined && messageId !== undefined) {
       const session = this.#options.sessions.get(clientId);
-      if (session !== undefined && !isApplied(position, session)) session.incoming.set(messageId, message);
+      if (session !== undefined && !isApplied(position, session))
+        session.incoming.set(messageId, fingerprintOf(position, record));
     }
     this.#options.distribution.route(message, applied, record.receipt !== undefined);
     this.#options.distribution.share(message, record.shares, applied);
@@ -62,12 +73,12 @@ export class Intake {
     }
     const source = link === undefined ? undefined : `${link.peer}/${link.incarnation}`;
     const plain: MessageMarks | undefined = link === undefined ? undefined : { origin: link.peer };
-    for (const [index, { topic, payload, qos, stampMs, stampBroker, ...rest }] of messages.entries()) {
+    for (const [index, { topic, payload, qos, stampMs, stampBroker, properties, ...rest }] of messages.entries()) {
       let marks = plain;
       let isLatest = true;
       if (stampMs !== undefined && stampBroker !== undefined) {
         const { retained } = this.#options;
-        const entry = { topic, payload: ownBytes(payload), qos, stampMs, stampBroker };
+        const entry = { topic, payload: ownBytes(payload), qos, stampMs, stampBroker, properties };
         isLatest = retained.wins(entry);
         // Beyond the bound it is not retained, and delivered all the same, as one that was published here.
         retained.merge(entry);
@@ -75,7 +86,7 @@ export class Intake {
       }
       const { sequence, shares, isForShareOnly } = rest;
       const place = { position, index, source, sequence };
-      const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks };
+      const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks, properties };
       // Subscribers have this one or a later one already, by a comparison or from another broker. Of a share nobody has it.
       if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied, rest.isFed === true);
       this.#options.distribution.share(message, shares, applied);
@@ -83,12 +94,12 @@ export class Intake {
   }
 
   mergeRetained(position: number, record: BrokerRecord & { kind: 'retained' }, applied: Applied): void {
-    const { topic, payload, qos, stampMs, stampBroker } = record;
-    applied.taken = this.#options.retained.merge({ topic, payload, qos, stampMs, stampBroker });
+    const { topic, payload, qos, stampMs, stampBroker, properties } = record;
+    applied.taken = this.#options.retained.merge({ topic, payload, qos, stampMs, stampBroker, properties });
     if (!applied.taken) return;
     const marks: MessageMarks = { retained: true, origin: stampBroker };
     this.#options.distribution.route(
-      { position, topic, payload, qos, retain: false, marks },
+      { position, topic, payload, qos, retain: false, marks, properties },
       applied,
       isIngestedMeshTopic(topic),
     );

@@ -1,4 +1,5 @@
 import { shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
+import { encodedBytes, type MessageProperties } from '../../properties/index.ts';
 import { BATCH_MESSAGES_MAX } from './batch.ts';
 
 export type Qos = 0 | 1 | 2;
@@ -25,12 +26,28 @@ export interface Message {
   /** Which message of its source it is; see sequenceOf. */
   readonly sequence?: number | undefined;
   readonly marks?: MessageMarks | undefined;
+  readonly properties?: MessageProperties | undefined;
+  /** The publisher's session key, for No Local. The fast path leaves it out. */
+  readonly publisher?: string | undefined;
+}
+
+/** A QoS 0 message that is routed without the journal. */
+export type VolatileMessage = Omit<Message, 'payload'> & { readonly payload: Buffer };
+
+export function volatileMessage(
+  topic: string,
+  payload: Buffer,
+  { properties, publisher, marks }: Pick<Message, 'properties' | 'publisher' | 'marks'> = {},
+): VolatileMessage {
+  return { position: -1, topic, payload, qos: 0, retain: false, properties, publisher, marks };
 }
 
 /** What subscribers of MQTT 3.1.1 are not told of a message, and bridges need to know; left out when there is nothing to say. */
 export interface MessageMarks {
   /** It was published with the retain flag. */
   retained?: true;
+  /** The filter of the new subscription that this retained message is sent for. */
+  filter?: string;
   /** The session of the bridge through which it came in, which therefore does not get it. */
   via?: string;
   /** The brokers that it had passed before that bridge, the first one first. */
@@ -65,8 +82,19 @@ export interface Delivery {
 /** The message with bytes of its own, for whoever keeps it. */
 export function ownMessage(message: Message): Message {
   if (message.isView !== true) return message;
-  const { position, index = 0, topic, payload, qos, retain, source, sequence, marks } = message;
-  return { position, index, topic, payload: ownBytes(payload as Buffer), qos, retain, source, sequence, marks };
+  const { position, index = 0, topic, payload, qos, retain, source, sequence, marks, properties } = message;
+  return {
+    position,
+    index,
+    topic,
+    payload: ownBytes(payload as Buffer),
+    qos,
+    retain,
+    source,
+    sequence,
+    marks,
+    properties,
+  };
 }
 
 /** A copy that keeps nothing else in memory; Node's pool would, in slabs of 64 KiB. */
@@ -95,7 +123,7 @@ export function createDelivery(id: DeliveryId, message: Message, topic: string, 
     message,
     topic,
     qos,
-    bytes: topic.length + message.payload.length,
+    bytes: topic.length + message.payload.length + encodedBytes(message.properties),
     order: 0,
     messageId: undefined,
     phase: 'queued',

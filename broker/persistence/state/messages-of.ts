@@ -1,3 +1,4 @@
+import type { MessageProperties } from '../../properties/index.ts';
 import type { ShareTarget } from './batch.ts';
 import type { Qos } from './message.ts';
 import { decodeRecord } from './records.ts';
@@ -7,6 +8,7 @@ export interface LocalMessage {
   topic: string;
   /** A view on the record. */
   payload: Uint8Array;
+  properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
   /** Stamp of a retained message, ms. */
@@ -33,6 +35,7 @@ export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
       retain,
       ...(retain ? { stampMs } : {}),
       ...(shares === undefined ? {} : { shares }),
+      ...(record.properties && { properties: record.properties }),
       ...(record.receipt && { isFed: true }),
     },
   ];

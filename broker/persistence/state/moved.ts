@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type MessageProperties, messagePropertiesSchema } from '../../properties/index.ts';
 
 /** One delivery of a session on its way to another broker. */
 export interface MovedDelivery {
@@ -20,9 +21,13 @@ export interface MovedDelivery {
   phase: 'queued' | 'sent' | 'released';
   /** The share filter through which the client gets it. */
   share?: string | undefined;
+  properties?: MessageProperties | undefined;
+  /** See MessageMarks. */
+  retained?: true | undefined;
+  filter?: string | undefined;
 }
 
-const HEADER_BYTES_MAX = 64 * 1_024;
+const HEADER_BYTES_MAX = 4 * 1_024 * 1_024;
 const PAYLOAD_BYTES_MAX = 4 * 1_024 * 1_024;
 const PREFIX_BYTES = 8;
 
@@ -39,6 +44,9 @@ const headerSchema = z.strictObject({
   messageId: packetId.optional(),
   phase: z.enum(['queued', 'sent', 'released']),
   share: topic.optional(),
+  properties: messagePropertiesSchema.optional(),
+  retained: z.literal(true).optional(),
+  filter: topic.optional(),
 });
 
 /** What a session is beside its queue. */

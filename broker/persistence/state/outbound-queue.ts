@@ -65,6 +65,14 @@ export class OutboundQueue {
     return this.#byPacketId.has(packetId) || this.#bare.has(packetId);
   }
 
+  /** Whether an acknowledgement fits the QoS and phase of its message. One for an unknown packet id is harmless. */
+  expects(kind: 'puback' | 'pubrec' | 'pubcomp', packetId: number): boolean {
+    if (this.#bare.has(packetId)) return kind === 'puback';
+    const delivery = this.#byPacketId.get(packetId);
+    if (delivery === undefined) return true;
+    return kind === 'pubcomp' ? delivery.phase === 'released' : delivery.qos === (kind === 'puback' ? 1 : 2);
+  }
+
   /** Appends, and drops at the bound; returns how many were dropped. */
   push(delivery: Delivery): number {
     delivery.order = this.#order++;

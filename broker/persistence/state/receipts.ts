@@ -1,10 +1,12 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { forwardedProperties, type MessageProperties, propertiesEnd } from '../../properties/index.ts';
+import type { Qos } from './message.ts';
 
 /**
  * Journal record version 4: PUBLISH packets as clients sent them, with a receipt for each. Numbers are big-endian.
  *
  *   u8 version, f64 time of sealing
- *   packets    MQTT 3.1.1 encoding
+ *   packets    MQTT 3.1.1 encoding, or MQTT 5 with MQTT5_MARK set in the first byte. Message expiry counts from the sealing.
  *   contexts   each: varint index of its first packet, u8 flags (1 clock synchronized, 2 properties), f64 receive time,
  *              u16 length and account, varint length and MQTT 5 properties. It applies until the next context.
  *   shards     one byte per packet; NO_SHARD for a packet that is not ingested
@@ -14,6 +16,7 @@ import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
  */
 export const RECEIPTS_VERSION = 4;
 export const NO_SHARD = 255;
+export const MQTT5_MARK = 0x80;
 
 export interface ReceiptContext {
   receivedMs: number;
@@ -34,6 +37,7 @@ const FOOTER_BYTES = 6;
 const FLAG_CLOCK_SYNCED = 1;
 const FLAG_PROPERTIES = 2;
 const PUBLISH_QOS_MASK = 6;
+const PUBLISH_RETAIN = 1;
 
 /** Builds one record after another in the same memory. */
 export class ReceiptsWriter {
@@ -133,7 +137,6 @@ export function visitReceipts(record: Buffer, visitor: ReceiptVisitor): void {
   const footerAt = record.length - FOOTER_BYTES;
   const contexts = new ByteReader(record.subarray(record.readUInt32BE(footerAt), footerAt - shards.length), RangeError);
   const packets = new ByteReader(record, RangeError, HEADER_BYTES);
-  const idBytes = isFeedOnly(record) ? 0 : 2;
   const nextContextIndex = (): number => (contexts.hasMore ? contexts.varint() : -1);
   let contextIndex = nextContextIndex();
   let context: ReceiptContext | undefined;
@@ -142,15 +145,46 @@ export function visitReceipts(record: Buffer, visitor: ReceiptVisitor): void {
       context = readContext(contexts);
       contextIndex = nextContextIndex();
     }
-    packets.byte();
-    const end = packets.varint() + packets.at;
     const shard = shards[index] as number;
     if (shard !== NO_SHARD && visitor.wants(shard)) {
-      const topic = packets.prefixedText(2);
-      visitor.take(shard, index, context as ReceiptContext, topic, record.subarray(packets.at + idBytes, end));
+      const { topic, payload, properties } = readPacket(packets, 0);
+      visitor.take(shard, index, withProperties(context as ReceiptContext, properties), topic, payload);
+    } else {
+      packets.byte();
+      packets.skip(packets.varint());
     }
-    packets.skip(end - packets.at);
   }
+}
+
+export function withProperties(context: ReceiptContext, properties: MessageProperties | undefined): ReceiptContext {
+  return properties === undefined ? context : { ...context, properties: properties.encoded };
+}
+
+interface JournalledPacket {
+  topic: string;
+  payload: Buffer;
+  qos: Qos;
+  retain: boolean;
+  properties?: MessageProperties | undefined;
+}
+
+/** Reads a PUBLISH packet of a record that was sealed at `stampMs`. */
+export function readPacket(reader: ByteReader, stampMs: number): JournalledPacket {
+  const first = reader.byte();
+  const qos = ((first & PUBLISH_QOS_MASK) >> 1) as Qos;
+  const end = reader.varint() + reader.at;
+  const topic = reader.prefixedText(2);
+  if (qos > 0) reader.skip(2);
+  const rest = reader.bytes(end - reader.at);
+  const retain = (first & PUBLISH_RETAIN) !== 0;
+  if ((first & MQTT5_MARK) === 0) return { topic, payload: rest, qos, retain };
+  return {
+    topic,
+    payload: rest.subarray(propertiesEnd(rest, 0)),
+    qos,
+    retain,
+    properties: forwardedProperties(rest, 0, stampMs),
+  };
 }
 
 function readContext(reader: ByteReader): ReceiptContext {

@@ -1,5 +1,6 @@
 import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
 import { jsonFields, unknownKind, unknownVersion } from '../../../core/files/index.ts';
+import type { MessageProperties } from '../../properties/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   BATCH_VERSION,
@@ -25,6 +26,7 @@ export interface PublishRecord {
   kind: 'publish';
   topic: string;
   payload: Buffer;
+  properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
   /** Stamp of the retained message by the broker's hybrid clock (core/time/hlc.ts); of any other, the wall time. */
@@ -70,6 +72,15 @@ export interface WillPacket {
   topic: string;
   qos: Qos;
   retain: boolean;
+  properties?: MessageProperties | undefined;
+  /** The Will Delay Interval. */
+  delayS?: number | undefined;
+}
+
+export interface SessionExpiry {
+  intervalS: number;
+  /** Wall time of the disconnect. Undefined while the client is connected, and when the clock was not synchronized. */
+  sinceMs?: number | undefined;
 }
 
 export type BrokerRecord =
@@ -78,6 +89,7 @@ export type BrokerRecord =
   | FeedRecord
   /** A client with clean=0 has connected; its session is made if there is none. */
   | { kind: 'session'; clientId: string; username: string; isGateway?: boolean }
+  | { kind: 'expiry'; clientId: string; expiry: SessionExpiry | undefined }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }
   | { kind: 'unsubscribe'; clientId: string; filters: string[] }
@@ -107,6 +119,7 @@ export type BrokerRecord =
       qos: Qos;
       stampMs: number;
       stampBroker: string;
+      properties?: MessageProperties | undefined;
     }
   /** The wall clock was put back: stamps of the time before are moved along. */
   | ({ kind: 'putBack' } & StampsPutBack)
@@ -197,6 +210,7 @@ const CARRIES_PAYLOAD: ReadonlySet<BrokerRecord['kind']> = new Set([
 const KINDS = Object.keys({
   publish: true,
   session: true,
+  expiry: true,
   end: true,
   subscribe: true,
   unsubscribe: true,

@@ -1,7 +1,8 @@
 import { SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
+import { isExpired, type MessageProperties } from '../../properties/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 import { Deque } from './deque.ts';
-import type { Qos } from './message.ts';
+import type { Message, Qos } from './message.ts';
 
 /** A retained message with the stamp that decides between two. An empty payload is a tombstone. */
 export interface Retained {
@@ -12,6 +13,18 @@ export interface Retained {
   stampBroker: string;
   /** The session of the bridge through which it came in, which is not told of it. */
   via?: string | undefined;
+  properties?: MessageProperties | undefined;
+  /** The session key of a local publisher, for No Local. */
+  publisher?: string | undefined;
+}
+
+/** The message that a new subscription receives. */
+export function retainedMessage(
+  { topic, payload, qos, properties }: Retained,
+  position: number,
+  filter: string,
+): Message {
+  return { position, topic, payload, qos, retain: true, properties, marks: { filter } };
 }
 
 /** Told of each entry, tombstones included, that has left and that has come. */
@@ -107,7 +120,17 @@ export class RetainedStore {
   /** Keeps the entry if it wins; says whether it did. */
   merge(entry: Retained): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
-    if (!this.wins(entry)) return false;
+    return this.wins(entry) && this.#put(entry);
+  }
+
+  /** Replaces expired messages by tombstones with the same timestamp, so that the digests of brokers stay equal. */
+  expire(nowMs: number): void {
+    for (const { topic, qos, stampMs, stampBroker, properties } of this.#entries.values()) {
+      if (isExpired(properties, nowMs)) this.#put({ topic, payload: Buffer.alloc(0), qos, stampMs, stampBroker });
+    }
+  }
+
+  #put(entry: Retained): boolean {
     const before = this.#entries.get(entry.topic);
     const wasLive = before !== undefined && before.payload.length > 0;
     const isLive = entry.payload.length > 0;

@@ -60,6 +60,7 @@ export function adoptMoved(
   const adopted: Delivery[] = [];
   const inflight: Delivery[] = [];
   for (const [index, moved] of new MovedReader().push(payload).entries()) {
+    const { retained, filter } = moved;
     const message: Message = {
       position,
       topic: moved.messageTopic ?? moved.topic,
@@ -67,6 +68,8 @@ export function adoptMoved(
       payload: moved.isText ? moved.payload.toString('utf8') : ownBytes(moved.payload),
       qos: moved.messageQos,
       retain: moved.retain,
+      properties: moved.properties,
+      marks: filter === undefined ? retained && { retained } : { filter },
     };
     const delivery = createDelivery(`${position}#${index}`, message, moved.topic, moved.qos);
     delivery.identity = moved.identity;

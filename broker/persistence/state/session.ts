@@ -1,8 +1,9 @@
 import { MESH_ROOT, parseShardTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { UNFED } from '../../topic-filters/index.ts';
-import type { DeliveryId, Message } from './message.ts';
+import type { DeliveryId, Message, Qos } from './message.ts';
 import { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
-import type { StoredSubscription } from './records.ts';
+import type { SessionExpiry } from './records.ts';
+import { SessionSubscriptions } from './session-subscriptions.ts';
 
 /** Client ids of bridges begin with it. */
 export const BRIDGE_SESSION_PREFIX = '$bridge/';
@@ -22,7 +23,7 @@ export class Session {
   /** The client id scoped to its account (session-migration/session-key.ts). */
   clientId: string;
   readonly queue: OutboundQueue;
-  readonly subscriptions = new Map<string, StoredSubscription>();
+  readonly subscriptions = new SessionSubscriptions();
   /** QoS 2 messages from this client that wait for PUBREL, by packet id. */
   readonly incoming = new Map<number, Message>();
   /** Those of them that are on their way into the journal, and who waits for each. A reconnect does not change that. */
@@ -36,6 +37,8 @@ export class Session {
    * begins anew, since the wall clock of a computer without a clock of its own may leap by decades after each.
    */
   awaySinceMs: number | undefined;
+  /** Set by MQTT 5 clients. */
+  expiry: SessionExpiry | undefined;
   /** Records up to this position are part of it already; see snapshot.ts. */
   appliedPosition = -1;
   /** What is known of it while it moves here from other brokers. */
@@ -57,6 +60,12 @@ export class Session {
   indexedFilter(filter: string): string {
     const sharded = this.isGateway ? parseShardTopic(filter) : undefined;
     return sharded?.topic === `${MESH_ROOT}/#` ? shardTopic(sharded.shard, UNFED) : filter;
+  }
+
+  /** The QoS granted for a message that matches; undefined when it would be an unwanted echo. */
+  grantedQos({ marks, publisher }: Message, topic: string, qos: Qos): Qos | undefined {
+    if (marks?.via === this.clientId) return undefined;
+    return publisher === this.clientId ? this.subscriptions.echoQos(topic, qos) : qos;
   }
 
   /** A packet id that is not in flight; 1 to 65535 in turn (MQTT 3.1.1, 2.3.1). */

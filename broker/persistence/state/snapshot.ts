@@ -1,9 +1,11 @@
+import type { MessageProperties } from '../../properties/index.ts';
 import { ADOPTED } from './adoption.ts';
 import { type FeedImage, zeroPerShard } from './feed-state.ts';
 import type { AcceptedPosition } from './intake.ts';
 import type { Delivery, DeliveryId, Message, MessageMarks, Qos } from './message.ts';
 import { createDelivery } from './message.ts';
-import type { StoredSubscription, WillPacket } from './records.ts';
+import type { SessionExpiry, StoredSubscription, WillPacket } from './records.ts';
+import type { Retained } from './retained-store.ts';
 import type { Session } from './session.ts';
 import type { BrokerState } from './state.ts';
 
@@ -17,15 +19,7 @@ import type { BrokerState } from './state.ts';
 export type SnapshotFrame =
   /** Version 2 adds the feed, exactly as of `fromPosition`. */
   | { kind: 'head'; version: 1 | 2; brokerId: string; fromPosition: number; feed?: FeedImage }
-  | {
-      kind: 'retained';
-      topic: string;
-      qos: Qos;
-      stampMs: number;
-      stampBroker: string;
-      via?: string | undefined;
-      payload: Buffer;
-    }
+  | ({ kind: 'retained' } & Retained)
   | ({ kind: 'accepted'; peer: string } & AcceptedPosition)
   | {
       kind: 'will';
@@ -49,6 +43,8 @@ export type SnapshotFrame =
       source?: string | undefined;
       sequence?: number | undefined;
       marks?: MessageMarks | undefined;
+      properties?: MessageProperties | undefined;
+      publisher?: string | undefined;
       payload: Buffer;
     }
   | {
@@ -56,6 +52,7 @@ export type SnapshotFrame =
       clientId: string;
       username?: string | undefined;
       isGateway?: boolean | undefined;
+      expiry?: SessionExpiry | undefined;
       appliedPosition: number;
       subscriptions: StoredSubscription[];
       move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
@@ -93,12 +90,9 @@ function* framesOf(state: BrokerState): Generator<SnapshotFrame> {
     fromPosition: state.position + 1,
     feed: state.feed.image(),
   };
-  for (const { topic, qos, stampMs, stampBroker, via, payload } of state.retained.entries()) {
-    yield { kind: 'retained', topic, qos, stampMs, stampBroker, via, payload };
-  }
+  for (const retained of state.retained.entries()) yield { kind: 'retained', ...retained };
   for (const [peer, accepted] of state.accepted) yield { kind: 'accepted', peer, ...accepted };
-  for (const { clientId, brokerId, connection, topic, qos, retain, payload } of state.wills.values()) {
-    const will = { topic, qos, retain };
+  for (const { clientId, brokerId, connection, appliedPosition: _, payload, ...will } of state.wills.values()) {
     yield { kind: 'will', clientId, brokerId, connection, will, appliedPosition: state.position, payload };
   }
   const written = new Map<Message, number>();
@@ -119,6 +113,7 @@ function* sessionFrames(
     clientId: session.clientId,
     username: session.username,
     isGateway: session.isGateway,
+    expiry: session.expiry,
     appliedPosition,
     subscriptions: [...session.subscriptions.values()],
     move: move && { from: [...move.from], known: [...move.known], reserved: [...move.reserved] },
@@ -177,8 +172,8 @@ export class SnapshotLoader {
         else this.#state.feed.restore(frame.feed);
         return;
       case 'retained': {
-        const { topic, qos, stampMs, stampBroker, via, payload } = frame;
-        this.#state.retained.merge({ topic, qos, stampMs, stampBroker, via, payload });
+        const { kind, ...retained } = frame;
+        this.#state.retained.merge(retained);
         return;
       }
       case 'accepted':
@@ -199,6 +194,7 @@ export class SnapshotLoader {
         const session = this.#state.createSession(frame.clientId);
         session.username = frame.username;
         session.isGateway = frame.isGateway;
+        session.expiry = frame.expiry;
         session.appliedPosition = frame.appliedPosition;
         const { move } = frame;
         session.move = move && {

@@ -7,9 +7,10 @@ import { type AcceptedPosition, Intake } from './intake.ts';
 import { deliveryIdOf, lesserQos, type Message } from './message.ts';
 import type { QueueBounds } from './outbound-queue.ts';
 import type { BrokerRecord, StoredSubscription } from './records.ts';
-import { type Retained, type RetainedBounds, RetainedStore } from './retained-store.ts';
+import { type Retained, type RetainedBounds, RetainedStore, retainedMessage } from './retained-store.ts';
 import { Session } from './session.ts';
 import { adoptMoved, beginMove, endMove, giveAway } from './session-moves.ts';
+import { wantsRetained } from './session-subscriptions.ts';
 import { ShareGroups } from './share-groups.ts';
 import { parseShardFilter, SubscriptionIndex } from './subscription-index.ts';
 import { Wills } from './wills.ts';
@@ -84,6 +85,11 @@ export class BrokerState {
           session.username ??= record.username;
           session.permissions ??= this.permissionsOf(session);
           if (record.isGateway !== undefined) this.#setGateway(session, record.isGateway);
+        });
+        break;
+      case 'expiry':
+        this.#onKnown(position, record.clientId, (session) => {
+          session.expiry = record.expiry;
         });
         break;
       case 'end':
@@ -223,14 +229,15 @@ export class BrokerState {
   }
 
   #subscribe(position: number, session: Session, subscription: StoredSubscription, applied: Applied): void {
+    const isNew = !session.subscriptions.has(subscription.topic);
     session.subscriptions.set(subscription.topic, subscription);
     this.index.add(session.indexedFilter(subscription.topic), session, subscription.qos);
-    if (subscription.qos === 0) return;
+    if (subscription.qos === 0 || !wantsRetained(subscription, isNew)) return;
     for (const { retained, topic } of this.retainedFor(session.indexedFilter(subscription.topic))) {
-      if (retained.via === session.clientId) continue;
+      if ((subscription.nl ? retained.publisher : retained.via) === session.clientId) continue;
       const qos = lesserQos(retained.qos, subscription.qos);
       if (qos === 0) continue;
-      const message: Message = { ...retained, position, retain: true };
+      const message = retainedMessage(retained, position, subscription.topic);
       // Another filter of the same SUBSCRIBE may bring the same message once more.
       const id = `${position}:${subscription.topic}:${topic}`;
       this.#distribution.enqueue(session, id, message, topic, qos, applied);

@@ -7,6 +7,8 @@ import type { Route, Running } from './side.ts';
 /** Who is measured. */
 export interface Contender {
   label: string;
+  /** Default: 4. */
+  protocolVersion?: 4 | 5 | undefined;
   /** Starts fresh brokers in an empty folder. */
   open(folder: string, route: Route): Promise<Running>;
 }
@@ -75,6 +77,18 @@ function single(
   };
 }
 
+/** The same load on Lattice with MQTT 5 and with MQTT 3.1.1. */
+function byVersion(base: Case): Case {
+  return {
+    ...base,
+    name: `mqtt5-${base.name.replace('fan-in-', '')}`,
+    title: `MQTT 5 against 3.1.1: ${base.title}`,
+    ours: { ...base.ours, label: 'MQTT 5', protocolVersion: 5 },
+    peer: { ...base.ours, label: 'MQTT 3.1.1' },
+    goals: [fasterBy(0.85), ...base.goals],
+  };
+}
+
 const pipelined = { name: 'fan-in-pipelined', title: 'fan-in, 10 publishers with a window of 100', load: PIPELINED };
 const devices = { name: 'fan-in-devices', title: 'fan-in, 200 devices with 1 in flight', load: MANY_DEVICES };
 const fanOut = { name: 'fan-out', title: 'fan-out, 1 publisher to 50 subscribers', load: FAN_OUT };
@@ -90,6 +104,9 @@ export const CASES: readonly Case[] = [
   single(fanOut, 0, 1024, [KEEPS_FLOWING]),
   single(fanOut, 1, 64, [KEEPS_FLOWING]),
   single(fanOut, 1, 1024, [KEEPS_FLOWING]),
+  byVersion(single(pipelined, 0, 64, [])),
+  byVersion(single(pipelined, 1, 64, [], true)),
+  byVersion(single(devices, 1, 64, [])),
   {
     name: 'link',
     title: 'over a link, 1,000 topics, QoS 1, 64 B',

@@ -29,7 +29,12 @@ const MS_PER_S = 1_000;
 const LAST_ACK_MS = 300;
 
 /** Measures one contender once, with fresh brokers in a folder of their own below the one given. */
-export async function measure(the: Case, { open }: Contender, extent: Extent, parent: string): Promise<Round> {
+export async function measure(
+  the: Case,
+  { open, protocolVersion }: Contender,
+  extent: Extent,
+  parent: string,
+): Promise<Round> {
   const folder = await mkdtemp(join(parent, 'lattice-bench-broker-'));
   const proxies: FaultProxy[] = [];
   const route: Route = async (port) => {
@@ -46,7 +51,16 @@ export async function measure(the: Case, { open }: Contender, extent: Extent, pa
       const { warmUpMs, measureMs, messages } = extent;
       const shape: LoadSpec['shape'] =
         the.kind === 'steady' ? { kind: 'steady', warmUpMs, measureMs } : { kind: 'backlog', messages };
-      const spec = { ...the.load, ...ACCOUNT, publishPort, subscribePort, pids, shape, seed: the.name };
+      const spec = {
+        ...the.load,
+        ...ACCOUNT,
+        protocolVersion,
+        publishPort,
+        subscribePort,
+        pids,
+        shape,
+        seed: the.name,
+      };
       return await run(the, spec, proxies[0]);
     } finally {
       await brokers.stop();

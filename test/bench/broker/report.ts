@@ -72,7 +72,7 @@ function doubts({ the, ours, peers }: CaseRounds): string[] {
 /** What the chart shows of a case: how many times better than the peer. Nothing of a case that compares us with ourselves. */
 export function barsOf(rounds: CaseRounds): Bar[] {
   const { the } = rounds;
-  if (the.name === 'federation') return [];
+  if (the.name === 'federation' || the.ours.protocolVersion !== the.peer.protocolVersion) return [];
   return figuresOf(rounds).flatMap(({ ratio }, at) => {
     const { key, label, better } = METRICS[the.metrics[at] as MetricKey];
     if (ratio === null || !CHARTED.has(key)) return [];

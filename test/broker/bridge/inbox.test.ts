@@ -27,7 +27,15 @@ function setUp() {
   ]);
   const routes = new Routes(config?.routes ?? []);
   const breaker = new LoopBreaker();
-  const inbox = new Inbox({ clientId: '$bridge/m', port, routes, breaker, counters, monotonicMs: () => 0 });
+  const inbox = new Inbox({
+    clientId: '$bridge/m',
+    port,
+    routes,
+    breaker,
+    counters,
+    monotonicMs: () => 0,
+    wallMs: () => 0,
+  });
   return { inbox, published, counters, settle: (error?: Error) => settle(error) };
 }
 

@@ -7,6 +7,8 @@ export interface ConnectionOptions {
   clientId: string;
   username: string;
   password: string;
+  /** Default: 4. */
+  protocolVersion?: 4 | 5 | undefined;
   /** Called once with PUBLISH and PUBACK packets found in each read; `other` is the connection's own. */
   handler: Pick<PacketHandler, 'publish' | 'puback'>;
   /** After every packet of a read was told of. */
@@ -20,7 +22,7 @@ const SUBACK = 9;
 /** One for all: a read is used up before the next one begins. */
 const READ_BUFFER = Buffer.alloc(256 * 1024);
 
-/** An MQTT 3.1.1 client down to its socket: it knows when it is connected and subscribed, and hands the rest on. */
+/** An MQTT client down to its socket: it knows when it is connected and subscribed, and hands the rest on. */
 export class Connection {
   readonly socket: Socket;
   readonly #awaited = new Map<number, (code: number) => void>();
@@ -28,10 +30,12 @@ export class Connection {
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
+    const subackCodeAt = options.protocolVersion === 5 ? 3 : 2;
     const scanner = new PacketScanner({
       publish: options.handler.publish,
       puback: options.handler.puback,
-      other: (type, buffer, at) => this.#awaited.get(type)?.(buffer[at + (type === CONNACK ? 1 : 2)] as number),
+      other: (type, buffer, at) =>
+        this.#awaited.get(type)?.(buffer[at + (type === CONNACK ? 1 : subackCodeAt)] as number),
     });
     const callback = (bytes: number): boolean => {
       scanner.push(READ_BUFFER.subarray(0, bytes));
@@ -49,7 +53,7 @@ export class Connection {
     const code = await this.#ask(CONNACK, {
       cmd: 'connect',
       protocolId: 'MQTT',
-      protocolVersion: 4,
+      protocolVersion: this.#options.protocolVersion ?? 4,
       clean: true,
       // No pings: the runs are short and never idle.
       keepalive: 0,
@@ -68,7 +72,7 @@ export class Connection {
   #ask(answer: number, packet: Packet): Promise<number> {
     return new Promise((resolve) => {
       this.#awaited.set(answer, resolve);
-      this.socket.write(generate(packet));
+      this.socket.write(generate(packet, this.#options));
     });
   }
 }

@@ -1,7 +1,8 @@
 import { Connection, type ConnectionOptions } from './connection.ts';
 import { PacketSheet, type SheetOptions } from './sheet.ts';
 
-export interface PublisherOptions extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password'> {
+export interface PublisherOptions
+  extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion'> {
   sheet: Omit<SheetOptions, 'slots'>;
   window: number;
   /** There may be room to send again. */

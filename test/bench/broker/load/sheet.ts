@@ -6,6 +6,8 @@ export interface SheetOptions {
   /** All of one length. */
   topics: readonly string[];
   qos: 0 | 1;
+  /** Default: 4. */
+  protocolVersion?: 4 | 5 | undefined;
   payloadBytes: number;
   slots: number;
   random: Random;
@@ -33,14 +35,14 @@ export class PacketSheet {
   readonly #stamp = new Uint8Array(STAMP_DIGITS);
   #digit: number;
 
-  constructor({ topics, qos, payloadBytes, slots, random }: SheetOptions) {
+  constructor({ topics, qos, payloadBytes, slots, random, protocolVersion }: SheetOptions) {
     this.slots = slots;
     this.#digit = random.below(DIGITS.length);
     const { payload, stampAt, digitsAt } = telemetry(payloadBytes, random);
     const packets = Array.from({ length: slots }, (_, slot) => {
       const topic = topics[slot % topics.length] as string;
       const packet = { cmd: 'publish', topic, payload, qos, retain: false, dup: false } as const;
-      return generate(qos === 0 ? packet : { ...packet, messageId: slot + 1 });
+      return generate(qos === 0 ? packet : { ...packet, messageId: slot + 1 }, { protocolVersion });
     });
     this.#bytes = Buffer.concat(packets);
     this.packetBytes = this.#bytes.length / slots;

@@ -5,6 +5,8 @@ export interface LoadSpec {
   subscribePort: number;
   username: string;
   password: string;
+  /** Default: 4. */
+  protocolVersion?: 4 | 5 | undefined;
   publishers: number;
   /**
    * Messages that one publisher may have under way: unacknowledged at QoS 1, not yet taken by its socket at QoS 0, which

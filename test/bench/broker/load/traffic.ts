@@ -46,13 +46,14 @@ export class Traffic {
     this.#options = options;
     const { spec, onFailure: onClose } = options;
     const { publishPort, subscribePort, username, password, qos, payloadBytes, window, topicsPerPublisher } = spec;
-    const common = { username, password, onClose };
+    const { protocolVersion } = spec;
+    const common = { protocolVersion, username, password, onClose };
     const random = seededRandom(spec.seed);
     const { stampAt } = telemetry(payloadBytes, random);
     const onRoom = (): void => this.#pumpSoon();
     this.#publishers = Array.from({ length: spec.publishers }, (_, index) => {
       const topics = Array.from({ length: topicsPerPublisher }, (_, device) => topicOf(index, device));
-      const sheet = { topics, qos, payloadBytes, random: random.fork(`${index}`) };
+      const sheet = { protocolVersion, topics, qos, payloadBytes, random: random.fork(`${index}`) };
       return new Publisher({ ...common, port: publishPort, clientId: `bench-pub-${index}`, sheet, window, onRoom });
     });
     this.#subscribers = Array.from({ length: spec.subscribers }, (_, index) => {
@@ -60,7 +61,8 @@ export class Traffic {
         ...common,
         port: subscribePort,
         clientId: `bench-sub-${index}`,
-        stampAt,
+        // In MQTT 5, an empty property block precedes the payload.
+        stampAt: stampAt + (protocolVersion === 5 ? 1 : 0),
         sampleEvery: SAMPLE_EVERY,
         onSample: (stampUs) => options.onLatency(this.#elapsedUs() - stampUs),
         onDelivered: (messages) => {

@@ -128,7 +128,7 @@ describe('strictDuplex', () => {
   });
 
   it.each([
-    ['an unsupported level', connect({ level: 5 }), Buffer.of(0x20, 2, 0, 1)],
+    ['an unsupported level', connect({ level: 6 }), Buffer.of(0x20, 2, 0, 1)],
     ['an empty client id with clean 0', connect({ flags: 0, clientId: '' }), Buffer.of(0x20, 2, 0, 2)],
     ['anything else', packet(0xc0), Buffer.alloc(0)],
   ])('answers %s with the right CONNACK or none, even when more input waits', async (_name, first, expected) => {

@@ -1,0 +1,177 @@
+import type { Logger } from 'pino';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { BrokerConfig } from '../../config/config.ts';
+import type { BrokerStore } from '../../persistence/journal/index.ts';
+import type { BrokerRecord, Session, Will } from '../../persistence/state/index.ts';
+import type { Ingress } from './ingress.ts';
+
+export interface OfflineSessionsOptions {
+  config: BrokerConfig;
+  store: BrokerStore;
+  ingress: Ingress;
+  clock: Clock;
+  isClockSynced: () => boolean;
+  log: Logger;
+}
+
+interface DelayedWill {
+  connection: number | undefined;
+  timer: Timer;
+  publish: () => void;
+}
+
+/** Timers overflow after 24 days; an interval can be 136 years. */
+const TIMER_MS_MAX = 86_400_000;
+/** How long a session outlives its expiry after another broker last fetched a part of it. */
+const MIGRATION_GRACE_MS = 60_000;
+
+/** The timers of persistent sessions without a connection: session expiry and will delay. */
+export class OfflineSessions {
+  readonly #options: OfflineSessionsOptions;
+  readonly #expiries = new Map<string, Timer>();
+  readonly #wills = new Map<string, DelayedWill>();
+  #isStopped = false;
+
+  constructor(options: OfflineSessionsOptions) {
+    this.#options = options;
+  }
+
+  /** Restarts the timers of stored sessions. Downtime counts if the clock was and is synchronized. */
+  start(): void {
+    const { store, clock, isClockSynced } = this.#options;
+    for (const session of store.state.sessions.values()) {
+      const sinceMs = isClockSynced() ? session.expiry?.sinceMs : undefined;
+      session.awaySinceMs = clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
+      this.#scheduleExpiry(session, 0);
+    }
+  }
+
+  /** Delayed wills stay in the journal for the next start. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const timer of this.#expiries.values()) timer.cancel();
+    for (const { timer } of this.#wills.values()) timer.cancel();
+  }
+
+  grantExpiry(requestedS: number): number {
+    return Math.min(requestedS, Math.floor(this.#options.config.limits.sessionExpiryMs / 1_000));
+  }
+
+  /** The session's last connection has ended. */
+  disconnected(session: Session): void {
+    if (session.awaySinceMs !== undefined) return;
+    const { clock, isClockSynced } = this.#options;
+    const { clientId, expiry } = session;
+    session.awaySinceMs = clock.monotonicMs();
+    if (expiry === undefined) return;
+    const sinceMs = isClockSynced() ? Math.floor(clock.wallMs()) : undefined;
+    this.#commit({ kind: 'expiry', clientId, expiry: { intervalS: expiry.intervalS, sinceMs } });
+    this.#scheduleExpiry(session, 0);
+  }
+
+  resumed(session: Session): void {
+    session.awaySinceMs = undefined;
+    this.#cancelExpiry(session.clientId);
+    this.discardWill(session.clientId);
+  }
+
+  resumedElsewhere(clientId: string): void {
+    const session = this.#options.store.state.sessions.get(clientId);
+    this.discardWill(clientId);
+    if (session?.awaySinceMs !== undefined) this.#scheduleExpiry(session, MIGRATION_GRACE_MS);
+  }
+
+  /** Publishes a delayed will [MQTT-3.1.2-8], and durably discards the session. */
+  async end(clientId: string): Promise<void> {
+    const { store } = this.#options;
+    this.#cancelExpiry(clientId);
+    this.#takeWill(clientId)?.publish();
+    if (store.state.sessions.has(clientId)) await store.commit({ kind: 'end', clientId });
+  }
+
+  /** Calls `publish` after the delay, or when the session ends. False, without calling it, when the will is due already. */
+  delayWill(
+    { clientId, connection, delayS = 0 }: Pick<Will, 'clientId' | 'connection' | 'delayS'>,
+    publish: () => void,
+  ): boolean {
+    const { store } = this.#options;
+    const session = store.state.sessions.get(clientId);
+    if (session === undefined || store.isEnding(clientId)) return false;
+    const leftMs = delayS * 1_000 - this.#offlineMs(session);
+    if (leftMs <= 0) return false;
+    this.#takeWill(clientId);
+    const timer = this.#setTimer(leftMs, () => this.#takeWill(clientId)?.publish());
+    this.#wills.set(clientId, { connection, timer, publish });
+    return true;
+  }
+
+  discardWill(clientId: string): void {
+    const will = this.#takeWill(clientId);
+    if (will !== undefined) this.#commit({ kind: 'willGone', clientId, connection: will.connection });
+  }
+
+  /** Ends the sessions that have reached `limits.sessionExpiryMs`, and retries expiries that the journal refused. */
+  async sweep(): Promise<void> {
+    for (const session of this.#options.store.state.sessions.values()) {
+      if (session.awaySinceMs === undefined || this.#expiries.has(session.clientId)) continue;
+      if (this.#leftMs(session) <= 0) await this.#expire(session);
+    }
+  }
+
+  #offlineMs({ awaySinceMs }: Session): number {
+    return awaySinceMs === undefined ? 0 : this.#options.clock.monotonicMs() - awaySinceMs;
+  }
+
+  #leftMs(session: Session): number {
+    const { expiry } = session;
+    const expiryMs = expiry ? this.grantExpiry(expiry.intervalS) * 1_000 : this.#options.config.limits.sessionExpiryMs;
+    return expiryMs - this.#offlineMs(session);
+  }
+
+  #scheduleExpiry(session: Session, delayMsMin: number): void {
+    if (session.expiry === undefined) return;
+    const { store, ingress } = this.#options;
+    const { clientId } = session;
+    const expire = (): void => {
+      this.#expiries.delete(clientId);
+      // It may have moved to another broker.
+      if (store.state.sessions.get(clientId) !== session) return;
+      this.#expire(session).catch((error: unknown) => ingress.noteRefusal(error));
+    };
+    this.#cancelExpiry(clientId);
+    const delayMs = Math.max(delayMsMin, this.#leftMs(session));
+    if (delayMs === 0) expire();
+    else this.#expiries.set(clientId, this.#setTimer(delayMs, expire));
+  }
+
+  #expire({ clientId }: Session): Promise<void> {
+    this.#options.log.info({ clientId }, 'persistent session expired');
+    return this.end(clientId);
+  }
+
+  #cancelExpiry(clientId: string): void {
+    this.#expiries.get(clientId)?.cancel();
+    this.#expiries.delete(clientId);
+  }
+
+  #takeWill(clientId: string): DelayedWill | undefined {
+    const will = this.#wills.get(clientId);
+    will?.timer.cancel();
+    this.#wills.delete(clientId);
+    return will;
+  }
+
+  #setTimer(delayMs: number, fire: () => void): Timer {
+    let timer: Timer | undefined;
+    const arm = (leftMs: number): void => {
+      const next = leftMs > TIMER_MS_MAX ? () => arm(leftMs - TIMER_MS_MAX) : fire;
+      timer = this.#options.clock.setTimer(Math.min(leftMs, TIMER_MS_MAX), next);
+    };
+    if (!this.#isStopped) arm(delayMs);
+    return { cancel: () => timer?.cancel() };
+  }
+
+  #commit(record: BrokerRecord): void {
+    this.#options.store.commit(record).catch((error: unknown) => this.#options.ingress.noteRefusal(error));
+  }
+}

@@ -1,0 +1,13 @@
+export {
+  encodedBytes,
+  forwardedProperties,
+  isExpired,
+  type MessageProperties,
+  messagePropertiesSchema,
+  PROPERTIES_MARKER,
+  readProperties,
+  receivedAt,
+  remainingS,
+  writeProperties,
+} from './message-properties.ts';
+export { findProperty, PROPERTY, propertiesEnd, typeOf, valueEnd, varintEnd, varintValue } from './wire.ts';
