@@ -1,4 +1,3 @@
-import { forbiddenShares } from '../auth/index.ts';
 import { Aedes } from 'aedes';
 import { writeToStream } from 'mqtt-packet';
 import type { Logger } from 'pino';
@@ -8,6 +7,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
+import { forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
