@@ -1,7 +1,7 @@
 import type { AccountDirectory } from '../core/auth/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
-import { HLC_COUNTS, repeat, type Timer } from '../core/time/index.ts';
+import { repeat, type Timer } from '../core/time/index.ts';
 import { Bridges } from './bridge/index.ts';
 import type { BrokerConfig } from './config/config.ts';
 import { WRITE_DELAYS_MS } from './config/ingest.ts';
@@ -15,7 +15,6 @@ import { MetricsServer } from './monitoring/metrics/index.ts';
 import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
 import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
-import { storedPermissions } from './mqtt/auth/index.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -30,12 +29,13 @@ import {
 } from './mqtt/server/index.ts';
 import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
 import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
-import type { BatchMessage, Session, ShareTarget, VolatileMessage, Will } from './persistence/state/index.ts';
+import type { BatchMessage, Session, ShareTarget, VolatileMessage } from './persistence/state/index.ts';
 import { clientIdOf } from './session-migration/index.ts';
 import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
 import { BrokerFederationPort } from './wiring/federation-port.ts';
 import { createFeed, type Feed } from './wiring/feed.ts';
+import { fireOrphanedWills } from './wiring/orphaned-wills.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
   /** Joins the broker with others. Default: the links of broker/federation/. */
@@ -67,14 +67,17 @@ export interface Broker {
 }
 
 const SWEEP_INTERVAL_MS = 60_000;
-/** Wills that share a sync after a crash: the clients wait until all are out. */
-const WILLS_AT_ONCE = 100;
+/** A record that does not fit would empty the journal. */
+const PACKETS_IN_JOURNAL_MIN = 4;
+
 /** Opens the broker's data and makes it ready to start. */
 export async function createBroker(config: BrokerConfig, deps: BrokerDeps): Promise<Broker> {
   // Logs show the id that the client sent, not its session key.
   const serializers = { clientId: (key: unknown) => (typeof key === 'string' ? clientIdOf(key) : key) };
   const log = deps.log.child({}, { serializers });
-  return new RunningBroker(config, { ...deps, log }, await openBrokerData(config, deps));
+  const fittingBytes = Math.floor(config.journal.bytesMax / PACKETS_IN_JOURNAL_MIN);
+  const limits = { ...config.limits, packetBytesMax: Math.min(config.limits.packetBytesMax, fittingBytes) };
+  return new RunningBroker({ ...config, limits }, { ...deps, log }, await openBrokerData(config, deps));
 }
 
 class RunningBroker implements Broker {
@@ -174,13 +177,12 @@ class RunningBroker implements Broker {
     });
     const { recorder, relay } = this.#feed;
     const shared = { recorder, site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
-    const { inflightInboundMax } = config.limits;
     const ingress = new Ingress({
       ...shared,
       feed: relay,
       brokerId: config.id,
       log,
-      inflightInboundMax,
+      limits: config.limits,
       shares,
       onCommand: (identity, payload) => this.#balancer.command(identity, payload),
     });
@@ -319,7 +321,8 @@ class RunningBroker implements Broker {
     this.#lossLog.damage();
     await this.#server.start();
     this.#offline.start();
-    await this.#fireOrphanedWills();
+    const policy = { ...this.#config, directory: this.#directory };
+    await fireOrphanedWills({ store: this.#store, ingress: this.#ingress, offline: this.#offline, policy });
     try {
       await this.#bridges.start();
       // Before the first client: what it publishes waits for the brokers that this one links to.
@@ -379,37 +382,6 @@ class RunningBroker implements Broker {
     } catch (error) {
       throw listen === undefined ? error : listenError(error, listen.host, listen.port);
     }
-  }
-
-  /**
-   * The connections that these wills belong to died with the last process. They are stamped as of then and not of now: what a
-   * client has said at another broker since counts more.
-   */
-  async #fireOrphanedWills(): Promise<void> {
-    const { state } = this.#store;
-    const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
-    try {
-      const wills = [...state.wills.values()].filter(
-        (will) =>
-          !this.#offline.delayWill(will, () =>
-            this.#fireWill(will, stampMs).catch((error) => this.#ingress.noteRefusal(error)),
-          ),
-      );
-      for (let at = 0; at < wills.length; at += WILLS_AT_ONCE) {
-        const some = wills.slice(at, at + WILLS_AT_ONCE);
-        await Promise.all(some.map((will) => this.#fireWill(will, stampMs)));
-      }
-    } catch (error) {
-      // They stay in the journal, for the next start. A full disk must not keep the broker from serving those who read.
-      this.#ingress.noteRefusal(error);
-    }
-  }
-
-  async #fireWill(will: Will, stampMs: number): Promise<void> {
-    const { clientId, connection, topic } = will;
-    const permissions = storedPermissions({ ...this.#config, directory: this.#directory }, clientId);
-    if (permissions?.mayPublish(topic) === false) await this.#store.commit({ kind: 'willGone', clientId, connection });
-    else await this.#ingress.publishWill(will, stampMs);
   }
 
   #publishHealth(): BrokerHealth {

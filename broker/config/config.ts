@@ -23,7 +23,9 @@ const limitsSchema = z.strictObject({
     .min(256)
     .max(PACKET_BYTES_MAX)
     .default(PACKET_BYTES_MAX)
-    .describe('Largest MQTT packet, header included; a larger one closes the connection.'),
+    .describe(
+      'Largest MQTT packet, header included, capped at a quarter of `journal.bytesMax`; a larger one closes the connection.',
+    ),
   connectPacketBytesMax: z
     .int()
     .min(256)
@@ -79,7 +81,13 @@ const limitsSchema = z.strictObject({
     .min(1)
     .max(60_000)
     .default(60_000)
-    .describe('QoS 2 messages from one client that await PUBREL (Receive Maximum); one more closes the connection.'),
+    .describe('QoS 2 messages from one client that await PUBREL; one more closes the connection.'),
+  receiveMaximum: z
+    .int()
+    .min(1)
+    .max(60_000)
+    .default(16_384)
+    .describe('A lower `inflightInboundMax` for MQTT 5 clients, which learn it from CONNACK.'),
   subscriptionsPerClientMax: z.int().min(1).default(50_000).describe('Topic filters per client.'),
   retainedMessagesMax: z.int().min(1).default(100_000).describe('Retained topics; more are only routed.'),
   tombstonesMax: z.int().min(0).default(10_000).describe('Tombstones kept for deleted retained messages.'),

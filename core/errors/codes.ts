@@ -183,7 +183,7 @@ export const ERROR_CODES = {
   },
   RECEIVE_MAXIMUM_EXCEEDED: {
     what: 'The client has too many incomplete QoS 2 publishes and was disconnected.',
-    remedy: 'Publish fewer messages at a time, or raise limits.inflightInboundMax.',
+    remedy: 'Publish fewer messages at a time, or raise limits.inflightInboundMax or limits.receiveMaximum.',
   },
   SESSIONS_EXHAUSTED: {
     what: 'The broker or the account has reached its limit of persistent sessions.',

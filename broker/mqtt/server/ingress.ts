@@ -9,6 +9,7 @@ import {
   meshTopic,
 } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -69,7 +70,7 @@ export interface IngressOptions {
   counters: Counters;
   clock: Clock;
   log: Logger;
-  inflightInboundMax: number;
+  limits: BrokerLimits;
   recorder: FeedRecorder;
   feed: FeedRelay;
   /** Chooses members of the shared subscriptions that match a topic. */
@@ -325,13 +326,11 @@ export class Ingress {
       waiting.push(done);
       return;
     }
-    if (session.incoming.size + session.pendingIncoming.size >= this.#options.inflightInboundMax) {
-      done(
-        new LatticeError(
-          'RECEIVE_MAXIMUM_EXCEEDED',
-          `The limit is ${this.#options.inflightInboundMax} (limits.inflightInboundMax).`,
-        ),
-      );
+    const { limits } = this.#options;
+    const limit =
+      connection.mqtt5 && limits.receiveMaximum < limits.inflightInboundMax ? 'receiveMaximum' : 'inflightInboundMax';
+    if (session.incoming.size + session.pendingIncoming.size >= limits[limit]) {
+      done(new LatticeError('RECEIVE_MAXIMUM_EXCEEDED', `The limit is ${limits[limit]} (limits.${limit}).`));
       return;
     }
     const all = [done];

@@ -62,7 +62,7 @@ export function connackOf(
     return encodeReply({ ...packet, reasonCode, properties }, refusal?.message, mqtt5.maximumPacketSize);
   }
   const properties = {
-    receiveMaximum: limits.inflightInboundMax,
+    receiveMaximum: Math.min(limits.receiveMaximum, limits.inflightInboundMax),
     maximumPacketSize: limits.packetBytesMax,
     topicAliasMaximum: limits.topicAliasesMax,
     ...(connection.isIdMadeUp && { assignedClientIdentifier: clientIdOf(client.id) }),

@@ -147,8 +147,13 @@ describe('MQTT 5 reason codes', () => {
     );
   });
 
+  it('accepts no packet that a small journal cannot hold', async () => {
+    const { port } = await startBroker({ journal: { bytesMax: 1_048_576 } });
+    expect((await open(port)).connack?.properties?.maximumPacketSize).toBe(262_144);
+  });
+
   it('announces its limits, and explains refusals and disconnects', async () => {
-    const { port } = await startBroker({ limits: { keepaliveSMax: 600, inflightInboundMax: 1, packetBytesMax: 256 } });
+    const { port } = await startBroker({ limits: { keepaliveSMax: 600, receiveMaximum: 1, packetBytesMax: 256 } });
     const first = await open(port);
     const clientId = first.connack?.properties?.assignedClientIdentifier as string;
     expect(first.connack?.properties).toEqual({

@@ -1,0 +1,35 @@
+import { HLC_COUNTS } from '../../core/time/index.ts';
+import { type AccessPolicy, storedPermissions } from '../mqtt/auth/index.ts';
+import type { Ingress, OfflineSessions } from '../mqtt/server/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import type { Will } from '../persistence/state/index.ts';
+
+export interface OrphanedWillsOptions {
+  store: BrokerStore;
+  ingress: Ingress;
+  offline: OfflineSessions;
+  policy: AccessPolicy;
+}
+
+/** Wills that share a sync after a crash: the clients wait until all are out. */
+const WILLS_AT_ONCE = 100;
+
+/**
+ * Publishes or schedules the wills of connections that ended with the last process. They get a timestamp from before the
+ * restart, so that a retained message which the client has since published on another broker wins.
+ */
+export async function fireOrphanedWills({ store, ingress, offline, policy }: OrphanedWillsOptions): Promise<void> {
+  const stampMs = store.state.retained.latestStampMs + 1 / HLC_COUNTS;
+  const fire = async (will: Will): Promise<void> => {
+    const { clientId, connection, topic } = will;
+    try {
+      if (storedPermissions(policy, clientId)?.mayPublish(topic) !== false) await ingress.publishWill(will, stampMs);
+      else await store.commit({ kind: 'willGone', clientId, connection });
+    } catch (error) {
+      // It stays in the journal for the next start. A full disk must not keep the broker from serving subscribers.
+      ingress.noteRefusal(error);
+    }
+  };
+  const due = [...store.state.wills.values()].filter((will) => !offline.delayWill(will, () => void fire(will)));
+  for (let at = 0; at < due.length; at += WILLS_AT_ONCE) await Promise.all(due.slice(at, at + WILLS_AT_ONCE).map(fire));
+}
