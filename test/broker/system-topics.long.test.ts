@@ -48,13 +48,14 @@ describe('what a broker tells of itself under $SYS', () => {
     expect(atHub.payloads('$SYS/lattice/links/hub')).toEqual([]);
   });
 
-  it('is none of the business of a device', async () => {
+  it('shows a device only the list of brokers', async () => {
     const { port } = await startBroker();
     const device = await connect(port, credentials('device', 'd1'));
     await device.mqtt.subscribeAsync('$SYS/lattice/#').catch(() => {});
     const operator = await connect(port);
     await operator.mqtt.subscribeAsync('$SYS/lattice/broker');
     await eventually(() => expect(operator.received.length).toBeGreaterThan(0));
-    expect(device.received).toEqual([]);
+    await eventually(() => expect(device.received.length).toBeGreaterThan(0));
+    expect(new Set(device.received.map(({ topic }) => topic))).toEqual(new Set(['$SYS/lattice/brokers']));
   });
 });
