@@ -269,11 +269,11 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     });
   });
 
-  it('cuts off a client that sends 1 MiB or writes outside of the mesh, and says why in the log', async () => {
+  it('cuts off a client that sends 2 MiB or writes outside of the mesh, and says why in the log', async () => {
     const big = await run(
       'mosquitto_pub',
       [...mesh.mosquittoArgs(0), '-q', '1', '-t', 'mesh/v1/home/big/state', '-s'],
-      'x'.repeat(1024 * 1024),
+      'x'.repeat(2 * 1024 * 1024),
     );
     expect(big.code).not.toBe(0);
     await eventually(() => expect(brokerLog()).toContain('PACKET_TOO_LARGE'));

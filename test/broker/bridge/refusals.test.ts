@@ -1,12 +1,13 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
-import { connect, OPERATOR, startBroker, type TestBroker } from '../support/harness.ts';
+import { cleanup, connect, OPERATOR, startBroker, type TestBroker } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 
 const TOPIC = 'mesh/v1/home/d1/state';
 
-/** The other broker is one of ours, which speaks MQTT 3.1.1 only and lets its operator see the mesh only. */
-async function bridged(other: TestBroker, parts: Record<string, unknown>, dataDir?: string): Promise<TestBroker> {
+async function bridged(other: { port: number }, parts: Record<string, unknown>, dataDir?: string): Promise<TestBroker> {
   const url = `mqtt://127.0.0.1:${other.port}`;
   const route = { direction: 'both', filter: 'mesh/v1/home/+/state' };
   const bridge = { id: 'x', url, ...OPERATOR, protocolVersion: 4, bridgeBit: false, routes: [route], ...parts };
@@ -15,14 +16,20 @@ async function bridged(other: TestBroker, parts: Record<string, unknown>, dataDi
 
 describe('a bridge to a broker that does not give it everything', () => {
   it('says that MQTT 5 is not spoken there, and what to do', async () => {
-    const ours = await bridged(await startBroker(), { protocolVersion: 5 });
+    // An MQTT 3.1.1 broker responds with return code 1.
+    const old = createServer((socket) =>
+      socket.on('error', () => {}).once('data', () => socket.end(Buffer.of(0x20, 2, 0, 1))),
+    );
+    cleanup(() => old.close());
+    await once(old.listen(0, '127.0.0.1'), 'listening');
+    const ours = await bridged(old.address() as AddressInfo, { protocolVersion: 5 });
     await eventually(() => expect(ours.broker.bridges()[0]).toMatchObject({ state: 'refused' }));
     expect(ours.broker.bridges()[0]?.reason).toContain('does not support MQTT 5; set protocolVersion: 4');
     expect(ours.codes()).toContain('BRIDGE_REFUSED');
   });
 
   it('says which subscriptions it was refused, and works with the others', async () => {
-    const other = await startBroker();
+    const other = await startBroker({ acl: [{ deny: 'secret/#' }] });
     const routes = [
       { direction: 'in', filter: 'secret/#' },
       { direction: 'both', filter: 'mesh/v1/home/+/state' },

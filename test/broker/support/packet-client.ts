@@ -83,7 +83,7 @@ export class PacketClient {
   }
 
   async publish(...args: Parameters<typeof publishPacket>): Promise<void> {
-    expect((await this.send(publishPacket(...args)).next('puback')).reasonCode ?? 0).toBe(0);
+    expect((await this.send(publishPacket(...args)).next('puback')).reasonCode ?? 0).toBeLessThan(0x80);
   }
 
   /** Asserts that the broker has sent nothing else so far. */

@@ -2,7 +2,6 @@ import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { startBroker } from '../../support/harness.ts';
-import { MemoryLog } from '../../support/memory-log.ts';
 import { connectPacket, PacketClient, publishPacket } from '../../support/packet-client.ts';
 import { field, packet } from '../validation/bytes.ts';
 
@@ -59,10 +58,7 @@ describe('invalid MQTT 5 packets', () => {
   it.each([4, 5] as const)(
     'from seeded mutations crash neither the broker nor a subscriber (level %i)',
     async (protocolVersion) => {
-      const { port, log } = await startBroker(
-        { allowAnonymous: true, acl: [{ allow: '#' }] },
-        { openJournal: async () => new MemoryLog() },
-      );
+      const { port, log } = await startBroker({ allowAnonymous: true, acl: [{ allow: '#' }] });
       const random = seededRandom(process.env['LATTICE_TEST_SEED'] ?? 'mutations');
       const watcher = await (await PacketClient.open(port)).subscribe('t/#', { qos: 0 });
       const userProperties = { a: ['1', '2'] };

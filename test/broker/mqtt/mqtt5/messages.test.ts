@@ -1,5 +1,14 @@
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import {
+  beginComparison,
+  decodeEntries,
+  onDigest,
+  onKeys,
+  RetainedDigest,
+} from '../../../../broker/federation/retained/index.ts';
+import { FRAME_HEADER_BYTES } from '../../../../broker/federation/wire/frames.ts';
+import { Consumer } from '../../feed/consumer.ts';
 import { connect, credentials, startBroker } from '../../support/harness.ts';
 import { PacketClient, publishPacket } from '../../support/packet-client.ts';
 import { field, packet } from '../validation/bytes.ts';
@@ -98,6 +107,27 @@ describe.each<{ name: string; hotPath: boolean; session: Partial<typeof PERSISTE
     await subscriber.expectIdle();
     expect((await subscriber.send({ cmd: 'pubrec', messageId, reasonCode: 0x80 }).message()).payload).toBe('x');
   });
+});
+
+it.each([true, false])('feeds MQTT 5 readings to gateways (fast path: %s)', async (hotPath) => {
+  const { port } = await startBroker({ hotPath });
+  const { mqtt } = await connect(port, { protocolVersion: 5 });
+  for (const properties of [{}, { contentType: 'c', topicAlias: 1 }]) {
+    for (const qos of [0, 1, 2] as const)
+      await mqtt.publishAsync('mesh/v1/home/d1/state', `${qos}`, { qos, properties });
+  }
+  expect((await (await Consumer.at(port)).drain()).payloads).toEqual(['0', '1', '2', '0', '1', '2']);
+});
+
+it('repairs a retained message with its properties', () => {
+  const properties = { encoded: 'AQE=', expiry: { intervalS: 9, sinceMs: 5 } };
+  const entry = { topic: 't', payload: Buffer.of(1), qos: 1 as const, stampMs: 5, stampBroker: 'b', properties };
+  const [empty, full] = [new RetainedDigest(), new RetainedDigest()];
+  full.add(entry);
+  const body = ([frame]: Buffer[]): Buffer => (frame as Buffer).subarray(FRAME_HEADER_BYTES);
+  const sums = body(onDigest(body([beginComparison(empty)]), full, () => [entry]));
+  const keys = body(onDigest(sums, empty, () => []));
+  expect(decodeEntries(body(onKeys(keys, () => [entry])))).toEqual([entry]);
 });
 
 describe('MQTT 5 reason codes', () => {
