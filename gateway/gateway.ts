@@ -292,6 +292,7 @@ class Gateway {
     }
     if (topic === HOME_ASSISTANT_STATUS_TOPIC) {
       if (Buffer.from(payload).toString('utf8') === 'online') this.#readings.discovery.announceAll();
+      else this.#readings.discovery.retainStates();
       return undefined;
     }
     return this.#fleet.take(topic, payload) ?? this.#takeOfShard(topic, payload);

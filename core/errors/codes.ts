@@ -143,7 +143,7 @@ export const ERROR_CODES = {
   },
   TOPIC_FORBIDDEN: {
     what: "The account's ACL does not allow this topic.",
-    remedy: "Publish under mesh/v1/{site}/{device}/ with that device's account, or use an operator account.",
+    remedy: 'Grant the topic with `lattice device acl` or `lattice user acl`.',
   },
   PUBLISH_REFUSED: {
     what: 'The broker rejected the message.',

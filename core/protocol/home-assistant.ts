@@ -23,6 +23,9 @@ export interface DiscoveredDevice {
   meta: DeviceMeta | undefined;
   /** The metrics seen so far, with a value each, from which the kind of sensor follows. */
   metrics: Record<string, MetricValue>;
+  /** Of metrics outside the metric table. */
+  units?: Record<string, string> | undefined;
+  labels?: Record<string, string> | undefined;
   /** Whether the device publishes `availability`; without it Home Assistant would show the device as away for ever. */
   hasAvailability: boolean;
   softwareVersion: string;
@@ -35,28 +38,37 @@ export function discoveryMessages(
 ): { topic: string; payload: Record<string, unknown> }[] {
   const { site, device, hasAvailability } = input;
   const id = objectId(site, device);
-  // No metric has a dash in its name: `kitchen` with `air_humidity` is not `kitchen_air` with `humidity`.
-  const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${name}`;
+  // No component id has a dash: `kitchen` with `air_humidity` is not `kitchen_air` with `humidity`.
+  const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
   const names = Object.keys(input.metrics).sort();
+  // The device-level topic names the raw readings; each sensor overrides it.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
     const away = hasAvailability ? { avty_t: meshTopic(site, device, 'availability') } : {};
     return names.map((name) => {
-      const { p: platform, ...sensor } = component(idOf(name), name, input.metrics[name] as MetricValue);
-      return { topic: `homeassistant/${platform}/${id}/${name}/config`, payload: { ...sensor, ...common, ...away } };
+      const { p: platform, ...sensor } = component(idOf(name), name, input);
+      return {
+        topic: `homeassistant/${platform}/${id}/${componentId(name)}/config`,
+        payload: { ...common, ...sensor, ...away },
+      };
     });
   }
   const components = names.map((name) => [
-    name,
-    { ...component(idOf(name), name, input.metrics[name] as MetricValue), ...availability(input, name) },
+    componentId(name),
+    { ...component(idOf(name), name, input), ...availability(input, name) },
   ]);
   return [{ topic: `homeassistant/device/${id}/config`, payload: { ...common, cmps: Object.fromEntries(components) } }];
 }
 
-/** Filters that match a device's discovery topics in either form. */
+/** Where gateways publish the latest values of a device. It lies outside `mesh/v1`, so they are not stored again. */
+export function entityStateTopic(site: string, device: string): string {
+  return `homeassistant/lattice/${objectId(site, device)}/state`;
+}
+
+/** Filters that match a device's discovery topics in either form, and its latest values. */
 export function discoveryFilters(site: string, device: string): string[] {
   const id = objectId(site, device);
-  return [`homeassistant/device/${id}/config`, `homeassistant/+/${id}/+/config`];
+  return [`homeassistant/device/${id}/config`, `homeassistant/+/${id}/+/config`, entityStateTopic(site, device)];
 }
 
 function aboutDevice({ device, meta, softwareVersion }: DiscoveredDevice, id: string): Record<string, unknown> {
@@ -73,42 +85,76 @@ function aboutDevice({ device, meta, softwareVersion }: DiscoveredDevice, id: st
   };
 }
 
-function component(uniqueId: string, name: string, value: MetricValue): { p: string } & Record<string, unknown> {
-  if (typeof value === 'boolean') {
+/** Home Assistant's limit for a state. */
+const STATE_LENGTH_MAX = 255;
+
+function component(uniqueId: string, name: string, input: DiscoveredDevice): { p: string } & Record<string, unknown> {
+  const own = (texts: Record<string, string> = {}): string | undefined =>
+    Object.hasOwn(texts, name) ? texts[name] : undefined;
+  const common = {
+    name: own(input.labels) ?? name,
+    uniq_id: uniqueId,
+    stat_t: entityStateTopic(input.site, input.device),
+  };
+  const [sample, value] = [input.metrics[name], lookup(name)];
+  if (typeof sample === 'boolean') {
     return {
       p: 'binary_sensor',
-      name,
-      uniq_id: uniqueId,
-      val_tpl: template(name, `'ON' if value_json.${name} else 'OFF'`),
+      ...common,
+      val_tpl: template(name, `'None' if ${value} is none else ('ON' if ${value} else 'OFF')`),
     };
   }
-  const common = { uniq_id: uniqueId, val_tpl: template(name, `value_json.${name}`) };
+  if (typeof sample === 'string') {
+    // Unlike the other kinds, a text sensor takes an empty result as its state.
+    const keep = '{% elif this is defined %}{{ this.state }}';
+    return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
+  }
   const metric = metricOf(name);
-  // Two sensors of a kind would else have one name.
+  // Two sensors of a kind would else have one name. A path such as `inside.temperature` keeps its own.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
+  const unit = metric === undefined ? own(input.units) : metric.haUnit;
   return {
     p: 'sensor',
-    name: metric === undefined ? name : `${metric.label}${number}`,
     ...common,
+    ...(metric === undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
+    val_tpl: template(name, value),
     ...(metric?.haDeviceClass === undefined ? {} : { dev_cla: metric.haDeviceClass }),
-    ...(metric?.haUnit === undefined ? {} : { unit_of_meas: metric.haUnit }),
-    ...(typeof value === 'number' ? { stat_cla: 'measurement' } : {}),
+    ...(unit === undefined ? {} : { unit_of_meas: unit }),
+    stat_cla: metric?.haDeviceClass === 'energy' ? 'total_increasing' : 'measurement',
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };
 }
 
-/** What a reading says of a metric. It need not name all of them; nothing changes by an empty text. */
-function template(name: string, expression: string): string {
-  return `{% if '${name}' in value_json %}{{ ${expression} }}{% endif %}`;
+/** Renders the expression if the message has the metric. */
+function template(name: string, expression: string, otherwise = ''): string {
+  return `{% if ${literal(name)} in value_json %}{{ ${expression} }}${otherwise}{% endif %}`;
+}
+
+/** A subscript, because `value_json.items` is a method of the dictionary. */
+function lookup(name: string): string {
+  return `value_json[${literal(name)}]`;
+}
+
+/** A Jinja string. Devices choose their metric names, which must not become template code. */
+function literal(text: string): string {
+  return `'${text.replace(/['\\]/g, '\\$&')}'`;
+}
+
+function componentId(name: string): string {
+  return /^\w+$/.test(name) ? name : `${name.replace(/\W/g, '_')}_${shortHash(name)}`;
+}
+
+function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 8);
 }
 
 /** A sensor is there while its device is and gives it a value. */
 function availability({ site, device, hasAvailability }: DiscoveredDevice, name: string): Record<string, unknown> {
-  const ofSensor = template(name, `'offline' if value_json.${name} is none else 'online'`);
+  const ofSensor = template(name, `'offline' if ${lookup(name)} is none else 'online'`);
   return {
     avty: [
       ...(hasAvailability ? [{ t: meshTopic(site, device, 'availability') }] : []),
-      { t: meshTopic(site, device, 'state'), val_tpl: ofSensor },
+      { t: entityStateTopic(site, device), val_tpl: ofSensor },
     ],
     avty_mode: 'all',
   };
@@ -119,5 +165,5 @@ function objectId(site: string, device: string): string {
   const plain = `lattice_${site}_${device}`.replace(/[^A-Za-z0-9_-]/g, '_');
   // `a.b` and `a_b` are two devices, and so are `c` of the site `a_b` and `b_c` of `a`. A hash tells them apart.
   const exact = `lattice_${site.replaceAll('_', '/')}_${device}`;
-  return plain === exact ? plain : `${plain}_${createHash('sha256').update(exact).digest('hex').slice(0, 8)}`;
+  return plain === exact ? plain : `${plain}_${shortHash(exact)}`;
 }

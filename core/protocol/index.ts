@@ -101,6 +101,7 @@ export {
   type DiscoveryForm,
   discoveryFilters,
   discoveryMessages,
+  entityStateTopic,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';

@@ -66,6 +66,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     },
     noteReading: (reading, receivedMs, unavailable, how) => {
       const { site, device, metrics } = reading;
+      discovery.noteReading(reading, unavailable);
       const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);
       if (isNewest) devices.noteReading(site, device, valuesOf({ metrics, unavailable }), receivedMs);
       return isNewest;

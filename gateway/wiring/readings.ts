@@ -6,6 +6,7 @@ import {
   type GatewayStatus,
   type InputDecoder,
   type ReadingAccount,
+  shardOf,
   sumAccounts,
 } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
@@ -54,8 +55,8 @@ const PROGRESS_CHECK_MS = 1_000;
  * it frees a segment or has accounting that the brokers lack.
  */
 const PACES = {
-  normal: { fetchMs: 400, promptMs: 1_000, checkpointMs: 15_000 },
-  low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000 },
+  normal: { fetchMs: 400, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
+  low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
 const DECODED_INTERVAL_MS = 500;
@@ -126,7 +127,15 @@ export class Readings {
     this.registry = new DeviceRegistry((entry) => this.discovery.noteChanged(entry));
     this.discovery = new Discovery({
       ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
-      publish: (topic, payload) => publish(topic, payload, true),
+      publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
+      retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
+      shared: {
+        get: (site, device) => devices.state?.devices.get(site, device),
+        owned: () =>
+          [...(devices.state?.devices.entries() ?? [])].filter(
+            ({ site, device }) => site === config.site && options.owns(shardOf(site, device)),
+          ),
+      },
     });
     this.alerts = new Alerts({
       ...{ gatewayId: config.id, config: config.anomalies },

@@ -22,6 +22,7 @@ const PEERS = {
   sfdisk: 'fdisk',
   xz: 'xz-utils',
   python3: 'python3',
+  '/usr/lib/python3/dist-packages/jinja2': 'python3-jinja2',
   nc: 'netcat-openbsd',
   cc: 'gcc',
   'qemu-aarch64-static': 'qemu-user-static',

@@ -5,6 +5,8 @@ import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isAwayFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
 
+const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
+
 export interface AccessPolicy {
   site: string;
   acl: readonly AclRule[];
@@ -36,6 +38,12 @@ export class Permissions {
 
   mayPublish(topic: string): boolean {
     return allows(this.#acl().publish, topic);
+  }
+
+  /** Whether an empty message is allowed. Home Assistant, often a reader, sends one when its user deletes a device. */
+  mayClear(topic: string): boolean {
+    if (this.#identity.role !== 'reader' || !OWN_DISCOVERY_TOPIC.test(topic)) return this.mayPublish(topic);
+    return !this.#acl().publish.deny.some((entry) => entry.matches(topic));
   }
 
   /** Whether a message may be delivered, whichever subscription matched it. */

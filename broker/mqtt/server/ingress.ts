@@ -234,10 +234,10 @@ export class Ingress {
     return isReplay(isLast || [...retained.matching(topic)].some((kept) => payload.equals(kept.payload)));
   }
 
-  #refusalOf({ identity, permissions }: Connection, { topic }: IncomingPacket): LatticeError | undefined {
+  #refusalOf({ identity, permissions }: Connection, { topic, payload }: IncomingPacket): LatticeError | undefined {
     const fault = topicFault(topic);
     if (fault !== undefined) return fault;
-    if (permissions?.mayPublish(topic)) return undefined;
+    if (payload?.length ? permissions?.mayPublish(topic) : permissions?.mayClear(topic)) return undefined;
     return new LatticeError('TOPIC_FORBIDDEN', `"${identity?.username ?? ''}" may not publish to "${topic}".`);
   }
 

@@ -108,6 +108,14 @@ export class DeviceRegistry {
     if (shard !== undefined) this.#shards.set(entry, shard);
   }
 
+  /** Fills in what was known of a device before this process owned it. */
+  restore({ site, device, metrics, meta, availability }: DeviceEntry): void {
+    const entry = this.#entry(site, device);
+    entry.metrics = { ...metrics, ...entry.metrics };
+    entry.meta ??= meta;
+    entry.availability ??= availability;
+  }
+
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
     const entry = this.#entry(site, device);
     const isFirst = entry.availability === undefined;

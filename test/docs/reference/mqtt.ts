@@ -122,6 +122,8 @@ const OTHERS: Record<string, Topic> = {
   '$SYS/lattice/links/{peer}': ['broker', 'One item of `links`; empty when removed.', 'Broker health'],
   '$SYS/lattice/streams/{to}': ['broker', 'One item of `streams`; empty when removed.', 'Broker health'],
   '$SYS/lattice/bridges/{id}': ['broker', 'One item of `bridges`; empty when removed.', 'Broker health'],
+  '$SYS/broker/#': ['broker', '[Statistics](../mosquitto.md#sys-topics) under the names that Mosquitto uses.'],
+  '$SYS/broker/connection/{client}/state': ['bridge', 'Status and will of a Mosquitto bridge: `1` or `0`. Retained.'],
   '$SYS/{id}/new/clients': ['broker', 'The id of a client that connected.'],
   '$SYS/{id}/disconnect/clients': ['broker', 'The id of a client that disconnected.'],
   '$share/{group}/{filter}': ['', 'Shared subscription: each message goes to one member of the group in the mesh.'],
@@ -133,6 +135,7 @@ const OTHERS: Record<string, Topic> = {
     'gateway',
     'Per-sensor discovery, with `discovery: openhab`. Retained.',
   ],
+  'homeassistant/lattice/{id}/state': ['gateway', 'The [latest values](../home-assistant.md#values) of a device.'],
   [HOME_ASSISTANT_STATUS_TOPIC]: ['Home Assistant', 'Its birth message and last will. Readers may publish it too.'],
   [accountTopic('{site}', '{name}')]: ['CLI', 'Internal: one encrypted [account](../accounts.md). Retained.'],
 };

@@ -12,9 +12,12 @@ const reading = {
   metrics: { temperature: 20 },
 };
 
+const STATE = 'homeassistant/lattice/lattice_home_d1/state';
+
 function setUp() {
   const clock = new VirtualClock();
   const published: { topic: string; payload: Record<string, unknown> }[] = [];
+  const states: [values: unknown, retain: boolean][] = [];
   let failures = 0;
   const registry: DeviceRegistry = new DeviceRegistry((entry) => discovery.noteChanged(entry));
   const discovery = new Discovery({
@@ -22,9 +25,10 @@ function setUp() {
     registry,
     softwareVersion: '1.2.3',
     form: 'home-assistant',
-    publish: async (topic, payload) => {
+    publish: async (topic, payload, retain) => {
       if (failures-- > 0) throw new Error('not connected');
-      published.push({ topic, payload: JSON.parse(payload) });
+      if (topic === STATE) states.push([JSON.parse(payload), retain]);
+      else published.push({ topic, payload: JSON.parse(payload) });
     },
   });
   discovery.start();
@@ -36,7 +40,7 @@ function setUp() {
   const failNext = (times: number): void => {
     failures = times;
   };
-  return { registry, discovery, published, round, failNext };
+  return { clock, states, registry, discovery, published, round, failNext };
 }
 
 let stop = (): void => {};
@@ -76,10 +80,10 @@ describe('Discovery', () => {
       const components = published[index]?.payload['cmps'] as { temperature: { avty: { t: string }[] } } | undefined;
       return components?.temperature.avty.map(({ t }) => t);
     };
-    expect(topicsOf(0)).toEqual(['mesh/v1/home/d1/state']);
+    expect(topicsOf(0)).toEqual([STATE]);
     registry.noteAvailability('home', 'd1', 'online');
     await round();
-    expect(topicsOf(1)).toEqual(['mesh/v1/home/d1/availability', 'mesh/v1/home/d1/state']);
+    expect(topicsOf(1)).toEqual(['mesh/v1/home/d1/availability', STATE]);
   });
 
   it('keeps a sensor what it is while it is unavailable', async () => {
@@ -89,6 +93,27 @@ describe('Discovery', () => {
     expect(registry.get('home', 'd1')?.metrics).toEqual({ temperature: 20, humidity: 40, door: null });
     await round();
     expect(published[0]?.payload['cmps']).toMatchObject({ door: { p: 'binary_sensor' } });
+  });
+
+  it('merges numbers and retains them once a minute, but skips no change of a binary sensor', async () => {
+    const { clock, states, registry, discovery, round } = setUp();
+    const send = async (...all: Record<string, number | boolean>[]): Promise<unknown> => {
+      for (const metrics of all) {
+        discovery.noteReading({ ...reading, metrics });
+        registry.noteReading({ ...reading, metrics }, 1);
+      }
+      await round();
+      return states.splice(0);
+    };
+    expect(await send({ n: 1, door: false })).toEqual([[{ n: 1, door: false }, true]]);
+    expect(await send({ n: 1 })).toEqual([]);
+    expect(await send({ n: 2 }, { n: 3 })).toEqual([[{ n: 3, door: false }, false]]);
+    clock.advance(60_000);
+    expect(await send()).toEqual([[{ n: 3, door: false }, true]]);
+    expect(await send({ door: true }, { door: false })).toEqual([
+      [{ n: 3, door: true }, false],
+      [{ n: 3, door: false }, true],
+    ]);
   });
 
   it('tries again what could not be published', async () => {
