@@ -112,14 +112,14 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
   const metric = metricOf(name);
   // Two sensors of a kind would else have one name. A path such as `inside.temperature` keeps its own.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
-  const unit = metric === undefined ? own(input.units) : metric.haUnit;
+  const unit = metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol);
   return {
     p: 'sensor',
     ...common,
     ...(metric === undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
     val_tpl: template(name, value),
     ...(metric?.haDeviceClass === undefined ? {} : { dev_cla: metric.haDeviceClass }),
-    ...(unit === undefined ? {} : { unit_of_meas: unit }),
+    ...(unit ? { unit_of_meas: unit } : {}),
     stat_cla: metric?.haDeviceClass === 'energy' ? 'total_increasing' : 'measurement',
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };

@@ -112,7 +112,7 @@ export const METRICS = {
     grafanaUnit: 'watt',
     decimals: 1,
   },
-  energy: { unit: 'kW.h', label: 'Energy', symbol: 'kWh', grafanaUnit: 'kwatth', decimals: 3 },
+  energy: { unit: 'kW.h', label: 'Energy', symbol: 'kWh', grafanaUnit: 'kwatth', haDeviceClass: 'energy', decimals: 3 },
   apparent_power: { unit: 'V.A', label: 'Apparent power', symbol: 'VA', grafanaUnit: 'voltamp', decimals: 1 },
   power_factor: { unit: '1', label: 'Power factor', symbol: '', grafanaUnit: 'short', decimals: 2 },
   frequency: { unit: 'Hz', label: 'Frequency', symbol: 'Hz', grafanaUnit: 'hertz', decimals: 2 },
