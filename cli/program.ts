@@ -4,6 +4,7 @@ import { addArtifactCommands } from './commands/artifact/command.ts';
 import { addAuditCommands } from './commands/audit/command.ts';
 import { addBackupCommands } from './commands/backup/command.ts';
 import { addBrokerCommand } from './commands/broker.ts';
+import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
@@ -98,6 +99,7 @@ export function createProgram(entry: string): Command {
   addTimeCommands(program);
   addShardsCommands(program);
   addDrainCommand(program, entered);
+  addChaosCommand(program, entry);
 
   program.commandsGroup('Coordination:');
   addKvCommands(program);

@@ -1,0 +1,41 @@
+import { tmpdir } from 'node:os';
+import { count, table } from '../../../core/command/output.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { statusText } from '../status/status.ts';
+import { EXIT_INTERRUPTED, runDrill } from './drill.ts';
+import { type PlanOptions, planFaults } from './plan.ts';
+
+export interface ChaosOptions extends Omit<PlanOptions, 'seed'> {
+  entry: string;
+  seed?: string;
+  tempDir?: string;
+  portBase?: number;
+  logs?: string;
+  json: boolean;
+}
+
+/** Runs a drill and prints its result. Exit code 1 if a check fails. */
+export async function chaos({
+  seed = String(Date.now()),
+  tempDir = tmpdir(),
+  json,
+  ...options
+}: ChaosOptions): Promise<number> {
+  const print = (text: string): void => void (json ? process.stderr : process.stdout).write(`${text}\n`);
+  print(`Repeat these faults with --seed ${seed}`);
+  const faults = planFaults({ ...options, seed });
+  const result = await runDrill(faults, { ...options, tempDir, onEvent: print });
+  if (result === undefined) return EXIT_INTERRUPTED;
+  const { checks, status } = result;
+  const ok = checks.every((check) => check.ok);
+  if (!ok) print(`\n${statusText(status)}`);
+  const rows = checks.map((check) => [check.name, count(check.value), check.goal, check.ok ? '' : 'FAILED']);
+  print(`\n${table(['check', 'found', 'expected', ''], rows)}\n`);
+  print(
+    ok
+      ? 'Passed: every acknowledged reading that a surviving disk held is stored once.'
+      : 'FAILED: see the marked checks.',
+  );
+  if (json) process.stdout.write(`${JSON.stringify({ ok, seed, faults, checks })}\n`);
+  return ok ? EXIT.ok : EXIT.failed;
+}

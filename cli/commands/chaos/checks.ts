@@ -1,0 +1,73 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { meshDelivery } from '../../../core/protocol/index.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
+import type { MeshStatus } from '../status/status.ts';
+import type { CountingDevices, Publication } from './counting-devices.ts';
+import { assertShardsBalanced, type LocalMesh, runCommand, statusOf } from './operations.ts';
+
+/** One line of a drill's result. Without a goal it is informational. */
+export interface Check {
+  name: string;
+  value: number;
+  unit: string;
+  goal: string;
+  ok: boolean;
+}
+
+/** Compares the devices' own records with the store. `exempt` readings may have been on a wiped disk only. */
+export async function fleetChecks(fleet: CountingDevices, exempt: ReadonlySet<Publication>): Promise<Check[]> {
+  const { stored, missing, twice, mistimed } = await fleet.compare();
+  const lost = missing.filter((sent) => !exempt.has(sent)).length;
+  const acknowledged = fleet.sent.filter(({ acknowledgedMs }) => acknowledgedMs !== undefined).length;
+  return [
+    readings(`${fleet.prefix}: sent`, fleet.sent.length),
+    readings(`${fleet.prefix}: acknowledged`, acknowledged, '> 0', acknowledged > 0),
+    readings(`${fleet.prefix}: stored`, stored),
+    readings(`${fleet.prefix}: lost with a broker's folder`, missing.length - lost),
+    exactly(`${fleet.prefix}: acknowledged and not stored`, lost, 0),
+    exactly(`${fleet.prefix}: stored twice`, twice.length, 0),
+    exactly(`${fleet.prefix}: timestamp off by over 1 s`, mistimed.length, 0),
+  ];
+}
+
+/** Checks that `lattice status` agrees with the store and reports each lost journal. */
+export async function statusChecks(
+  mesh: LocalMesh,
+  lostJournals: number,
+): Promise<{ status: MeshStatus; checks: Check[] }> {
+  const status = await statusOf(mesh);
+  if (status.delivery === undefined) throw new LatticeError('UNREACHABLE', 'No gateway responds.');
+  const { counts, gaps } = status.delivery;
+  if (lostJournals > 0) await runCommand(mesh, 'gap', 'ack', '--all');
+  // A lost journal takes its latest counts with it.
+  const uncounted = Number(status.storePoints) - counts.stored;
+  const isCounted = uncounted === 0 || (uncounted > 0 && lostJournals > 0);
+  const checks = [
+    readings('status: stored and not counted', uncounted, lostJournals > 0 ? '>= 0' : '= 0', isCounted),
+    exactly('status: queued, rejected or overwritten', counts.queued + counts.rejected + counts.overwritten, 0),
+    exactly('status: gaps', gaps.length, lostJournals, ''),
+    exactly('status: exit code', Number(status.code), Math.min(lostJournals, 1), ''),
+    exactly('status: exit code after gap ack', Number((await statusOf(mesh)).code), 0, ''),
+  ];
+  return { status, checks };
+}
+
+/** Throws while a shard is moving or a reading is queued. */
+export async function assertDrained(mesh: LocalMesh): Promise<void> {
+  await assertShardsBalanced(mesh);
+  const { endpoints } = mesh;
+  for (const gateway of endpoints.gateways) {
+    const delivery = meshDelivery([await gatewayStatus(endpoints, gateway)]);
+    const drained = delivery?.origins.filter(({ state, counts }) => state === 'up' && counts.queued === 0);
+    if (drained?.length !== endpoints.brokers.length)
+      throw new Error(`${gateway.id} sees queued readings or an unreachable broker`);
+  }
+}
+
+function readings(name: string, value: number, goal = '', ok = true): Check {
+  return { name, value, unit: 'readings', goal, ok };
+}
+
+function exactly(name: string, value: number, goal: number, unit = 'readings'): Check {
+  return { name, value, unit, goal: `= ${goal}`, ok: value === goal };
+}

@@ -1,0 +1,32 @@
+import type { Command } from 'commander';
+import { jsonOption, run, whole } from '../../../core/command/options.ts';
+
+/** `entry` is the script that the mesh's processes run. */
+export function addChaosCommand(program: Command, entry: string): void {
+  program
+    .command('chaos')
+    .description('run a failure drill on a throwaway mesh')
+    .option('--faults <n>', 'number of faults, 1 to 200', whole(1, 200), 10)
+    .option('--seed <text>', 'selects the targets and pauses (default: the time)')
+    .option('--freeze-every <n>', 'every Nth fault suspends a process for 1 to 8 s; 0 for none', whole(0, 200), 3)
+    .option('--wipe-every <n>', "every Nth fault deletes a broker's or gateway's data; 0 for none", whole(0, 200), 5)
+    .option('--temp-dir <dir>', "where to create the mesh's folder (default: the system's temporary folder)")
+    .option('--port-base <n>', 'first port to allocate (default: a free range)', whole(1, 65_000))
+    .option('--logs <dir>', "copy the mesh's logs to this folder")
+    .addOption(jsonOption())
+    .addHelpText(
+      'after',
+      `
+Starts two brokers, three gateways and a store on loopback, and kills, freezes and wipes them while 60 devices publish.
+It shows failovers as they happen, looks up every reading in the store, and deletes the mesh. No other mesh is touched.
+
+Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if \`lattice status\` disagrees with the
+store. Readings that only a wiped broker held are counted separately. With --json, progress goes to standard error.
+
+Examples:
+  $ lattice chaos
+  $ lattice chaos --faults 30 --seed 7 --logs chaos-logs
+  $ lattice chaos --wipe-every 0 --json`,
+    )
+    .action(run(async (options) => (await import('./chaos.ts')).chaos({ ...options, entry })));
+}

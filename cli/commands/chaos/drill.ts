@@ -1,0 +1,138 @@
+import { duration } from '../../../core/command/output.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import type { MeshStatus } from '../status/status.ts';
+import { assertDrained, type Check, fleetChecks, statusChecks } from './checks.ts';
+import { CountingDevices, type Publication } from './counting-devices.ts';
+import { eventually } from './eventually.ts';
+import { watchFailovers } from './failovers.ts';
+import { assertShardsBalanced, RECOVERY_TIMEOUT_MS, readmitGateway } from './operations.ts';
+import { BROKERS, type Fault, PROCESSES } from './plan.ts';
+import { ThrowawayMesh, type ThrowawayOptions } from './throwaway-mesh.ts';
+
+export const EXIT_INTERRUPTED = 130;
+
+export interface DrillResult {
+  checks: Check[];
+  status: MeshStatus;
+}
+
+/**
+ * Injects faults into a throwaway mesh while devices publish, then looks up every reading in the store.
+ * Resolves with undefined after a signal. The mesh is gone either way, and the caller is expected to exit.
+ */
+export async function runDrill(faults: readonly Fault[], options: ThrowawayOptions): Promise<DrillResult | undefined> {
+  const startMs = performance.now();
+  let isOver = false;
+  const onEvent = (text: string): void => {
+    if (!isOver) options.onEvent(`${((performance.now() - startMs) / 1_000).toFixed(1).padStart(6)} s  ${text}`);
+  };
+  const interrupted = new Promise<undefined>((resolve) => {
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve(undefined));
+    for (const output of [process.stdout, process.stderr]) output.on('error', () => resolve(undefined));
+  });
+  const mesh = await ThrowawayMesh.create({ ...options, onEvent });
+  try {
+    return await Promise.race([new Drill(mesh, onEvent).run(faults), interrupted]);
+  } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('INTERNAL', `The drill could not finish: ${messageOf(cause)}.`, { cause });
+  } finally {
+    isOver = true;
+    await mesh.destroy();
+  }
+}
+
+class Drill {
+  readonly #mesh: ThrowawayMesh;
+  readonly #report: (text: string) => void;
+  /** Readings that may have been on a wiped disk only. */
+  readonly #exempt = new Set<Publication>();
+  #fleets: CountingDevices[] = [];
+  #lostJournals = 0;
+
+  constructor(mesh: ThrowawayMesh, report: (text: string) => void) {
+    this.#mesh = mesh;
+    this.#report = report;
+  }
+
+  async run(faults: readonly Fault[]): Promise<DrillResult> {
+    const mesh = this.#mesh;
+    this.#report(`starting 2 brokers, 3 gateways and a store in ${mesh.dataDir}`);
+    await mesh.start();
+    const { endpoints } = mesh;
+    this.#fleets = [
+      new CountingDevices({ endpoints }, 'numbered', { isNumbered: true }),
+      new CountingDevices({ endpoints }, 'plain'),
+      new CountingDevices({ endpoints }, 'retained', { retain: true }),
+    ];
+    const watch = watchFailovers(mesh, (text) => this.#report(`  ${text}`));
+    await Promise.all(this.#fleets.map((fleet) => fleet.publish(1)));
+    const stops = this.#fleets.map((fleet) => fleet.flow(100, 3));
+    this.#report(`60 devices are publishing; console: ${endpoints.console}`);
+    for (const [index, fault] of faults.entries()) {
+      await delay(systemClock, fault.pauseMs);
+      await mesh.untilServing(fault.target);
+      const length = fault.kind === 'freeze' ? ` for ${duration(fault.durationMs)}` : '';
+      this.#report(`fault ${index + 1} of ${faults.length}: ${fault.kind} ${fault.target}${length}`);
+      await this.#inject(fault);
+    }
+    await Promise.all(PROCESSES.map((name) => mesh.untilServing(name)));
+    await Promise.all(stops.map((stop) => stop()));
+    this.#report('looking up every reading in the store');
+    await this.#untilStored();
+    await this.#settle(() => assertDrained(mesh));
+    watch.cancel();
+    const { status, checks } = await statusChecks(mesh, this.#lostJournals);
+    const ofFleets = await Promise.all(this.#fleets.map((fleet) => fleetChecks(fleet, this.#exempt)));
+    return { status, checks: [...ofFleets.flat(), ...checks] };
+  }
+
+  async #inject(fault: Fault): Promise<void> {
+    const { target } = fault;
+    if (fault.kind === 'freeze') await this.#mesh.freeze(target, fault.durationMs);
+    else if (fault.kind === 'kill') await this.#mesh.kill(target);
+    else await (BROKERS.includes(target) ? this.#wipeBroker(target) : this.#wipeGateway(target));
+    // Not awaited: the next fault may strike during this recovery.
+    this.#mesh.untilServing(target).then(
+      () => this.#report(`  ${target} is back`),
+      () => this.#report(`  ${target} is still down`),
+    );
+  }
+
+  async #wipeBroker(name: string): Promise<void> {
+    // The exemption must not cover a loss from an earlier fault.
+    const checkedMs = Date.now();
+    await this.#untilStored();
+    await this.#mesh.kill(name, { loseFolder: true });
+    this.#lostJournals++;
+    for (const sent of this.#fleets.flatMap((fleet) => fleet.sent)) {
+      if (BROKERS[sent.broker] === name && (sent.acknowledgedMs ?? checkedMs) >= checkedMs) this.#exempt.add(sent);
+    }
+  }
+
+  async #wipeGateway(name: string): Promise<void> {
+    // Readmission needs a quorum of the others.
+    await eventually(() => assertShardsBalanced(this.#mesh), RECOVERY_TIMEOUT_MS, 500);
+    await this.#mesh.kill(name, { loseFolder: true });
+    await this.#mesh.untilServing(name);
+    await readmitGateway(this.#mesh, name);
+  }
+
+  /** Waits for the readings acknowledged so far. */
+  async #untilStored(): Promise<void> {
+    const nowMs = Date.now();
+    const check = async (fleet: CountingDevices): Promise<void> => {
+      const { missing } = await fleet.compare();
+      const due = missing.filter((sent) => Number(sent.acknowledgedMs) <= nowMs && !this.#exempt.has(sent));
+      if (due.length > 0)
+        throw new Error(`${due.length} ${fleet.prefix} readings are missing, first ${JSON.stringify(due[0])}`);
+    };
+    await Promise.all(this.#fleets.map((fleet) => this.#settle(() => check(fleet))));
+  }
+
+  /** A timeout is only reported here; the final checks fail on its consequences. */
+  #settle(check: () => Promise<void>): Promise<void> {
+    return eventually(check, RECOVERY_TIMEOUT_MS, 1_000).catch((error) => this.#report(messageOf(error)));
+  }
+}

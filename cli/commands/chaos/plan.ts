@@ -1,0 +1,37 @@
+import { seededRandom } from '../../../core/random/index.ts';
+
+export const BROKERS = ['broker-1', 'broker-2'];
+export const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
+export const PROCESSES = [...BROKERS, ...GATEWAYS, 'store'];
+
+const PAUSE_MS_MAX = 2_500;
+/** From a stall that goes unnoticed to one that causes a failover. */
+const FREEZE_MS = { min: 1_000, max: 8_000 };
+
+export type Fault = { target: string; pauseMs: number } & (
+  | { kind: 'kill' | 'wipe' }
+  | { kind: 'freeze'; durationMs: number }
+);
+
+export interface PlanOptions {
+  seed: string;
+  faults: number;
+  /** Every Nth fault deletes a data folder, of a broker and a gateway in turn; 0 for none. */
+  wipeEvery: number;
+  /** Every Nth fault, unless it is a wipe, suspends a process; 0 for none. */
+  freezeEvery: number;
+}
+
+/** The faults of a drill. The same options give the same plan. */
+export function planFaults({ seed, faults, wipeEvery, freezeEvery }: PlanOptions): Fault[] {
+  const random = seededRandom(seed);
+  const pick = (names: readonly string[]): string => names[random.below(names.length)] as string;
+  return Array.from({ length: faults }, (_, index): Fault => {
+    const isDue = (every: number): boolean => every > 0 && (index + 1) % every === 0;
+    const pauseMs = random.below(PAUSE_MS_MAX);
+    if (isDue(wipeEvery)) return { kind: 'wipe', pauseMs, target: pick(isDue(2 * wipeEvery) ? GATEWAYS : BROKERS) };
+    const target = pick(PROCESSES);
+    if (!isDue(freezeEvery)) return { kind: 'kill', pauseMs, target };
+    return { kind: 'freeze', pauseMs, target, durationMs: FREEZE_MS.min + random.below(FREEZE_MS.max - FREEZE_MS.min) };
+  });
+}

@@ -1,0 +1,98 @@
+import { randomInt } from 'node:crypto';
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { checkPorts, type Endpoints, planMesh } from '../../../core/local-mesh/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { MeshRun } from '../up/mesh-run.ts';
+import { eventually } from './eventually.ts';
+import { killProcess, type LocalMesh, RECOVERY_TIMEOUT_MS } from './operations.ts';
+import { BROKERS, GATEWAYS } from './plan.ts';
+
+const SHAPE = { brokers: BROKERS.length, gateways: GATEWAYS.length, devices: 0, demo: false };
+/** Below the ephemeral range, where an outgoing connection could take the port of a killed process. */
+const PORTS = { min: 22_000, max: 32_000 };
+
+export interface ThrowawayOptions {
+  entry: string;
+  /** The mesh gets a new folder in this one. */
+  tempDir: string;
+  portBase?: number | undefined;
+  /** Receives a copy of the logs. */
+  logs?: string | undefined;
+  onEvent: (text: string) => void;
+}
+
+/** A loopback mesh in a new folder. Faults reach only its own child processes and that folder. */
+export class ThrowawayMesh implements LocalMesh {
+  readonly dataDir: string;
+  readonly entry: string;
+  readonly #logs: string | undefined;
+  readonly #run: MeshRun;
+
+  static async create(options: ThrowawayOptions): Promise<ThrowawayMesh> {
+    return new ThrowawayMesh({ ...options, portBase: options.portBase ?? (await eventually(randomFreePorts, 5_000)) });
+  }
+
+  private constructor({ entry, tempDir, portBase, logs, onEvent }: ThrowawayOptions) {
+    try {
+      this.dataDir = mkdtempSync(resolve(tempDir, 'lattice-chaos-'));
+    } catch (cause) {
+      throw new LatticeError('USAGE', `Cannot create a folder in ${tempDir}: ${messageOf(cause)}.`, { cause });
+    }
+    this.entry = entry;
+    this.#logs = logs;
+    const onRestarting = (name: string, reason: string): void => {
+      if (!reason.includes('SIGKILL')) onEvent(`${name} ${reason}; restarting`);
+    };
+    this.#run = new MeshRun({ ...SHAPE, entry, portBase, dataDir: this.dataDir, onRestarting, onWarning: onEvent });
+  }
+
+  get endpoints(): Endpoints {
+    return this.#run.endpoints();
+  }
+
+  async start(): Promise<void> {
+    await this.#run.start();
+  }
+
+  /** Stops every process, frozen or not, and deletes the folder. */
+  async destroy(): Promise<void> {
+    await this.#run.stop();
+    const logs = join(this.dataDir, 'logs');
+    try {
+      if (this.#logs !== undefined && existsSync(logs)) cpSync(logs, this.#logs, { recursive: true });
+    } finally {
+      rmSync(this.dataDir, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+
+  /** Resolves with the pid once the process responds. One that is killed while it loads its code has nothing to lose. */
+  untilServing(name: string): Promise<number> {
+    const probe = async (): Promise<number> => {
+      const { brokers, gateways, store } = this.endpoints;
+      const { http, pid } = [...brokers, ...gateways].find(({ id }) => id === name) ?? { ...store, http: store.url };
+      if (pid === 0) throw new LatticeError('UNREACHABLE', `${name} did not restart.`);
+      await (await fetch(`${http}/health`)).text();
+      return pid;
+    };
+    return eventually(probe, RECOVERY_TIMEOUT_MS, 200);
+  }
+
+  async kill(name: string, { loseFolder = false } = {}): Promise<void> {
+    killProcess(await this.untilServing(name), loseFolder ? join(this.dataDir, name) : undefined);
+  }
+
+  async freeze(name: string, durationMs: number): Promise<void> {
+    const pid = await this.untilServing(name);
+    process.kill(pid, 'SIGSTOP');
+    await delay(systemClock, durationMs);
+    process.kill(pid, 'SIGCONT');
+  }
+}
+
+async function randomFreePorts(): Promise<number> {
+  const portBase = randomInt(PORTS.min, PORTS.max);
+  await checkPorts(planMesh({ ...SHAPE, portBase }));
+  return portBase;
+}
