@@ -70,7 +70,8 @@ export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Pro
   const random = deps.random ?? systemRandom();
   const seed = scenario.seed ?? random.fork('seed').below(2 ** 31);
   const { index, of } = deps.part ?? { index: 0, of: 1 };
-  const all = await planDevices(scenario, seededRandom(seed));
+  // Every process reads the same files; one of them prints the warnings.
+  const all = await planDevices(scenario, seededRandom(seed), index === 0 ? undefined : () => {});
   const plans = all.filter((_, at) => at % of === index);
   return new RunningFleet(scenario, plans, seed, { ...deps, clock, random });
 }

@@ -1,3 +1,4 @@
+import { printWarning } from '../core/data-files/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
 import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
@@ -47,14 +48,14 @@ const RAMP_UP_MS_PER_DEVICE = 5;
 const RAMP_UP_MS_MAX = 20_000;
 
 /** Expands a scenario into its devices. Deterministic: the same scenario and stream give the same plan and values. */
-export async function planDevices(scenario: Scenario, random: Random): Promise<DevicePlan[]> {
+export async function planDevices(scenario: Scenario, random: Random, onWarning = printWarning): Promise<DevicePlan[]> {
   const total = scenario.fleets.reduce((sum, fleet) => sum + deviceIds(fleet).length, 0);
   const rampStepMs = (scenario.rampUpMs ?? Math.min(total * RAMP_UP_MS_PER_DEVICE, RAMP_UP_MS_MAX)) / total;
   const motes = scenario.fleets.some(({ kind }) => kind === 'mote-replay') ? await loadMotes() : [];
   const plans: DevicePlan[] = [];
   for (const fleet of scenario.fleets) {
     const fleetRandom = random.fork(fleet.prefix);
-    const plan = plannerOf(scenario, fleet, fleetRandom, motes);
+    const plan = await plannerOf(scenario, fleet, fleetRandom, motes, onWarning);
     deviceIds(fleet).forEach((id, index) => {
       const device = fleetRandom.fork(id);
       const startMs = plans.length * rampStepMs;
@@ -76,14 +77,14 @@ interface Place {
 type Common = 'id' | 'startMs' | 'qos' | 'faults' | 'payloadBytes';
 type Planner = (place: Place) => Omit<DevicePlan, Common>;
 
-function plannerOf(scenario: Scenario, fleet: FleetShape, random: Random, motes: MoteRecording[]): Planner {
+async function plannerOf(scenario: Scenario, fleet: FleetShape, random: Random, motes: MoteRecording[], onWarning: (warning: string) => void): Promise<Planner> {
   switch (fleet.kind) {
     case 'simulated':
       return (place) => simulatedDevice(scenario, fleet, random, place);
     case 'mote-replay':
       return (place) => moteDevice(fleet, motes[place.index] as MoteRecording, place);
     case 'csv-replay': {
-      const recording = readRecording(fleet.file, fleet.timeColumn);
+      const recording = await readRecording(fleet, onWarning);
       return (place) => csvDevice(fleet, recording, place);
     }
   }

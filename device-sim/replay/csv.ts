@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
-import { parse } from 'csv-parse/sync';
+import { FileReport, openTextFile, readTable, type Table } from '../../core/data-files/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { isMetricName, type MetricValue } from '../../core/protocol/index.ts';
+import { type MetricValue, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
+import type { CsvReplayFleet } from '../fleet-shape.ts';
 
 /** A table of numbers over time, a column per metric. */
 export interface Recording {
@@ -11,58 +11,63 @@ export interface Recording {
   rows: number;
 }
 
-const MS_PER_S = 1_000;
-/** Numbers above this are ms since 1970, those below it seconds. */
-const SECONDS_MAX = 1e11;
+/** Rows times columns; a recording is held in memory. */
+const CELLS_MAX = 20_000_000;
+const NS_PER_MS = 1e6;
 
-/**
- * Reads a CSV file with a header. Columns with numbers are metrics, an empty cell is no value then. Throws SCENARIO_INVALID, which
- * says what does not fit and where.
- */
-export function readRecording(file: string, timeColumn: string | undefined): Recording {
-  let rows: Record<string, string>[];
+/** Reads a fleet's CSV file and sorts it by time. Throws SCENARIO_INVALID. */
+export async function readRecording(fleet: CsvReplayFleet, onWarning: (warning: string) => void): Promise<Recording> {
+  const report = new FileReport(fleet.file, 'key');
   try {
-    rows = parse(readFileSync(file), { columns: true, skip_empty_lines: true, trim: true, bom: true });
+    const file = openTextFile(fleet.file, { encoding: fleet.encoding, unreadable: 'SCENARIO_INVALID', report });
+    const defaultTimeZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+    const missing = fleet.missing?.map(String);
+    const table = await readTable(file, { ...fleet, missing, defaultTimeZone, isReplay: true, allowsElapsed: true });
+    checkTable(table, fleet, report);
+    const recording = await recordingOf(table, fleet);
+    if (recording === undefined) throw report.error('no row has a valid timestamp and a value');
+    return recording;
   } catch (cause) {
-    throw new LatticeError('SCENARIO_INVALID', `${file}: ${messageOf(cause)}`, { cause });
+    throw new LatticeError('SCENARIO_INVALID', messageOf(cause), { cause });
+  } finally {
+    for (const warning of report.warnings) onWarning(warning);
   }
-  const [first] = rows;
-  const fault = (reason: string): LatticeError => new LatticeError('SCENARIO_INVALID', `${file}: ${reason}`);
-  if (first === undefined) throw fault('no rows below the header.');
-  if (timeColumn !== undefined && !(timeColumn in first)) {
-    throw fault(`no column "${timeColumn}"; available: ${Object.keys(first).join(', ')}.`);
-  }
-  const metrics = new Map<string, Float64Array>();
-  for (const column of Object.keys(first)) {
-    if (column === timeColumn || !isMetricName(column)) continue;
-    const values = Float64Array.from(rows, (row) => numberOf(row[column]));
-    if (values.some((value) => !Number.isNaN(value))) metrics.set(column, values);
-  }
-  if (metrics.size === 0) throw fault('no numeric column with a valid metric name.');
-  if (timeColumn === undefined) return { elapsedMs: undefined, metrics, rows: rows.length };
-  const elapsedMs = Float64Array.from(rows, (row) => timeMs(row[timeColumn] ?? ''));
-  const startMs = elapsedMs[0] as number;
-  elapsedMs.forEach((atMs, index) => {
-    // The header is line 1.
-    if (Number.isNaN(atMs)) throw fault(`row ${index + 2}: "${rows[index]?.[timeColumn]}" is not a valid timestamp.`);
-    if (atMs - startMs < (elapsedMs[index - 1] ?? 0)) {
-      throw fault(`row ${index + 2}: the timestamp is earlier than in the previous row.`);
-    }
-    elapsedMs[index] = atMs - startMs;
-  });
-  return { elapsedMs, metrics, rows: rows.length };
 }
 
-function numberOf(cell: string | undefined): number {
-  return cell === undefined || cell === '' ? Number.NaN : Number(cell);
+function checkTable({ metrics, devices, rowCount }: Table, { device }: CsvReplayFleet, report: FileReport): void {
+  const { fieldsMax } = PAYLOAD_LIMITS;
+  if (metrics.length > fieldsMax || rowCount * (metrics.length + 1) > CELLS_MAX) {
+    throw report.error(`a replay is limited to ${fieldsMax} metrics and ${CELLS_MAX} cells; split the file`);
+  }
+  const names = devices.slice(0, 10).join(', ');
+  if (device !== undefined && !devices.includes(device)) throw report.error(`no rows of device "${device}"; ${names === '' ? 'set deviceColumn' : `available: ${names}`}`);
+  if (device === undefined && devices.length > 1) report.warn(`the rows of ${devices.length} devices are replayed as one; set device to one of ${names}`);
 }
 
-/** Seconds or ms since 1970, or a date as ISO 8601 writes it. */
-function timeMs(cell: string): number {
-  const value = numberOf(cell);
-  // biome-ignore lint/style/noRestrictedGlobals: this reads a date that stands in a file, and asks no clock.
-  if (Number.isNaN(value)) return Date.parse(cell);
-  return value < SECONDS_MAX ? value * MS_PER_S : value;
+async function recordingOf(table: Table, { device, timeColumn }: CsvReplayFleet): Promise<Recording | undefined> {
+  const metrics = new Map(table.metrics.map((name) => [name, new Float64Array(table.rowCount).fill(Number.NaN)]));
+  const timesMs: number[] = [];
+  /** In the long format, the rows of one instant form one reading. */
+  const rowAt = new Map<number, number>();
+  let firstNs: bigint | undefined;
+  let hasValues = false;
+  for await (const row of table.rows) {
+    if (device !== undefined && row.device !== device) continue;
+    firstNs ??= row.timeNs;
+    const timeMs = Number(row.timeNs - firstNs) / NS_PER_MS;
+    const cells = Object.entries(row.values).map(([name, value]) => [metrics.get(name)!, Number(value)] as const);
+    const shared = rowAt.get(timeMs);
+    const isFree = shared !== undefined && cells.every(([column]) => Number.isNaN(column[shared]));
+    const index = isFree ? shared : timesMs.push(timeMs) - 1;
+    if (row.series !== '') rowAt.set(timeMs, index);
+    for (const [column, value] of cells) column[index] = value;
+    hasValues ||= cells.length > 0;
+  }
+  if (!hasValues) return undefined;
+  const order = [...timesMs.keys()].sort((a, b) => timesMs[a]! - timesMs[b]!);
+  for (const [name, column] of metrics) metrics.set(name, Float64Array.from(order, (row) => column[row]!));
+  const elapsedMs = Float64Array.from(order, (row) => timesMs[row]! - timesMs[order[0]!]!);
+  return { elapsedMs: timeColumn === undefined ? undefined : elapsedMs, metrics, rows: order.length };
 }
 
 /**

@@ -1,21 +1,26 @@
 import type { Command } from 'commander';
-import { run } from '../../../core/command/options.ts';
+import { fileOptions } from '../../arguments/file-options.ts';
+import { dataOption, run } from '../../../core/command/options.ts';
 
 /* The command that looks for what is unusual in recorded readings. What carries it out is loaded when it is called. */
 export function addDetectCommand(program: Command): void {
-  program
-    .command('detect')
+  fileOptions(program.command('detect'))
+.addOption(dataOption())
     .description('run anomaly detection on recorded readings')
-    .argument('[file]', 'NDJSON of `lattice sub --json` or `lattice sim --dry-run` (default: standard input)')
+    .argument('[file]', 'CSV, or the output of `lattice sub` or `lattice sim --dry-run` (default: standard input)')
     .addHelpText(
       'after',
       `
+Invalid lines are skipped with a warning; exit code 2 if none is usable. No mesh has to run: --data only supplies
+the site's time zone and input rules.
+
 For a running mesh's alerts: lattice sub 'mesh/v1/+/+/alert'
 
 Examples:
+  $ lattice detect history.csv
   $ lattice sim device-sim/scenarios/motes.yaml --dry-run --duration-s 2207 --truth truth.ndjson |
       lattice detect > alerts.ndjson
   $ lattice sim score truth.ndjson alerts.ndjson`,
     )
-    .action(run(async (_options, file) => (await import('./detect.ts')).detect(file)));
+    .action(run(async (options, file) => (await import('./detect.ts')).detect(file, options)));
 }

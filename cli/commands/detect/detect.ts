@@ -1,39 +1,51 @@
-import { createReadStream } from 'node:fs';
-import { createInterface } from 'node:readline';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { meshTopic, parseMeshTopic, parseReading } from '../../../core/protocol/index.ts';
+import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { deviceKey, meshTopic } from '../../../core/protocol/index.ts';
 import { anomaliesConfigSchema, Detector } from '../../../gateway/analytics/anomalies/index.ts';
+import type { HistoryOptions } from '../../clients/csv-history.ts';
+import { recordedReadings } from './recording.ts';
+
+/** Stands in for the receive time, which a recording may lack. */
+const UNTIMED = { startMs: Date.UTC(2000, 0, 1), stepMs: 1_000 };
 
 /**
- * Runs the detector of the gateways over readings that were written down, as `lattice sub --json` and `lattice sim --dry-run` print
- * them, and prints its alerts in the same form. Throws CONFIG_UNREADABLE and CONFIG_INVALID.
+ * Runs the gateways' detector over recorded readings, and prints its alerts as `lattice sub --json` would.
+ * Throws CONFIG_UNREADABLE, FILE_INVALID, and CONFIG_INVALID if no line is usable.
  */
-export async function detect(file: string | undefined): Promise<number> {
+export async function detect(path: string | undefined, options: HistoryOptions): Promise<number> {
+  const config = anomaliesConfigSchema.parse({});
   const detector = new Detector({
-    ...{ by: 'lattice-detect', ...anomaliesConfigSchema.parse({}) },
+    ...{ by: 'lattice-detect', ...config },
     onAlert: (site, device, alert) => {
       const line = { topic: meshTopic(site, device, 'alert'), payload: JSON.stringify(alert) };
       process.stdout.write(`${JSON.stringify(line)}\n`);
     },
   });
-  const input = file === undefined || file === '-' ? process.stdin : createReadStream(file);
-  let at = 0;
+  const file = openTextFile(path ?? '-', { encoding: options.encoding, unreadable: 'CONFIG_UNREADABLE' });
+  const { report } = file;
+  const monitored = Object.keys(config.metrics);
+  const latestMs = new Map<string, number>();
+  let isMonitored = false;
   try {
-    for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
-      at++;
-      if (line !== '') noteLine(detector, line);
+    for await (const { line, ...reading } of recordedReadings(file, options, monitored)) {
+      const key = deviceKey(reading.site, reading.device);
+      const lastMs = latestMs.get(key);
+      const tsMs = reading.tsMs ?? (lastMs ?? UNTIMED.startMs) + UNTIMED.stepMs;
+      if (reading.tsMs === undefined) report.warn("no timestamp; assumed 1 s after the device's previous reading", line);
+      if (lastMs !== undefined && tsMs < lastMs) report.skip('a reading that is out of order, as a gateway does', line);
+      else if (lastMs === undefined && latestMs.size >= config.devicesMax) report.skip(`a device beyond the limit of ${config.devicesMax}`, line);
+      else {
+        latestMs.set(key, tsMs);
+        isMonitored ||= monitored.some((metric) => typeof reading.metrics[metric] === 'number');
+        detector.note({ ...reading, tsMs, boot: undefined, seq: undefined, timeQuality: 'est' });
+      }
     }
-  } catch (cause) {
-    if (at === 0) throw new LatticeError('CONFIG_UNREADABLE', `${messageOf(cause)}.`, { cause });
-    throw new LatticeError('CONFIG_INVALID', `${file ?? 'Input'}, line ${at}: ${messageOf(cause)}`, { cause });
+    if (latestMs.size === 0 && report.skipped > 0) {
+      throw new LatticeError('CONFIG_INVALID', `${report.name}: no line has a topic and a valid payload, as \`lattice sub --json\` prints them.`);
+    }
+    if (!isMonitored) report.warn(`no reading has a monitored metric: ${monitored.join(', ')}`);
+  } finally {
+    report.warnings.forEach(printWarning);
   }
   return EXIT.ok;
-}
-
-function noteLine(detector: Detector, line: string): void {
-  const { topic, payload } = JSON.parse(line) as { topic: unknown; payload: unknown };
-  const source = parseMeshTopic(String(topic));
-  if (source?.kind !== 'state') return;
-  const { tsMs, ...reading } = parseReading(Buffer.from(String(payload)), Number.MAX_SAFE_INTEGER);
-  if (tsMs !== undefined) detector.note({ site: source.site, device: source.device, tsMs, ...reading });
 }

@@ -1,9 +1,13 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { TimestampScaler } from './import-sources.ts';
+
 /** A piece of an import: a statement that makes something, or lines for one database and policy. */
 export type ImportPiece =
   | { type: 'statement'; text: string }
   | { type: 'lines'; text: string; lines: number; database: string | undefined; policy: string | undefined };
 
 const BODY_CHARACTERS = 1024 * 1024;
+const OPEN_BODY_CHARACTERS_MAX = 16 * BODY_CHARACTERS;
 const CONTEXT = /^# ?CONTEXT-(DATABASE|RETENTION-POLICY): ?(.*)$/;
 const SECTION = /^# ?(DDL|DML)\s*$/;
 
@@ -11,41 +15,50 @@ const SECTION = /^# ?(DDL|DML)\s*$/;
  * Cuts the lines of an export into bodies of about a megabyte. Behind `# DDL` stand statements, behind `# DML` points, and
  * comments say where these belong; a file without any is points.
  */
-export async function* bodiesOf(input: AsyncIterable<string>): AsyncGenerator<ImportPiece> {
+export async function* bodiesOf(input: AsyncIterable<string[]>, scaler?: TimestampScaler): AsyncGenerator<ImportPiece> {
   let isDefinition = false;
   let database: string | undefined;
   let policy: string | undefined;
   let lines: string[] = [];
   let characters = 0;
   let isInText = false;
+  let isExport = false;
+  let number = 0;
+  let pointStart = 0;
   const take = (): ImportPiece[] => {
     if (lines.length === 0) return [];
-    const piece = { type: 'lines' as const, text: lines.join('\n'), lines: lines.length, database, policy };
+    const piece = { type: 'lines' as const, text: lines.join('').replace(/\n$/, ''), lines: lines.length, database, policy };
     lines = [];
     characters = 0;
     return [piece];
   };
-  for await (const line of input) {
+  for await (const batch of input) { for (const raw of batch) {
+    number++;
+    if (!isInText) pointStart = number;
+    const line: string = isInText ? raw.trimEnd() : raw.trim();
     if (!isInText && line.startsWith('#')) {
       const section = SECTION.exec(line)?.[1];
       const context = CONTEXT.exec(line);
       if (section === undefined && context === null) continue;
       yield* take();
+      isExport = true;
       if (section !== undefined) isDefinition = section === 'DDL';
       else if (context?.[1] === 'DATABASE') database = context[2];
       else policy = context?.[2];
       continue;
     }
     if (isDefinition) {
-      if (line.trim() !== '') yield { type: 'statement', text: line };
+      if (line !== '') yield { type: 'statement', text: line };
       continue;
     }
     if (line === '' && !isInText) continue;
-    lines.push(line);
-    characters += line.length + 1;
+    characters += raw.length;
     // A text may hold line breaks; a body must not end within one.
     isInText = leavesTextOpen(line, isInText);
+    lines.push(isInText ? raw : `${scaler?.scale(line, number, isExport) ?? line}\n`);
     if (characters >= BODY_CHARACTERS && !isInText) yield* take();
+    if (characters > OPEN_BODY_CHARACTERS_MAX) throw new LatticeError('FILE_INVALID', `The quote in line ${pointStart} is not closed within 16 MiB.`);
+}
   }
   yield* take();
 }

@@ -1,4 +1,5 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { fileOptions } from '../../arguments/file-options.ts';
 import { configOption, dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 
 /* The commands about the embedded store. What carries them out is loaded when one is called. */
@@ -91,17 +92,26 @@ Examples:
   $ lattice store export | gzip > readings.txt.gz`,
     )
     .action(run(async (options, file) => (await import('./store.ts')).storeExport(options, file)));
-  meshOptions(store.command('import <file>'))
-    .description('import an export or line protocol file; - for standard input')
+  meshOptions(fileOptions(store.command('import <file>')))
+    .description('import CSV history, line protocol or an export; - for standard input')
     .option('--db <name>', "database, unless the file names one (default: the mesh's)")
+    .option('--site <name>', "site of CSV rows (default: the mesh's)")
+    .addOption(new Option('--format <name>', 'file format; detected if omitted').choices(['csv', 'line-protocol']))
+    .option('--dry-run', 'print the points as line protocol and store nothing', false)
     .addHelpText(
       'after',
       `
-An interrupted import is safe to repeat. Exit code 1 if lines were rejected.
+An imported value overwrites a stored one with the same series, field and timestamp, so an interrupted import is safe
+to repeat. CSV rows become readings. Warnings name everything that was skipped or assumed.
+
+Exit code 1 if lines were rejected, or rows or values were skipped; 2 if the file is unreadable or ambiguous.
 
 Examples:
   $ lattice store import readings.txt
+  $ lattice store import logger.lp --precision s
+  $ lattice store import history.csv --dry-run
+  $ lattice store import history.csv --device cellar --date-format dmy --time-zone Europe/Berlin
   $ influx_inspect export -datadir /var/lib/influxdb/data -waldir /var/lib/influxdb/wal -out /dev/stdout | lattice store import -`,
     )
-    .action(run(async (options, file) => (await import('./store.ts')).storeImport(options, file)));
+    .action(run(async (options, file) => (await import('./import.ts')).storeImport(options, file)));
 }

@@ -1,13 +1,11 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline/promises';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { bytes, count } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { bodiesOf } from './bodies.ts';
 import { type StoreRemote, type Stores, withStores } from './remote.ts';
 
 export interface StoreOptions {
@@ -63,40 +61,17 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
 export function storeExport({ data, db }: { data: string; db?: string }, file?: string): Promise<number> {
   return withStores(resolve(data), async ([store]) => {
     const text = await store.open('GET', '/store/export', { db: db ?? store.database });
-    const target: Writable = file === undefined ? process.stdout : (await opened(file, 'w')).createWriteStream();
+    const target: Writable = file === undefined ? process.stdout : (await opened(file)).createWriteStream();
     // The standard output stays open for whoever wrote to it before.
     await pipeline(text, target, { end: file !== undefined });
     return EXIT.ok;
   });
 }
 
-/** Exit code 1 when lines were refused; the others are stored. */
-export function storeImport({ data, json, db }: StoreOptions & { db?: string }, file: string): Promise<number> {
-  return withStores(resolve(data), async ([store]) => {
-    const input = file === '-' ? process.stdin : (await opened(file, 'r')).createReadStream();
-    const result = { lines: 0, refusals: [] as string[] };
-    for await (const piece of bodiesOf(createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }))) {
-      if (piece.type === 'statement') {
-        const refusal = await make(store, piece.text);
-        if (refusal !== undefined) process.stderr.write(`${piece.text}: ${refusal}\n`);
-        continue;
-      }
-      const { database = db ?? store.database, policy } = piece;
-      const refusal = await store.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
-      result.lines += piece.lines;
-      if (refusal !== undefined) result.refusals.push(refusal);
-    }
-    const isWhole = result.refusals.length === 0;
-    const verdict = isWhole ? 'all are stored' : `some were rejected:\n${result.refusals.join('\n')}`;
-    print(json, result, `${count(result.lines)} lines: ${verdict}.`);
-    return isWhole ? EXIT.ok : EXIT.failed;
-  });
-}
-
 /** Rejects with USAGE. */
-async function opened(file: string, flags: 'r' | 'w'): Promise<FileHandle> {
+async function opened(file: string): Promise<FileHandle> {
   try {
-    return await open(resolve(file), flags);
+    return await open(resolve(file), 'w');
   } catch (cause) {
     throw new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
   }
@@ -128,12 +103,6 @@ async function maintenance(
     for (const key of Object.keys(all) as (keyof Maintenance)[]) all[key] += done[key];
   }
   return all;
-}
-
-/** What is there already in another form stays as it is; the points fit it all the same. */
-async function make(store: StoreRemote, statement: string): Promise<string | undefined> {
-  const answer = (await store.ask('POST', '/query', { q: statement })) as { results?: { error?: string }[] };
-  return answer.results?.find(({ error }) => error !== undefined)?.error;
 }
 
 function filesText({ files }: Maintenance): string {

@@ -1,0 +1,80 @@
+import { epochUnit, type FileReport, headOf, NS_PER_UNIT, type Precision, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
+import { ReadingPoint } from '../../../core/protocol/index.ts';
+import { encodePoint } from '../../../gateway/outputs/line-protocol/index.ts';
+
+export type ImportFormat = 'csv' | 'line-protocol';
+
+const SAMPLE_LINES = 100;
+const POINT = /^\s*(?:[^ \\]|\\.)+ +(?:[^ =,\\]|\\.)+=[-+.\d"tf]/i;
+/** 2000 to 2100: a timestamp that lands here in another unit was not meant as nanoseconds into 1970. */
+const PLAUSIBLE_NS = { min: 946_684_800n * NS_PER_UNIT.s, max: 4_102_444_800n * NS_PER_UNIT.s };
+/** Repeated timestamps are recognized within at least this many rows. */
+const RECENT_ROWS = 250_000;
+
+/** Throws FILE_INVALID for JSON. */
+export async function formatOf(file: TextFile): Promise<ImportFormat> {
+  const head = await headOf(file, SAMPLE_LINES);
+  const lines = head.filter((line) => /^\s*[^#\s]/.test(line)).map((line) => line.slice(0, 4_096));
+  if (/^\s*(\{\s*("|$)|\[\s*(\{|$))/.test(lines[0] ?? '')) throw file.report.error('this is JSON; convert it to CSV or line protocol');
+  if (/\.[ct]sv(\.gz)?$/i.test(file.report.name) && !POINT.test(lines[0] ?? '')) return 'csv';
+  const isExport = head.some((line) => /^# ?(DDL|DML|CONTEXT-)/.test(line));
+  const isTable = lines.length > 0 && !/\.lp(\.gz)?$/i.test(file.report.name) && !lines.some((line) => POINT.test(line));
+  return isTable && !isExport ? 'csv' : 'line-protocol';
+}
+
+/** Converts the timestamps of line protocol to nanoseconds. */
+export class TimestampScaler {
+  /** Points without a timestamp. */
+  untimed = 0;
+  readonly #report: FileReport;
+  readonly #precision: Precision | undefined;
+
+  constructor(report: FileReport, precision: Precision | undefined) {
+    this.#report = report;
+    this.#precision = precision;
+  }
+
+  /** `text` is the last line of a point. An export is not scaled without --precision, so that it restores exactly. */
+  scale(text: string, line: number, isExport: boolean): string {
+    const start = text.lastIndexOf(' ') + 1;
+    const digits = text.slice(start);
+    if (!/^-?\d{1,19}$/.test(digits)) {
+      if (!/[="]/.test(digits)) return text;
+      this.untimed++;
+      this.#report.warn('no timestamp: such lines share the instant of the import, and those of one series overwrite each other', line);
+      return text;
+    }
+    if (this.#precision !== undefined) return `${text.slice(0, start)}${BigInt(digits) * NS_PER_UNIT[this.#precision]}`;
+    const unit = epochUnit(Math.abs(Number(digits)));
+    if (unit === 'ns') return text;
+    const timeNs = BigInt(digits) * NS_PER_UNIT[unit];
+    const isScaled = !isExport && timeNs >= PLAUSIBLE_NS.min && timeNs < PLAUSIBLE_NS.max;
+    this.#report.warn(`the timestamp was read in ${isScaled ? unit : 'ns, which is around 1970'}; --precision overrides this`, line, digits);
+    return isScaled ? `${text.slice(0, start)}${timeNs}` : text;
+  }
+}
+
+/** Rows as the points that a gateway would write, in line protocol. Adds each device to `devices`. */
+export async function* pointLines(
+  rows: AsyncIterable<TableRow>,
+  { site, report, devices }: { site: string; report: FileReport; devices: Set<string> },
+): AsyncGenerator<string[]> {
+  let recent = new Map<string, number>();
+  let older = new Map<string, number>();
+  for await (const { line, timeNs, device, series, values } of rows) {
+    const key = [device, timeNs, series].join(' ');
+    const repeats = recent.get(key) ?? older.get(key) ?? 0;
+    if (recent.set(key, repeats + 1).size >= RECENT_ROWS) [older, recent] = [recent, new Map()];
+    if (repeats > 0) report.warn('a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column', line);
+    const { measurement, tags, fields } = new ReadingPoint({ site, device, metrics: values, timeQuality: 'est', tsMs: 0, boot: undefined, seq: undefined });
+    // `lattice status` counts the points that have a time quality, and imported ones must not hide a loss.
+    delete fields['tq'];
+    const encoded = encodePoint({ measurement, tags, fields, timeNs: timeNs + BigInt(repeats) });
+    if (typeof encoded !== 'string') {
+      report.skip('a row that cannot be stored', line, encoded.reason);
+      continue;
+    }
+    devices.add(device);
+    yield [encoded];
+  }
+}

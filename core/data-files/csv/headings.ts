@@ -1,0 +1,34 @@
+import { isUnit } from './numbers.ts';
+
+/** Headings with a special meaning, as `keyOf` spells them, the likeliest first. */
+export const HEADINGS = {
+  time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата'.split(' '),
+  device: 'device deviceid devicename sensorid stationid stationsid station nodeid moteid'.split(' '),
+  metric: 'entityid statisticid field series metric valuetype parameter variable'.split(' '),
+  value: ['value', 'state'],
+  unit: ['unit', 'units', 'unitofmeasurement'],
+  year: ['year', 'yyyy', 'yy', 'yr'],
+} as const;
+
+/** A heading without case, punctuation, unit and time zone. */
+export function keyOf(heading: string): string {
+  return heading.toLowerCase().replace(/[([].*|(?<=.)(?:utc|gmt|local)[\d:+ -]*$|_[mun]?s$|[^\p{L}\p{N}]/gu, '');
+}
+
+/** The column of the first key that a heading matches. */
+export function findColumn(headings: readonly string[], keys: readonly string[]): number | undefined {
+  const present = headings.map(keyOf);
+  return keys.map((key) => present.indexOf(key)).find((column) => column >= 0);
+}
+
+/** The column that the user named, exactly or else loosely. */
+export function namedColumn(headings: readonly string[], name: string): number | undefined {
+  return headings.includes(name) ? headings.indexOf(name) : findColumn(headings, [keyOf(name)].filter(Boolean));
+}
+
+/** Splits `Temperature (°C)`, `Power [kW]` or `Temp, °F`. The unit is empty if there is none. */
+export function splitUnit(heading: string): { quantity: string; unit: string } {
+  const [, quantity = '', unit = ''] =
+    /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ?? /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ?? [];
+  return isUnit(unit) ? { quantity, unit: unit.normalize('NFKC') } : { quantity: heading, unit: '' };
+}

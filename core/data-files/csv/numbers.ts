@@ -1,0 +1,59 @@
+import { isUnit as isConvertibleUnit } from '../../protocol/index.ts';
+import type { DecimalMark } from '../options.ts';
+
+/** A number under each convention; NaN where it is invalid. `1,013` is valid under both, with different values. */
+export interface NumberCell extends Record<DecimalMark, number> {
+  unit: string;
+}
+
+const PREFIXES = new Map(
+  Object.entries({ n: 1e-9, μ: 1e-6, u: 1e-6, m: 1e-3, c: 1e-2, h: 1e2, k: 1e3, K: 1e3, M: 1e6, G: 1e9, T: 1e12, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, Mil: 1e6, Bil: 1e9 }),
+);
+const SCALABLE = 'W|Wh|VA|var|VAr|V|A|Ah|J|Pa|bar|Hz|Ω|m|m3|g|[lL]|s|S|Sv|Bq|B|b|lx|lux';
+const OTHER = '°[CF]?|deg ?[CF]?|[CFK]|%(?: ?R?H| ?rH)?|pp[mb]|dB[mA]?|rpm|mph|kn|psi|(?:in|mm) ?Hg|in|ft|gal|mins?|h|hours?|days?|Mil|Bil';
+const UNIT = new RegExp(`^(?:(?:${[...PREFIXES.keys()].join('|')})?(?:${SCALABLE})|${OTHER})(?:/\\w{1,3})?$`);
+
+const PLAIN = /^-?\d+(?:\.\d\d?)?$/;
+const PARTS = /^([+-]?)([.,]?\d(?:[\d.,' ]*[\d.])?)(e[+-]?\d+)?(-?) ?(.*)$/i;
+const POINT = /^(?:\d*|[1-9]\d{0,2}(?:[,' ]\d{3})+|[1-9]\d?(?:,\d\d)+,\d{3})(?:\.\d*)?$/;
+const COMMA = /^(?:\d*|[1-9]\d{0,2}(?:[.' ]\d{3})+)(?:,\d+)?$/;
+const CELL_LENGTH_MAX = 64;
+
+export function isUnit(text: string): boolean {
+  return isConvertibleUnit(text) || UNIT.test(text.normalize('NFKC'));
+}
+
+/** Parses a number as spreadsheets format it: grouped, with either decimal mark, any minus notation, and a unit. */
+export function parseNumber(cell: string): NumberCell | undefined {
+  if (cell.length > CELL_LENGTH_MAX) return undefined;
+  if (PLAIN.test(cell)) return { point: Number(cell), comma: cell.includes('.') ? Number.NaN : Number(cell), unit: '' };
+  // Normalization would turn 10² into 102.
+  if (/\d\p{No}/u.test(cell)) return undefined;
+  const text = cell.replace('º', '°').normalize('NFKC').replace(/[−–]/g, '-').replaceAll('’', "'").replace(/^\((.+)\)$/, '-$1');
+  const [, sign, digits, exponent = '', trailingSign, unit = ''] = PARTS.exec(text) ?? [];
+  if (digits === undefined || (unit !== '' && !UNIT.test(unit))) return undefined;
+  const toNumber = (plain: string): number => Number(`${sign}${trailingSign}${plain}${exponent}`);
+  const point = POINT.test(digits) ? toNumber(digits.replace(/[,' ]/g, '')) : Number.NaN;
+  const comma = COMMA.test(digits) ? toNumber(digits.replace(/[.' ]/g, '').replace(',', '.')) : Number.NaN;
+  return Number.isFinite(point) || Number.isFinite(comma) ? { point, comma, unit } : undefined;
+}
+
+/** The decimal mark that a number proves, if only one fits it. */
+export function provenMark({ point, comma }: NumberCell): DecimalMark | undefined {
+  if (Number.isNaN(comma)) return 'point';
+  return Number.isNaN(point) ? 'comma' : undefined;
+}
+
+/** Converts between units that differ by a prefix, since Grafana scales each cell: 950 W, then 1.2 kW. */
+export function rescale(value: number, from: string, to: string): number | undefined {
+  if (from === to) return value;
+  for (const [prefix, divisor] of [['', 1] as const, ...PREFIXES]) {
+    const base = to.slice(prefix.length);
+    if (!to.startsWith(prefix) || !from.endsWith(base) || base.startsWith('m3')) continue;
+    // A bare m is metres.
+    if (base === '' && (to === 'm' || /^[a-z]/.test(from))) continue;
+    const factor = from === base ? 1 : PREFIXES.get(from.slice(0, from.length - base.length));
+    if (factor !== undefined) return Number(((value * factor) / divisor).toPrecision(15));
+  }
+  return undefined;
+}

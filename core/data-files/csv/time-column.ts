@@ -1,0 +1,189 @@
+import { zonedToUtcMs } from '../../protocol/index.ts';
+import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
+import type { FileReport } from '../report.ts';
+import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
+
+const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
+/** Days since 1899-12-30, from 1982 to 2064. */
+const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
+/** 1973; anything smaller is an elapsed time. */
+const EPOCH_S_MIN = 1e8;
+const DAY_MS = 86_400_000;
+
+type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';
+
+interface Example {
+  line: number;
+  text: string;
+}
+
+export interface TimeOptions extends FileOptions {
+  /** For timestamps without an offset, unless `timeZone` or the heading names one. */
+  defaultTimeZone: string;
+  /** Whether times counted from an unknown start will do. */
+  allowsElapsed?: boolean;
+}
+
+/** The unit of a Unix timestamp, by its magnitude. */
+export function epochUnit(value: number): Precision {
+  return (['s', 'ms', 'us'] as const).find((_, power) => value < 1e11 * 1_000 ** power) ?? 'ns';
+}
+
+/** Reads timestamps in two passes: `survey` every cell, `settle` on one format, then `read` every cell. */
+export class TimeColumn {
+  readonly #heading: string;
+  readonly #headingZone: string;
+  readonly #options: TimeOptions;
+  readonly #report: FileReport;
+  readonly #counts = { date: 0, compact: 0, epoch: 0, serial: 0, elapsed: 0 };
+  readonly #fits: Record<DateOrder, number> = { dmy: 0, mdy: 0, ymd: 0 };
+  /** The first cell of each sort; `dmy` and `mdy` fit that order and not the other. */
+  readonly #first: Partial<Record<'any' | 'ambiguous' | 'dmy' | 'mdy', Example>> = {};
+  readonly #lastMs = new Map<string, number>();
+  #stepMs = 0;
+  #hasFractions = false;
+  /** Positive if the rows mostly run forward in time. */
+  #direction = 0;
+  #previous: number | undefined;
+  #kind: Kind = 'date';
+  #order: DateOrder = 'dmy';
+
+  constructor(heading: string, options: TimeOptions, report: FileReport) {
+    this.#heading = heading;
+    this.#headingZone = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?/i.exec(heading)?.[0].trim() ?? '';
+    this.#options = options;
+    this.#report = report;
+  }
+
+  survey(text: string, line: number): void {
+    this.#first.any ??= { line, text };
+    const value = numberOf(text);
+    const date = parseDate(text);
+    if (value !== undefined) {
+      this.#counts[kindOf(value)]++;
+      if (date !== undefined) this.#counts.compact++;
+      this.#hasFractions ||= !Number.isInteger(value);
+    } else if (date !== undefined) this.#surveyDate(date, { line, text });
+    else return;
+    const position = value ?? (Object.values(date?.localMs ?? {})[0] as number);
+    this.#direction += Math.sign(position - (this.#previous ?? position));
+    this.#previous = position;
+  }
+
+  /** Throws FILE_INVALID, naming the option that resolves an ambiguity. */
+  settle(): void {
+    this.#kind = this.#settledKind();
+    const { dateFormat } = this.#options;
+    this.#order = dateFormat === undefined || dateFormat === 'serial' ? this.#provenOrder() : dateFormat;
+  }
+
+  /** Nanoseconds since 1970, or undefined if the cell is invalid. The rows of one `series` are assumed to be in order. */
+  read(text: string, series: string): bigint | undefined {
+    const value = numberOf(text);
+    if (value !== undefined && this.#kind === 'serial') {
+      // Ten decimals of a day resolve milliseconds; fewer do not.
+      const stepMs = /[.,]\d{9}/.test(text) ? 1 : 1_000;
+      const localMs = Math.round(((value - SERIAL.unixEpoch) * DAY_MS) / stepMs) * stepMs;
+      return value > 0 && value < 2 * SERIAL.max ? this.#instant(localMs, '', series) : undefined;
+    }
+    const date = value === undefined || this.#kind === 'date' ? parseDate(text) : undefined;
+    const localMs = date?.localMs.certain ?? date?.localMs[this.#order];
+    if (date !== undefined && localMs !== undefined) return this.#instant(localMs, date.zone, series) + BigInt(date.fractionNs);
+    if (value === undefined) return undefined;
+    if (this.#kind === 'elapsed') return scaled(text, this.#options.precision ?? elapsedUnit(this.#heading));
+    return kindOf(value) === 'epoch' ? scaled(text, epochUnit(value)) : undefined;
+  }
+
+  #surveyDate({ localMs, zone }: DateCell, example: Example): void {
+    this.#counts.date++;
+    if (zone !== '' && zoneOffsetMs(zone) === undefined && this.#options.timeZone === undefined) {
+      const option = this.#report.option('timeZone', 'AREA/CITY');
+      throw this.#report.error(`the time zone in "${example.text}" is unknown or ambiguous; set ${option}`, example.line);
+    }
+    if (localMs.certain !== undefined) return;
+    for (const order of Object.keys(localMs)) this.#fits[order as DateOrder]++;
+    if (new Set(Object.values(localMs)).size > 1) this.#first.ambiguous ??= example;
+    if ('dmy' in localMs !== 'mdy' in localMs) this.#first['dmy' in localMs ? 'dmy' : 'mdy'] ??= example;
+  }
+
+  #settledKind(): Kind {
+    const report = this.#report;
+    const { precision, dateFormat, allowsElapsed } = this.#options;
+    const { date, compact, epoch, serial, elapsed } = this.#counts;
+    const { text = '', line } = this.#first.any ?? {};
+    const numbers = epoch + serial + elapsed;
+    if (date + numbers === 0) throw report.error(`"${text}" is not a valid timestamp, such as 2026-03-01 10:00:00`, line);
+    if (dateFormat === 'serial') return 'serial';
+    if (date > numbers) return 'date';
+    if (precision !== undefined) return 'elapsed';
+    const assume = (kind: Kind, meaning: string, option = report.option('precision', 's')): Kind => {
+      report.warn(`timestamps such as ${text} were read as ${meaning}; ${option} overrides this`);
+      return kind;
+    };
+    if (compact > 0.9 * numbers) return assume('date', 'year, month, day and time');
+    if (epoch > 0 && elapsedUnit(this.#heading) === 's') return 'epoch';
+    if (epoch === numbers) return 'epoch';
+    if (serial === numbers && (this.#hasFractions || /dat|day/i.test(this.#heading))) return assume('serial', 'spreadsheet dates');
+    const asSerial = report.option('dateFormat', 'serial');
+    if (allowsElapsed) return serial === numbers ? assume('elapsed', 'elapsed time', asSerial) : 'elapsed';
+    throw report.error(`"${text}" is not a date; set ${asSerial} for spreadsheet dates, or ${report.option('precision', 'UNIT')} for time since 1970`, line);
+  }
+
+  #provenOrder(): DateOrder {
+    const report = this.#report;
+    const { ambiguous, dmy, mdy } = this.#first;
+    const most = Math.max(...Object.values(this.#fits));
+    const orders = (['dmy', 'mdy', 'ymd'] as const).filter((order) => this.#fits[order] === most);
+    const choice = (among: string[]): string => among.map((order) => report.option('dateFormat', order)).join(' or ');
+    if (dmy !== undefined && mdy !== undefined) {
+      throw report.error(`"${dmy.text}" has the day first, but "${mdy.text}" in line ${mdy.line} has the month first; set ${choice(['dmy', 'mdy'])}`, dmy.line);
+    }
+    // Locales that write 01.03.2026 put the day first.
+    if (orders.length === 1 || ambiguous === undefined || /^\d+\. ?\d+\. ?\d{4}/.test(ambiguous.text)) return orders[0] as DateOrder;
+    throw report.error(`the date "${ambiguous.text}" is ambiguous; set ${choice(orders)}`, ambiguous.line);
+  }
+
+  #instant(localMs: number, zone: string, series: string): bigint {
+    const offsetMs = zoneOffsetMs(zone || this.#headingZone);
+    return BigInt(offsetMs === undefined ? this.#fromLocal(localMs, series) : localMs - offsetMs) * NS_PER_UNIT.ms;
+  }
+
+  /** When daylight saving ends, an hour occurs twice; the row order tells which one is meant. */
+  #fromLocal(localMs: number, series: string): number {
+    const { timeZone, defaultTimeZone, allowsElapsed } = this.#options;
+    if (timeZone === undefined && !allowsElapsed && this.#lastMs.size === 0) {
+      this.#report.warn(`timestamps without an offset were read as ${defaultTimeZone}; ${this.#report.option('timeZone', 'AREA/CITY')} overrides this`);
+    }
+    const sign = this.#direction < 0 ? -1 : 1;
+    const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
+    const [first, second] = [near(-sign), near(sign)];
+    const lastMs = this.#lastMs.get(series);
+    // An equal timestamp is the repeated hour only in hourly data.
+    const isPassed = lastMs !== undefined && (sign * (lastMs - first) > 0 || (lastMs === first && this.#stepMs >= DAY_MS / 24));
+    const instantMs = isPassed ? second : first;
+    this.#stepMs = Math.abs(instantMs - (lastMs ?? instantMs));
+    this.#lastMs.set(series, instantMs);
+    return instantMs;
+  }
+}
+
+function numberOf(text: string): number | undefined {
+  const value = NUMBER.test(text) ? Number(text.replace(',', '.')) : Number.NaN;
+  return Math.abs(value) < 2 ** 63 ? value : undefined;
+}
+
+function kindOf(value: number): Exclude<Kind, 'date'> {
+  if (value >= EPOCH_S_MIN) return 'epoch';
+  return value >= SERIAL.min && value <= SERIAL.max ? 'serial' : 'elapsed';
+}
+
+function elapsedUnit(heading: string): Precision {
+  const names = { ms: /\b(ms|milli\w+)\b/i, us: /\b(us|micro\w+)\b|[µμ]s/i, m: /\bmin(utes?)?\b/i, h: /\b(h|hours?)\b/i };
+  return (['ms', 'us', 'm', 'h'] as const).find((unit) => names[unit].test(heading.replaceAll('_', ' '))) ?? 's';
+}
+
+/** Exact, since a double cannot hold a timestamp in nanoseconds. */
+function scaled(text: string, unit: Precision): bigint {
+  const [, whole, fraction = '', exponent = 'e0'] = NUMBER.exec(text) ?? [];
+  return (BigInt(`${whole}${fraction}`) * NS_PER_UNIT[unit] * 10n ** BigInt(exponent.slice(1))) / 10n ** BigInt(fraction.length);
+}

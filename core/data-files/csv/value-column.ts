@@ -1,0 +1,109 @@
+import { convertUnit, type MetricValue, metricOf, parseValue } from '../../protocol/index.ts';
+import type { DecimalMark } from '../options.ts';
+import type { FileReport } from '../report.ts';
+import { splitUnit } from './headings.ts';
+import { type NumberCell, parseNumber, provenMark, rescale } from './numbers.ts';
+
+/** Leading zeros, or more digits than a double holds. */
+const IDENTIFIER = /^(?:0\d{2,}|\d{16,})$/;
+const PLACEHOLDER = /^(?:-999+|999+[.,]9+)(?:[.,][09]+)?$/;
+/** As spreadsheets and people write them. */
+const BOOLEAN = /^(?:(yes|wahr|vrai|verdadero)|no|falsch|faux|falso)$/i;
+const UNITS_MAX = 16;
+
+/** Reads one metric in two passes: `survey` every cell, `settle` on a type, decimal mark and unit, then `read` every cell. */
+export class ValueColumn {
+  readonly label: string;
+  /** The decimal marks that its numbers prove. */
+  readonly marks = new Set<DecimalMark>();
+  /** Its name in the metric table, if it is a known quantity in a convertible unit. */
+  metric: string | undefined;
+  type: 'number' | 'text' | 'empty' = 'empty';
+  readonly #report: FileReport;
+  readonly #headingUnit: string;
+  readonly #units = new Set<string>();
+  readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0 };
+  #ambiguous: { line: number; cell: string } | undefined;
+  #mark: DecimalMark = 'point';
+  #unit = '';
+
+  constructor(label: string, report: FileReport) {
+    this.label = label;
+    this.#headingUnit = splitUnit(label).unit;
+    this.#report = report;
+  }
+
+  /** `unit` comes from a row or column of units. */
+  survey(cell: string, unit: string, line: number): void {
+    const value = parseCell(cell);
+    if (value === null) return;
+    if (typeof value !== 'object') {
+      this.#counts[typeof value === 'string' ? 'texts' : 'booleans']++;
+      return;
+    }
+    this.#counts.numbers++;
+    if (IDENTIFIER.test(cell)) this.#counts.identifiers++;
+    if (this.#units.size < UNITS_MAX) this.#units.add(value.unit || unit || this.#headingUnit);
+    const mark = provenMark(value);
+    if (mark !== undefined) this.marks.add(mark);
+    else if (value.point !== value.comma) this.#ambiguous ??= { line, cell };
+  }
+
+  /** `keepsText`: whether text is of any use to the caller. Throws FILE_INVALID if the decimal mark is ambiguous. */
+  settle(fileMarks: ReadonlySet<DecimalMark>, decimal: DecimalMark | undefined, keepsText: boolean): void {
+    const name = splitUnit(this.label).quantity.toLowerCase().replace(/[ -]/g, '_');
+    const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
+    const isKnown = metricOf(name) !== undefined && (units.length === 0 || units.some((unit) => convertUnit(name, 1, unit) !== undefined));
+    const { numbers, booleans, texts, identifiers } = this.#counts;
+    if (numbers + booleans + texts === 0) return;
+    const isText = numbers === 0 ? texts > 0 : keepsText && !isKnown && (identifiers > 0 || texts > numbers);
+    this.type = isText ? 'text' : 'number';
+    if (isText) return;
+    if (isKnown) this.metric = name;
+    // Grafana's short format has a bare multiplier: 950, then 1.2 K.
+    const isShort = units.every((unit) => /^(K|Mil|Bil)$/.test(unit)) && this.#units.size > 1;
+    this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
+    if (!isKnown && units.length > 1 && !isShort) this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
+    this.#mark = decimal ?? this.#settledMark(fileMarks);
+  }
+
+  /** Undefined, with a warning, if the cell has no usable value. */
+  read(cell: string, unit: string, line: number): MetricValue | undefined {
+    if (this.type === 'text') return cell.normalize();
+    const report = this.#report;
+    const value = parseCell(cell);
+    if (value === null) return void report.warn(`"${this.label}" is unavailable`, line, cell);
+    if (typeof value === 'string') return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
+    if (typeof value === 'boolean') return Number(value);
+    if (PLACEHOLDER.test(cell) && (cell.startsWith('-') || !this.metric?.includes('pressure'))) {
+      report.warn(`"${this.label}" has ${cell}; if that means no value, set ${report.option('missing', cell)}`, line);
+    }
+    const converted = this.#convert(value[provenMark(value) ?? this.#mark], value.unit || unit || this.#headingUnit);
+    return Number.isFinite(converted) ? converted : void report.skip(`a value of "${this.label}" in another unit`, line, cell);
+  }
+
+  #convert(value: number, unit: string): number | undefined {
+    if (unit === '') return value;
+    return this.metric === undefined ? rescale(value, unit, this.#unit) : convertUnit(this.metric, value, unit);
+  }
+
+  #settledMark(fileMarks: ReadonlySet<DecimalMark>): DecimalMark {
+    if (this.#ambiguous === undefined) return 'point';
+    const { cell, line } = this.#ambiguous;
+    const [mark, other] = this.marks.size > 0 ? this.marks : fileMarks;
+    if (mark === undefined && !cell.includes(',')) return 'point';
+    if (mark !== undefined && other === undefined) return mark;
+    const choice = `${this.#report.option('decimal', 'point')} or ${this.#report.option('decimal', 'comma')}`;
+    throw this.#report.error(`the number "${cell}" of "${this.label}" is ambiguous; set ${choice}`, line);
+  }
+}
+
+/** Null means unavailable. */
+function parseCell(cell: string): NumberCell | boolean | string | null {
+  const number = parseNumber(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
+  if (number !== undefined) return number;
+  const flag = BOOLEAN.exec(cell);
+  if (flag !== null) return flag[1] !== undefined;
+  const value = parseValue(cell);
+  return typeof value === 'number' ? { point: value, comma: value, unit: '' } : value;
+}

@@ -1,0 +1,5 @@
+export { readTable, type Table, type TableOptions, type TableRow } from './csv/table.ts';
+export { epochUnit } from './csv/time-column.ts';
+export { type FileOptions, NS_PER_UNIT, type Precision } from './options.ts';
+export { FileReport, printWarning } from './report.ts';
+export { headOf, openTextFile, type TextFile } from './text-file.ts';

@@ -1,0 +1,105 @@
+import { isUtf8 } from 'node:buffer';
+import { pipeline } from 'node:stream';
+import { TextDecoder } from 'node:util';
+import { createGunzip } from 'node:zlib';
+import type { FileReport } from './report.ts';
+
+const LINE_CHARACTERS_MAX = 16 * 1024 ** 2;
+/** A CR at the end of a chunk may be half of a CRLF. */
+const LINE_END = /\r\n|\n|\r(?!$)/g;
+const SIGNATURE_BYTES = 4;
+
+/** Reads from the start of a stream until `isEnough`; `all` still yields every item. */
+export async function peek<T>(source: AsyncIterable<T>, isEnough: (head: T[]) => boolean): Promise<{ head: T[]; all: AsyncGenerator<T> }> {
+  const iterator = source[Symbol.asyncIterator]();
+  const head: T[] = [];
+  while (!isEnough(head)) {
+    const next = await iterator.next();
+    if (next.done) break;
+    head.push(next.value);
+  }
+  async function* all(): AsyncGenerator<T> {
+    try {
+      yield* head;
+      yield* { [Symbol.asyncIterator]: () => iterator };
+    } finally {
+      await iterator.return?.();
+    }
+  }
+  return { head, all: all() };
+}
+
+/** Decompresses and decodes bytes into batches of lines. Each line keeps its LF, CRLF or CR. Throws FILE_INVALID. */
+export async function* decodeLines(source: AsyncIterable<Buffer>, report: FileReport, encoding?: string): AsyncGenerator<string[]> {
+  let { signature, all } = await signed(source);
+  if (signature.startsWith('1f8b')) ({ signature, all } = await signed(pipeline(all, createGunzip(), () => {})));
+  if (signature === '504b0304' || signature === 'd0cf11e0') {
+    throw report.error('this is a workbook or a ZIP archive; save the sheet as CSV, or unpack the archive');
+  }
+  const known = encoding ?? utf16Of(signature);
+  const decode = known === undefined ? (chunk?: Buffer) => chunk?.toString('latin1') ?? '' : strictDecoder(known, report);
+  let number = 0;
+  const finish = (line: string): string => {
+    number++;
+    // Concatenated files have a byte order mark in the middle.
+    return (known === undefined ? detectEncoding(line, number, report) : line).replace(/^\uFEFF+/, '');
+  };
+  let rest = '';
+  for await (const chunk of all) {
+    const text = rest + decode(chunk);
+    const lines: string[] = [];
+    let start = 0;
+    LINE_END.lastIndex = Math.max(0, rest.length - 1);
+    while (LINE_END.test(text)) {
+      lines.push(finish(text.slice(start, LINE_END.lastIndex)));
+      start = LINE_END.lastIndex;
+    }
+    rest = text.slice(start);
+    if (rest.length > LINE_CHARACTERS_MAX) throw report.error('the line exceeds the limit of 16 MiB', number + 1);
+    if (lines.length > 0) yield lines;
+  }
+  rest += decode();
+  if (rest !== '') yield [finish(rest)];
+}
+
+async function signed(source: AsyncIterable<Buffer>): Promise<{ signature: string; all: AsyncIterable<Buffer> }> {
+  const { head, all } = await peek(source, (chunks) => Buffer.concat(chunks).length >= SIGNATURE_BYTES);
+  return { signature: Buffer.concat(head).toString('hex', 0, SIGNATURE_BYTES), all };
+}
+
+function utf16Of(signature: string): string | undefined {
+  if (/^(fffe|(?!00)..00..00)/.test(signature)) return 'utf-16le';
+  return /^(feff|00(?!00)..00)/.test(signature) ? 'utf-16be' : undefined;
+}
+
+function strictDecoder(encoding: string, report: FileReport): (chunk?: Buffer) => string {
+  let decoder: TextDecoder;
+  try {
+    decoder = new TextDecoder(encoding, { fatal: true });
+  } catch {
+    throw report.error(`unknown encoding "${encoding}"; examples are utf-8, windows-1252 and shift_jis`);
+  }
+  return (chunk) => {
+    try {
+      return decoder.decode(chunk, { stream: chunk !== undefined });
+    } catch {
+      throw report.error(`the text is not valid ${encoding}; set ${report.option('encoding', 'NAME')}`);
+    }
+  };
+}
+
+/** `raw` has one character for each byte. */
+function detectEncoding(raw: string, line: number, report: FileReport): string {
+  if (!/[\x80-\xff]/.test(raw)) return raw;
+  const bytes = Buffer.from(raw, 'latin1');
+  if (isUtf8(bytes)) return bytes.toString();
+  const option = report.option('encoding', 'NAME');
+  // Western text has isolated accents; runs of high bytes are another script.
+  if (/[\x80-\xff]{4}|[\x81\x8d\x8f\x90\x9d]/.test(raw)) {
+    throw report.error(`the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`, line);
+  }
+  // Without `stream`, some Node.js versions decode this as ISO 8859-1.
+  const text = new TextDecoder('windows-1252').decode(bytes, { stream: true });
+  report.warn(`not UTF-8, read as Windows-1252; ${option} overrides this`, line, text);
+  return text;
+}

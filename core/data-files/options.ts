@@ -1,0 +1,19 @@
+export const NS_PER_UNIT = { ns: 1n, us: 1_000n, ms: 1_000_000n, s: 1_000_000_000n, m: 60_000_000_000n, h: 3_600_000_000_000n } as const;
+export type Precision = keyof typeof NS_PER_UNIT;
+export const PRECISIONS = Object.keys(NS_PER_UNIT) as Precision[];
+export const DATE_FORMATS = ['dmy', 'mdy', 'ymd', 'serial'] as const;
+export const DECIMAL_MARKS = ['point', 'comma'] as const;
+export type DecimalMark = (typeof DECIMAL_MARKS)[number];
+
+/** Settles what a file leaves ambiguous. Anything omitted is detected. */
+export interface FileOptions {
+  encoding?: string | undefined;
+  separator?: string | undefined;
+  decimal?: DecimalMark | undefined;
+  dateFormat?: (typeof DATE_FORMATS)[number] | undefined;
+  precision?: Precision | undefined;
+  timeZone?: string | undefined;
+  timeColumn?: string | undefined;
+  deviceColumn?: string | undefined;
+  missing?: readonly string[] | undefined;
+}

@@ -1,0 +1,62 @@
+import { createReadStream, statSync } from 'node:fs';
+import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
+import { decodeLines, peek } from './lines.ts';
+import { FileReport } from './report.ts';
+
+const PIPE_CHARACTERS_MAX = 64 * 1024 ** 2;
+
+export type LineBatches = AsyncIterable<string[]>;
+
+export interface TextFile {
+  report: FileReport;
+  /** Can be iterated once. */
+  lines: LineBatches;
+  /** Reads the file again; undefined for a pipe. */
+  reopen?: (() => LineBatches) | undefined;
+}
+
+/** Opens a path, or standard input for `-`. Reading throws FILE_INVALID, or `unreadable` after an I/O error. */
+export function openTextFile(
+  path: string,
+  { encoding, unreadable, report = new FileReport(path) }: { encoding?: string | undefined; unreadable: ErrorCode; report?: FileReport },
+): TextFile {
+  const coded = (cause: unknown): LatticeError =>
+    cause instanceof LatticeError ? cause : new LatticeError(unreadable, `${report.name}: ${messageOf(cause)}.`, { cause });
+  async function* read(to: FileReport): LineBatches {
+    try {
+      yield* decodeLines(path === '-' ? process.stdin : createReadStream(path), to, encoding);
+    } catch (cause) {
+      throw coded(cause);
+    }
+  }
+  try {
+    const isRegular = path !== '-' && statSync(path).isFile();
+    // A second pass must not repeat the warnings of the first.
+    return { report, lines: read(report), reopen: isRegular ? () => read(new FileReport(path)) : undefined };
+  } catch (cause) {
+    throw coded(cause);
+  }
+}
+
+/** The first lines, without consuming them: `count` of them, or fewer once a line satisfies `isLast`. */
+export async function headOf(file: TextFile, count: number, isLast = (_line: string) => false): Promise<string[]> {
+  const { head, all } = await peek(file.lines, (batches) => batches.flat().length >= count || !!batches.at(-1)?.some(isLast));
+  file.lines = all;
+  return head.flat().slice(0, count);
+}
+
+/** Two passes over a file, to be made in order. A pipe is kept in memory for the second. */
+export function twoPasses({ lines, reopen, report }: TextFile): [LineBatches, LineBatches | string[][]] {
+  if (reopen !== undefined) return [lines, reopen()];
+  const kept: string[][] = [];
+  async function* keep(): LineBatches {
+    let characters = 0;
+    for await (const batch of lines) {
+      for (const line of batch) characters += line.length;
+      if (characters > PIPE_CHARACTERS_MAX) throw report.error('CSV from a pipe is limited to 64 MiB; pass a file instead');
+      kept.push(batch);
+      yield batch;
+    }
+  }
+  return [keep(), kept];
+}
