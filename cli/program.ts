@@ -26,6 +26,7 @@ import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
 import { addRolloutCommands } from './commands/rollout/command.ts';
 import { addConfigCommands, addServeCommand } from './commands/serve/command.ts';
+import { addServiceCommands } from './commands/service/command.ts';
 import { addShadowCommands } from './commands/shadow/command.ts';
 import { addShardsCommands } from './commands/shards/command.ts';
 import { addShimCommand } from './commands/shim.ts';
@@ -109,6 +110,7 @@ export function createProgram(entry: string): Command {
   addBrokerCommand(program);
   addGatewayCommands(program);
   addConsoleCommand(program);
+  addServiceCommands(program, entry);
 
   program.commandsGroup('Help:');
   addCompletionCommand(program);

@@ -56,12 +56,18 @@ const csvReplayFleetSchema = z.strictObject({
   file: z.string().min(1).describe('CSV path from the working directory; numeric columns become metrics.'),
   timeColumn: z.string().optional().describe('Header of the timestamp column. Rows are replayed in order of time.'),
   timeZone: z.string().optional().describe("IANA time zone of timestamps without an offset. Default: this machine's."),
-  dateFormat: z.enum(DATE_FORMATS).optional().describe('Order of day, month and year, or spreadsheet serial numbers. Default: detected.'),
+  dateFormat: z
+    .enum(DATE_FORMATS)
+    .optional()
+    .describe('Order of day, month and year, or spreadsheet serial numbers. Default: detected.'),
   precision: z.enum(PRECISIONS).optional().describe('Unit of numeric timestamps. Default: detected.'),
   decimal: z.enum(DECIMAL_MARKS).optional().describe('Decimal mark, for numbers such as 1,013. Default: detected.'),
   separator: z.string().min(1).optional().describe('Field separator. Default: detected.'),
   encoding: z.string().optional().describe('Character encoding, such as windows-1251. Default: detected.'),
-  missing: z.array(z.union([z.string(), z.number()])).optional().describe('Placeholders for a missing value, such as -999.'),
+  missing: z
+    .array(z.union([z.string(), z.number()]))
+    .optional()
+    .describe('Placeholders for a missing value, such as -999.'),
   deviceColumn: z.string().optional().describe('Header of the column that names the device. Default: detected.'),
   device: z.string().optional().describe('Replays only the rows of this device. Default: all rows.'),
   intervalMs: z

@@ -77,7 +77,13 @@ interface Place {
 type Common = 'id' | 'startMs' | 'qos' | 'faults' | 'payloadBytes';
 type Planner = (place: Place) => Omit<DevicePlan, Common>;
 
-async function plannerOf(scenario: Scenario, fleet: FleetShape, random: Random, motes: MoteRecording[], onWarning: (warning: string) => void): Promise<Planner> {
+async function plannerOf(
+  scenario: Scenario,
+  fleet: FleetShape,
+  random: Random,
+  motes: MoteRecording[],
+  onWarning: (warning: string) => void,
+): Promise<Planner> {
   switch (fleet.kind) {
     case 'simulated':
       return (place) => simulatedDevice(scenario, fleet, random, place);

@@ -8,7 +8,11 @@ export interface HistoryOptions extends FileOptions {
 }
 
 /** The rows of a CSV file that have values, each with a valid device id. Throws FILE_INVALID. */
-export async function* csvHistory(file: TextFile, options: HistoryOptions, siteTimeZone: string): AsyncGenerator<TableRow> {
+export async function* csvHistory(
+  file: TextFile,
+  options: HistoryOptions,
+  siteTimeZone: string,
+): AsyncGenerator<TableRow> {
   const { report } = file;
   const { devices, rows } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {

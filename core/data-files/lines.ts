@@ -10,7 +10,10 @@ const LINE_END = /\r\n|\n|\r(?!$)/g;
 const SIGNATURE_BYTES = 4;
 
 /** Reads from the start of a stream until `isEnough`; `all` still yields every item. */
-export async function peek<T>(source: AsyncIterable<T>, isEnough: (head: T[]) => boolean): Promise<{ head: T[]; all: AsyncGenerator<T> }> {
+export async function peek<T>(
+  source: AsyncIterable<T>,
+  isEnough: (head: T[]) => boolean,
+): Promise<{ head: T[]; all: AsyncGenerator<T> }> {
   const iterator = source[Symbol.asyncIterator]();
   const head: T[] = [];
   while (!isEnough(head)) {
@@ -30,14 +33,19 @@ export async function peek<T>(source: AsyncIterable<T>, isEnough: (head: T[]) =>
 }
 
 /** Decompresses and decodes bytes into batches of lines. Each line keeps its LF, CRLF or CR. Throws FILE_INVALID. */
-export async function* decodeLines(source: AsyncIterable<Buffer>, report: FileReport, encoding?: string): AsyncGenerator<string[]> {
+export async function* decodeLines(
+  source: AsyncIterable<Buffer>,
+  report: FileReport,
+  encoding?: string,
+): AsyncGenerator<string[]> {
   let { signature, all } = await signed(source);
   if (signature.startsWith('1f8b')) ({ signature, all } = await signed(pipeline(all, createGunzip(), () => {})));
   if (signature === '504b0304' || signature === 'd0cf11e0') {
     throw report.error('this is a workbook or a ZIP archive; save the sheet as CSV, or unpack the archive');
   }
   const known = encoding ?? utf16Of(signature);
-  const decode = known === undefined ? (chunk?: Buffer) => chunk?.toString('latin1') ?? '' : strictDecoder(known, report);
+  const decode =
+    known === undefined ? (chunk?: Buffer) => chunk?.toString('latin1') ?? '' : strictDecoder(known, report);
   let number = 0;
   const finish = (line: string): string => {
     number++;

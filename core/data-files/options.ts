@@ -1,4 +1,11 @@
-export const NS_PER_UNIT = { ns: 1n, us: 1_000n, ms: 1_000_000n, s: 1_000_000_000n, m: 60_000_000_000n, h: 3_600_000_000_000n } as const;
+export const NS_PER_UNIT = {
+  ns: 1n,
+  us: 1_000n,
+  ms: 1_000_000n,
+  s: 1_000_000_000n,
+  m: 60_000_000_000n,
+  h: 3_600_000_000_000n,
+} as const;
 export type Precision = keyof typeof NS_PER_UNIT;
 export const PRECISIONS = Object.keys(NS_PER_UNIT) as Precision[];
 export const DATE_FORMATS = ['dmy', 'mdy', 'ymd', 'serial'] as const;

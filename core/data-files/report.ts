@@ -45,7 +45,10 @@ export class FileReport {
   }
 
   error(reason: string, line?: number): LatticeError {
-    return new LatticeError('FILE_INVALID', `${this.name}${line === undefined ? '' : `, line ${line}`}: ${oneLine(reason, 600)}.`);
+    return new LatticeError(
+      'FILE_INVALID',
+      `${this.name}${line === undefined ? '' : `, line ${line}`}: ${oneLine(reason, 600)}.`,
+    );
   }
 }
 

@@ -18,10 +18,16 @@ export interface TextFile {
 /** Opens a path, or standard input for `-`. Reading throws FILE_INVALID, or `unreadable` after an I/O error. */
 export function openTextFile(
   path: string,
-  { encoding, unreadable, report = new FileReport(path) }: { encoding?: string | undefined; unreadable: ErrorCode; report?: FileReport },
+  {
+    encoding,
+    unreadable,
+    report = new FileReport(path),
+  }: { encoding?: string | undefined; unreadable: ErrorCode; report?: FileReport },
 ): TextFile {
   const coded = (cause: unknown): LatticeError =>
-    cause instanceof LatticeError ? cause : new LatticeError(unreadable, `${report.name}: ${messageOf(cause)}.`, { cause });
+    cause instanceof LatticeError
+      ? cause
+      : new LatticeError(unreadable, `${report.name}: ${messageOf(cause)}.`, { cause });
   async function* read(to: FileReport): LineBatches {
     try {
       yield* decodeLines(path === '-' ? process.stdin : createReadStream(path), to, encoding);
@@ -40,7 +46,10 @@ export function openTextFile(
 
 /** The first lines, without consuming them: `count` of them, or fewer once a line satisfies `isLast`. */
 export async function headOf(file: TextFile, count: number, isLast = (_line: string) => false): Promise<string[]> {
-  const { head, all } = await peek(file.lines, (batches) => batches.flat().length >= count || !!batches.at(-1)?.some(isLast));
+  const { head, all } = await peek(
+    file.lines,
+    (batches) => batches.flat().length >= count || !!batches.at(-1)?.some(isLast),
+  );
   file.lines = all;
   return head.flat().slice(0, count);
 }
@@ -53,7 +62,8 @@ export function twoPasses({ lines, reopen, report }: TextFile): [LineBatches, Li
     let characters = 0;
     for await (const batch of lines) {
       for (const line of batch) characters += line.length;
-      if (characters > PIPE_CHARACTERS_MAX) throw report.error('CSV from a pipe is limited to 64 MiB; pass a file instead');
+      if (characters > PIPE_CHARACTERS_MAX)
+        throw report.error('CSV from a pipe is limited to 64 MiB; pass a file instead');
       kept.push(batch);
       yield batch;
     }

@@ -11,7 +11,10 @@ export const ERROR_CODES = {
     what: 'The configuration file cannot be read.',
     remedy: "Check the file's path and permissions.",
   },
-  FILE_INVALID: { what: 'A data file is malformed, ambiguous or too large.', remedy: 'See docs/files.md for formats and options.' },
+  FILE_INVALID: {
+    what: 'A data file is malformed, ambiguous or too large.',
+    remedy: 'See docs/files.md for formats and options.',
+  },
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
   UNREACHABLE: {
     what: 'The connection failed or was closed.',

@@ -40,8 +40,10 @@ function checkTable({ metrics, devices, rowCount }: Table, { device }: CsvReplay
     throw report.error(`a replay is limited to ${fieldsMax} metrics and ${CELLS_MAX} cells; split the file`);
   }
   const names = devices.slice(0, 10).join(', ');
-  if (device !== undefined && !devices.includes(device)) throw report.error(`no rows of device "${device}"; ${names === '' ? 'set deviceColumn' : `available: ${names}`}`);
-  if (device === undefined && devices.length > 1) report.warn(`the rows of ${devices.length} devices are replayed as one; set device to one of ${names}`);
+  if (device !== undefined && !devices.includes(device))
+    throw report.error(`no rows of device "${device}"; ${names === '' ? 'set deviceColumn' : `available: ${names}`}`);
+  if (device === undefined && devices.length > 1)
+    report.warn(`the rows of ${devices.length} devices are replayed as one; set device to one of ${names}`);
 }
 
 async function recordingOf(table: Table, { device, timeColumn }: CsvReplayFleet): Promise<Recording | undefined> {
@@ -65,7 +67,11 @@ async function recordingOf(table: Table, { device, timeColumn }: CsvReplayFleet)
   }
   if (!hasValues) return undefined;
   const order = [...timesMs.keys()].sort((a, b) => timesMs[a]! - timesMs[b]!);
-  for (const [name, column] of metrics) metrics.set(name, Float64Array.from(order, (row) => column[row]!));
+  for (const [name, column] of metrics)
+    metrics.set(
+      name,
+      Float64Array.from(order, (row) => column[row]!),
+    );
   const elapsedMs = Float64Array.from(order, (row) => timesMs[row]! - timesMs[order[0]!]!);
   return { elapsedMs: timeColumn === undefined ? undefined : elapsedMs, metrics, rows: order.length };
 }

@@ -8,7 +8,7 @@ fleets:
   - kind: csv-replay
     prefix: office
     file: device-sim/scenarios/office.csv
-    # ISO 8601, or Unix seconds or milliseconds. If omitted, one row is sent every intervalMs.
+    # Dates, Unix time or elapsed seconds. If omitted, one row is sent every intervalMs.
     timeColumn: time
     # One hour per minute. The replay loops, intervalMs after the last row.
     speed: 60

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import { fileOptions } from '../../arguments/file-options.ts';
 import { dataOption, run } from '../../../core/command/options.ts';
+import { fileOptions } from '../../arguments/file-options.ts';
 
 /* The command that looks for what is unusual in recorded readings. What carries it out is loaded when it is called. */
 export function addDetectCommand(program: Command): void {
   fileOptions(program.command('detect'))
-.addOption(dataOption())
+    .addOption(dataOption())
     .description('run anomaly detection on recorded readings')
     .argument('[file]', 'CSV, or the output of `lattice sub` or `lattice sim --dry-run` (default: standard input)')
     .addHelpText(

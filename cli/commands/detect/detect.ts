@@ -31,9 +31,11 @@ export async function detect(path: string | undefined, options: HistoryOptions):
       const key = deviceKey(reading.site, reading.device);
       const lastMs = latestMs.get(key);
       const tsMs = reading.tsMs ?? (lastMs ?? UNTIMED.startMs) + UNTIMED.stepMs;
-      if (reading.tsMs === undefined) report.warn("no timestamp; assumed 1 s after the device's previous reading", line);
+      if (reading.tsMs === undefined)
+        report.warn("no timestamp; assumed 1 s after the device's previous reading", line);
       if (lastMs !== undefined && tsMs < lastMs) report.skip('a reading that is out of order, as a gateway does', line);
-      else if (lastMs === undefined && latestMs.size >= config.devicesMax) report.skip(`a device beyond the limit of ${config.devicesMax}`, line);
+      else if (lastMs === undefined && latestMs.size >= config.devicesMax)
+        report.skip(`a device beyond the limit of ${config.devicesMax}`, line);
       else {
         latestMs.set(key, tsMs);
         isMonitored ||= monitored.some((metric) => typeof reading.metrics[metric] === 'number');
@@ -41,7 +43,10 @@ export async function detect(path: string | undefined, options: HistoryOptions):
       }
     }
     if (latestMs.size === 0 && report.skipped > 0) {
-      throw new LatticeError('CONFIG_INVALID', `${report.name}: no line has a topic and a valid payload, as \`lattice sub --json\` prints them.`);
+      throw new LatticeError(
+        'CONFIG_INVALID',
+        `${report.name}: no line has a topic and a valid payload, as \`lattice sub --json\` prints them.`,
+      );
     }
     if (!isMonitored) report.warn(`no reading has a monitored metric: ${monitored.join(', ')}`);
   } finally {

@@ -1,6 +1,14 @@
 import { headOf, NS_PER_UNIT, type TextFile } from '../../../core/data-files/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { type DecodeOptions, decodeMessage, deviceId, isTimeZone, type MetricValue, parseTimestamp, timeOf } from '../../../core/protocol/index.ts';
+import {
+  type DecodeOptions,
+  decodeMessage,
+  deviceId,
+  isTimeZone,
+  type MetricValue,
+  parseTimestamp,
+  timeOf,
+} from '../../../core/protocol/index.ts';
 import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
@@ -19,8 +27,13 @@ export interface RecordedReading {
 }
 
 /** The readings of recorded MQTT messages in their order, or those of a CSV file in order of time. */
-export async function* recordedReadings(file: TextFile, options: HistoryOptions, monitored: readonly string[]): AsyncGenerator<RecordedReading> {
-  const isMessage = (line: string): boolean => /^\s*(\[?\{|mesh\/v1\/|[a-z][\w-]*\/[^,;\t]+ (\{|-?[\d.]+\s*$))/i.test(line);
+export async function* recordedReadings(
+  file: TextFile,
+  options: HistoryOptions,
+  monitored: readonly string[],
+): AsyncGenerator<RecordedReading> {
+  const isMessage = (line: string): boolean =>
+    /^\s*(\[?\{|mesh\/v1\/|[a-z][\w-]*\/[^,;\t]+ (\{|-?[\d.]+\s*$))/i.test(line);
   const head = await headOf(file, SAMPLE_LINES, isMessage);
   const decoding = siteDecoding(options.data);
   if (head.some(isMessage) || head.filter((line) => line.trim() !== '').length < 2) {
@@ -34,14 +47,23 @@ export async function* recordedReadings(file: TextFile, options: HistoryOptions,
   for await (const { line, device, timeNs, values } of csvHistory(file, options, decoding.timeZone)) {
     for (const [name, value] of Object.entries(values)) {
       // sensor.hall_temperature is the temperature of sensor.hall.
-      const metric = monitored.find((each) => name === each || (/^[\w.-]+$/.test(name) && name.split(/[._]/).at(-1) === each));
+      const metric = monitored.find(
+        (each) => name === each || (/^[\w.-]+$/.test(name) && name.split(/[._]/).at(-1) === each),
+      );
       if (metric === undefined) file.report.warn(`skipped column "${name}": it is not monitored`);
       else {
         const source = name === metric ? device : deviceId(`${device}.${name.slice(0, -metric.length - 1)}`);
-        readings.push({ line, site: decoding.site, device: source, tsMs: Number(timeNs / NS_PER_UNIT.ms), metrics: { [metric]: value } });
+        readings.push({
+          line,
+          site: decoding.site,
+          device: source,
+          tsMs: Number(timeNs / NS_PER_UNIT.ms),
+          metrics: { [metric]: value },
+        });
       }
     }
-    if (readings.length > CSV_READINGS_MAX) throw file.report.error(`the table exceeds the limit of ${CSV_READINGS_MAX} monitored values`);
+    if (readings.length > CSV_READINGS_MAX)
+      throw file.report.error(`the table exceeds the limit of ${CSV_READINGS_MAX} monitored values`);
   }
   yield* readings.sort((a, b) => a.tsMs - b.tsMs);
 }
@@ -60,9 +82,15 @@ async function* messageReadings(file: TextFile, decoding: DecodeOptions): AsyncG
   }
 }
 
-function* readingsOf(text: string, line: number, { report }: TextFile, decoding: DecodeOptions): Generator<RecordedReading> {
+function* readingsOf(
+  text: string,
+  line: number,
+  { report }: TextFile,
+  decoding: DecodeOptions,
+): Generator<RecordedReading> {
   const plain = TOPIC_AND_PAYLOAD.exec(text);
-  const message: Record<string, unknown> = plain === null ? Object(JSON.parse(text)) : { topic: plain[1], payload: plain[2] };
+  const message: Record<string, unknown> =
+    plain === null ? Object(JSON.parse(text)) : { topic: plain[1], payload: plain[2] };
   const { topic, payload = '' } = message;
   if (Array.isArray(message)) return report.skip('a JSON array; write one message per line', line);
   if (typeof topic !== 'string') return report.skip('a line without a topic', line, text);

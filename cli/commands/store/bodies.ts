@@ -27,38 +27,46 @@ export async function* bodiesOf(input: AsyncIterable<string[]>, scaler?: Timesta
   let pointStart = 0;
   const take = (): ImportPiece[] => {
     if (lines.length === 0) return [];
-    const piece = { type: 'lines' as const, text: lines.join('').replace(/\n$/, ''), lines: lines.length, database, policy };
+    const piece = {
+      type: 'lines' as const,
+      text: lines.join('').replace(/\n$/, ''),
+      lines: lines.length,
+      database,
+      policy,
+    };
     lines = [];
     characters = 0;
     return [piece];
   };
-  for await (const batch of input) { for (const raw of batch) {
-    number++;
-    if (!isInText) pointStart = number;
-    const line: string = isInText ? raw.trimEnd() : raw.trim();
-    if (!isInText && line.startsWith('#')) {
-      const section = SECTION.exec(line)?.[1];
-      const context = CONTEXT.exec(line);
-      if (section === undefined && context === null) continue;
-      yield* take();
-      isExport = true;
-      if (section !== undefined) isDefinition = section === 'DDL';
-      else if (context?.[1] === 'DATABASE') database = context[2];
-      else policy = context?.[2];
-      continue;
+  for await (const batch of input) {
+    for (const raw of batch) {
+      number++;
+      if (!isInText) pointStart = number;
+      const line: string = isInText ? raw.trimEnd() : raw.trim();
+      if (!isInText && line.startsWith('#')) {
+        const section = SECTION.exec(line)?.[1];
+        const context = CONTEXT.exec(line);
+        if (section === undefined && context === null) continue;
+        yield* take();
+        isExport = true;
+        if (section !== undefined) isDefinition = section === 'DDL';
+        else if (context?.[1] === 'DATABASE') database = context[2];
+        else policy = context?.[2];
+        continue;
+      }
+      if (isDefinition) {
+        if (line !== '') yield { type: 'statement', text: line };
+        continue;
+      }
+      if (line === '' && !isInText) continue;
+      characters += raw.length;
+      // A text may hold line breaks; a body must not end within one.
+      isInText = leavesTextOpen(line, isInText);
+      lines.push(isInText ? raw : `${scaler?.scale(line, number, isExport) ?? line}\n`);
+      if (characters >= BODY_CHARACTERS && !isInText) yield* take();
+      if (characters > OPEN_BODY_CHARACTERS_MAX)
+        throw new LatticeError('FILE_INVALID', `The quote in line ${pointStart} is not closed within 16 MiB.`);
     }
-    if (isDefinition) {
-      if (line !== '') yield { type: 'statement', text: line };
-      continue;
-    }
-    if (line === '' && !isInText) continue;
-    characters += raw.length;
-    // A text may hold line breaks; a body must not end within one.
-    isInText = leavesTextOpen(line, isInText);
-    lines.push(isInText ? raw : `${scaler?.scale(line, number, isExport) ?? line}\n`);
-    if (characters >= BODY_CHARACTERS && !isInText) yield* take();
-    if (characters > OPEN_BODY_CHARACTERS_MAX) throw new LatticeError('FILE_INVALID', `The quote in line ${pointStart} is not closed within 16 MiB.`);
-}
   }
   yield* take();
 }

@@ -1,4 +1,12 @@
-import { epochUnit, type FileReport, headOf, NS_PER_UNIT, type Precision, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
+import {
+  epochUnit,
+  type FileReport,
+  headOf,
+  NS_PER_UNIT,
+  type Precision,
+  type TableRow,
+  type TextFile,
+} from '../../../core/data-files/index.ts';
 import { ReadingPoint } from '../../../core/protocol/index.ts';
 import { encodePoint } from '../../../gateway/outputs/line-protocol/index.ts';
 
@@ -15,10 +23,12 @@ const RECENT_ROWS = 250_000;
 export async function formatOf(file: TextFile): Promise<ImportFormat> {
   const head = await headOf(file, SAMPLE_LINES);
   const lines = head.filter((line) => /^\s*[^#\s]/.test(line)).map((line) => line.slice(0, 4_096));
-  if (/^\s*(\{\s*("|$)|\[\s*(\{|$))/.test(lines[0] ?? '')) throw file.report.error('this is JSON; convert it to CSV or line protocol');
+  if (/^\s*(\{\s*("|$)|\[\s*(\{|$))/.test(lines[0] ?? ''))
+    throw file.report.error('this is JSON; convert it to CSV or line protocol');
   if (/\.[ct]sv(\.gz)?$/i.test(file.report.name) && !POINT.test(lines[0] ?? '')) return 'csv';
   const isExport = head.some((line) => /^# ?(DDL|DML|CONTEXT-)/.test(line));
-  const isTable = lines.length > 0 && !/\.lp(\.gz)?$/i.test(file.report.name) && !lines.some((line) => POINT.test(line));
+  const isTable =
+    lines.length > 0 && !/\.lp(\.gz)?$/i.test(file.report.name) && !lines.some((line) => POINT.test(line));
   return isTable && !isExport ? 'csv' : 'line-protocol';
 }
 
@@ -41,7 +51,10 @@ export class TimestampScaler {
     if (!/^-?\d{1,19}$/.test(digits)) {
       if (!/[="]/.test(digits)) return text;
       this.untimed++;
-      this.#report.warn('no timestamp: such lines share the instant of the import, and those of one series overwrite each other', line);
+      this.#report.warn(
+        'no timestamp: such lines share the instant of the import, and those of one series overwrite each other',
+        line,
+      );
       return text;
     }
     if (this.#precision !== undefined) return `${text.slice(0, start)}${BigInt(digits) * NS_PER_UNIT[this.#precision]}`;
@@ -49,7 +62,11 @@ export class TimestampScaler {
     if (unit === 'ns') return text;
     const timeNs = BigInt(digits) * NS_PER_UNIT[unit];
     const isScaled = !isExport && timeNs >= PLAUSIBLE_NS.min && timeNs < PLAUSIBLE_NS.max;
-    this.#report.warn(`the timestamp was read in ${isScaled ? unit : 'ns, which is around 1970'}; --precision overrides this`, line, digits);
+    this.#report.warn(
+      `the timestamp was read in ${isScaled ? unit : 'ns, which is around 1970'}; --precision overrides this`,
+      line,
+      digits,
+    );
     return isScaled ? `${text.slice(0, start)}${timeNs}` : text;
   }
 }
@@ -65,8 +82,20 @@ export async function* pointLines(
     const key = [device, timeNs, series].join(' ');
     const repeats = recent.get(key) ?? older.get(key) ?? 0;
     if (recent.set(key, repeats + 1).size >= RECENT_ROWS) [older, recent] = [recent, new Map()];
-    if (repeats > 0) report.warn('a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column', line);
-    const { measurement, tags, fields } = new ReadingPoint({ site, device, metrics: values, timeQuality: 'est', tsMs: 0, boot: undefined, seq: undefined });
+    if (repeats > 0)
+      report.warn(
+        'a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column',
+        line,
+      );
+    const { measurement, tags, fields } = new ReadingPoint({
+      site,
+      device,
+      metrics: values,
+      timeQuality: 'est',
+      tsMs: 0,
+      boot: undefined,
+      seq: undefined,
+    });
     // `lattice status` counts the points that have a time quality, and imported ones must not hide a loss.
     delete fields['tq'];
     const encoded = encodePoint({ measurement, tags, fields, timeNs: timeNs + BigInt(repeats) });

@@ -37,11 +37,15 @@ export async function storeImport(options: ImportOptions, path: string): Promise
     const { site, timeZone } = siteDecoding(options.data);
     return pointLines(csvHistory(file, options, timeZone), { site: deviceId(options.site ?? site), report, devices });
   };
-  if (format !== 'csv' && (options.device ?? options.site) !== undefined) throw report.error('--device and --site apply only to CSV, and this is line protocol');
+  if (format !== 'csv' && (options.device ?? options.site) !== undefined)
+    throw report.error('--device and --site apply only to CSV, and this is line protocol');
   const pieces = format === 'csv' ? bodiesOf(csvLines()) : bodiesOf(file.lines, scaler);
-  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options)).finally(() => report.warnings.forEach(printWarning));
+  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options)).finally(() =>
+    report.warnings.forEach(printWarning),
+  );
   const { skipped, warnings } = report;
-  if (options.json) process.stdout.write(`${JSON.stringify({ ...written, format, skipped, devices: [...devices], warnings })}\n`);
+  if (options.json)
+    process.stdout.write(`${JSON.stringify({ ...written, format, skipped, devices: [...devices], warnings })}\n`);
   else if (!options.dryRun) process.stdout.write(`${summary(written, [...devices], skipped, scaler.untimed)}.\n`);
   return written.refusals.length + skipped === 0 ? EXIT.ok : EXIT.failed;
 }
@@ -59,7 +63,8 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
   let lines = 0;
   for await (const piece of pieces) {
     if (piece.type === 'lines') lines += piece.lines;
-    if (!json && !process.stdout.write(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`)) await once(process.stdout, 'drain');
+    if (!json && !process.stdout.write(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`))
+      await once(process.stdout, 'drain');
   }
   return { lines, refusals: [] };
 }

@@ -26,9 +26,12 @@ export function findColumns(layout: Layout, options: FileOptions, needsTime: boo
     return column;
   };
   const time = needsTime ? timeColumns(layout, named(options.timeColumn)) : [];
-  if (needsTime && time.length === 0) throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
+  if (needsTime && time.length === 0)
+    throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
   const device = named(options.deviceColumn) ?? findColumn(headings, HEADINGS.device);
-  const [metric, value, unit] = [HEADINGS.metric, HEADINGS.value, HEADINGS.unit].map((keys) => findColumn(headings, keys));
+  const [metric, value, unit] = [HEADINGS.metric, HEADINGS.value, HEADINGS.unit].map((keys) =>
+    findColumn(headings, keys),
+  );
   const isLong = metric !== undefined && value !== undefined && metric !== device;
   return { time, device, long: isLong ? { metric, value, unit } : undefined };
 }
@@ -39,7 +42,8 @@ function timeColumns({ headings, sample }: Layout, chosen: number | undefined): 
   const isTitled = (column: number): boolean => HEADINGS.time.includes(keyOf(headings[column] ?? ''));
   const first = (columns: number[]): number | undefined => columns.find(isTitled) ?? columns[0];
   const year = findColumn(headings, HEADINGS.year);
-  const main = chosen ?? findColumn(headings, HEADINGS.time) ?? where((cell) => parseDate(cell) !== undefined)[0] ?? year;
+  const main =
+    chosen ?? findColumn(headings, HEADINGS.time) ?? where((cell) => parseDate(cell) !== undefined)[0] ?? year;
   if (main === undefined) return [];
   if (main === year) {
     const absent = DATE_PARTS.findIndex((part, at) => !part.test(keyOf(headings[year + 1 + at] ?? '')));
@@ -50,8 +54,12 @@ function timeColumns({ headings, sample }: Layout, chosen: number | undefined): 
   if (clocks.includes(main) || !where((cell) => parseDate(cell)?.hasClock !== false).includes(main)) {
     const days = where((cell) => parseDate(cell)?.hasClock === false);
     // 10.03.26 can be either; an unrelated time of day, such as a sunrise, must not join the date.
-    const day = days.includes(main) && keyOf(headings[main] ?? '') !== 'time' ? main : first(days.filter((column) => column !== main));
-    const clock = day === main ? clocks.find((column) => column !== day && (isTitled(column) || column === day + 1)) : main;
+    const day =
+      days.includes(main) && keyOf(headings[main] ?? '') !== 'time'
+        ? main
+        : first(days.filter((column) => column !== main));
+    const clock =
+      day === main ? clocks.find((column) => column !== day && (isTitled(column) || column === day + 1)) : main;
     if (day !== undefined && clock !== undefined && clocks.includes(clock)) return [day, clock];
   }
   return [main];

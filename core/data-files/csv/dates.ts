@@ -12,13 +12,61 @@ export interface DateCell {
 }
 
 /** English, German, French, Spanish, Italian and Dutch. */
-const MONTHS = ['j[aä]n|ene|gen', 'f[eé][bv]', 'm[aä]a?r|mr[zt]', 'a[pvb]r', 'ma[yig]|mei', 'jui?n|giu', 'jui?l|lug', 'aug|ao[uû]|ago', 'se[pt]', 'o[ckt]t', 'nov', 'd[eéi][cz]'].map((stem) => new RegExp(`^(?:${stem})`, 'i'));
+const MONTHS = [
+  'j[aä]n|ene|gen',
+  'f[eé][bv]',
+  'm[aä]a?r|mr[zt]',
+  'a[pvb]r',
+  'ma[yig]|mei',
+  'jui?n|giu',
+  'jui?l|lug',
+  'aug|ao[uû]|ago',
+  'se[pt]',
+  'o[ckt]t',
+  'nov',
+  'd[eéi][cz]',
+].map((stem) => new RegExp(`^(?:${stem})`, 'i'));
 /** CST, IST and AST are absent because each names several zones. */
 const ZONE_HOURS = new Map(
-  Object.entries({ Z: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, BST: 1, CET: 1, CEST: 2, MEZ: 1, MESZ: 2, EET: 2, EEST: 3, MSK: 3, SAST: 2, SGT: 8, HKT: 8, AWST: 8, JST: 9, KST: 9, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13, EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7, AKST: -9, AKDT: -8, HST: -10 }),
+  Object.entries({
+    Z: 0,
+    UTC: 0,
+    GMT: 0,
+    WET: 0,
+    WEST: 1,
+    BST: 1,
+    CET: 1,
+    CEST: 2,
+    MEZ: 1,
+    MESZ: 2,
+    EET: 2,
+    EEST: 3,
+    MSK: 3,
+    SAST: 2,
+    SGT: 8,
+    HKT: 8,
+    AWST: 8,
+    JST: 9,
+    KST: 9,
+    AEST: 10,
+    AEDT: 11,
+    NZST: 12,
+    NZDT: 13,
+    EST: -5,
+    EDT: -4,
+    CDT: -5,
+    MST: -7,
+    MDT: -6,
+    PST: -8,
+    PDT: -7,
+    AKST: -9,
+    AKDT: -8,
+    HST: -10,
+  }),
 );
 
-const CLOCK = /^(.{6,}?)(?:T|_|,? (?:at |- |@ )?)(\d\d?)[:.](\d\d?)(?:[:.](\d\d?)(?:[.,](\d+))?)?(?: ?([ap])\.? ?m\.?)? ?(.*)$/i;
+const CLOCK =
+  /^(.{6,}?)(?:T|_|,? (?:at |- |@ )?)(\d\d?)[:.](\d\d?)(?:[:.](\d\d?)(?:[.,](\d+))?)?(?: ?([ap])\.? ?m\.?)? ?(.*)$/i;
 const COMPACT = /^((?:18|19|20)\d\d)(\d\d)(\d\d)(?:[T_ -]?(\d\d)(?::?(\d\d)(?::?(\d\d(?:\.\d+)?))?)?(Z|[+-]\d{4})?)?$/;
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i;
 const ZONE = /^(?:[A-Z]{2,5}|[Zz]|(?:UTC|GMT)? ?[+-]\d\d?(?::?\d\d)?|)$/;
@@ -60,7 +108,10 @@ function canonical(cell: string): string {
       .normalize('NFKC')
       .replace(/\s+/g, ' ')
       .replace(WEEKDAY, '')
-      .replace(COMPACT, (_, y, m, d, h, min = '00', s = '00', zone = '') => `${y}-${m}-${d}${h ? ` ${h}:${min}:${s}${zone}` : ''}`)
+      .replace(
+        COMPACT,
+        (_, y, m, d, h, min = '00', s = '00', zone = '') => `${y}-${m}-${d}${h ? ` ${h}:${min}:${s}${zone}` : ''}`,
+      )
       // date(1) puts the year last.
       .replace(/^([a-z]{3} \d\d?) (\d\d:.+) (\d{4})$/i, '$1 $3 $2')
       .replace(/^(\d\d?:\d\d(?::\d\d)?(?: ?[ap]m)?),? (.+)$/i, '$2 $1')
@@ -72,7 +123,10 @@ function canonical(cell: string): string {
 type Reading = [order: DateOrder | 'certain', year: string, month: string | number, day: string];
 
 function readingsOf(date: string): Reading[] {
-  const fields = date.replace(/(?<=\d)(?:st|nd|rd|th)\b/, '').split(/[-/., 年月日년월일]+/).filter(Boolean);
+  const fields = date
+    .replace(/(?<=\d)(?:st|nd|rd|th)\b/, '')
+    .split(/[-/., 年月日년월일]+/)
+    .filter(Boolean);
   const [a = '', b = '', c = ''] = fields;
   if (/^\d{4}-\d\d$/.test(date)) return [['certain', a, b, '1']];
   if (fields.length !== 3) return [];
@@ -80,7 +134,11 @@ function readingsOf(date: string): Reading[] {
   if (/^\d{4}$/.test(a)) return [['certain', a, named(b) || b, c]];
   if (named(a) > 0) return [['certain', c, named(a), b]];
   if (named(b) > 0) return [['certain', c, named(b), a]];
-  return [['dmy', c, b, a], ['mdy', c, a, b], ['ymd', a, b, c]];
+  return [
+    ['dmy', c, b, a],
+    ['mdy', c, a, b],
+    ['ymd', a, b, c],
+  ];
 }
 
 function midnightMs(year: string, month: number, day: number): number | undefined {

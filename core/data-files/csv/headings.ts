@@ -2,7 +2,9 @@ import { isUnit } from './numbers.ts';
 
 /** Headings with a special meaning, as `keyOf` spells them, the likeliest first. */
 export const HEADINGS = {
-  time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата'.split(' '),
+  time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата'.split(
+    ' ',
+  ),
   device: 'device deviceid devicename sensorid stationid stationsid station nodeid moteid'.split(' '),
   metric: 'entityid statisticid field series metric valuetype parameter variable'.split(' '),
   value: ['value', 'state'],
@@ -29,6 +31,8 @@ export function namedColumn(headings: readonly string[], name: string): number |
 /** Splits `Temperature (°C)`, `Power [kW]` or `Temp, °F`. The unit is empty if there is none. */
 export function splitUnit(heading: string): { quantity: string; unit: string } {
   const [, quantity = '', unit = ''] =
-    /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ?? /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ?? [];
+    /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ??
+    /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ??
+    [];
   return isUnit(unit) ? { quantity, unit: unit.normalize('NFKC') } : { quantity: heading, unit: '' };
 }

@@ -10,6 +10,7 @@ export const HEAD_LINES = 500;
 const COLUMNS_MAX = 1_000;
 /** A comma also occurs inside the cells of other dialects, and a space inside those of all. */
 const SEPARATORS = ['\t', ';', '|', ',', ' '];
+const VALUE_WORD = /^(?:nan?|n\/a|null|true|false|on|off|)$/i;
 
 export interface Layout {
   separator: string;
@@ -36,12 +37,18 @@ export function findLayout(head: readonly string[], options: FileOptions, report
   const given = options.separator?.replace(/^(?:tab|\\t)$/, '\t') || declared;
   const namesTime = ({ cells }: CsvRecord): boolean =>
     cells.length > 1 &&
-    (findColumn(cells, [...HEADINGS.time, ...HEADINGS.year]) ?? namedColumn(cells, options.timeColumn ?? 'time')) !== undefined;
+    (findColumn(cells, [...HEADINGS.time, ...HEADINGS.year]) ?? namedColumn(cells, options.timeColumn ?? 'time')) !==
+      undefined;
   const candidates = (given === undefined ? SEPARATORS : [given]).flatMap((separator) => {
     const records = sampleRecords(lines, separator);
     return blocksOf(records, namesTime).map((block) => {
-      const rows = block.text.filter((row, at) => !isUnitRow(row) || (block.text[at - 1]?.cells.length ?? 0) < row.cells.length);
-      const header = best(rows.reverse(), (row) => [namesTime(row), row.cells.filter(Boolean).length]) as CsvRecord;
+      const rows = block.text.filter(
+        (row, at) => !isUnitRow(row) || (block.text[at - 1]?.cells.length ?? 0) < row.cells.length,
+      );
+      const header = best(block.data.length > 0 ? rows.reverse() : rows, (row) => [
+        namesTime(row),
+        row.cells.filter(Boolean).length,
+      ]) as CsvRecord;
       return { ...block, separator, records, header };
     });
   });
@@ -68,7 +75,12 @@ export function findLayout(head: readonly string[], options: FileOptions, report
   const unitRow = below !== undefined && isUnitRow(below) ? below : undefined;
   return {
     separator,
-    headings: header.cells.map((cell) => cell.replace(/^#\s*(?=\S)/, '').replace(/\s+/g, ' ').normalize()),
+    headings: header.cells.map((cell) =>
+      cell
+        .replace(/^#\s*(?=\S)/, '')
+        .replace(/\s+/g, ' ')
+        .normalize(),
+    ),
     units: unitRow?.cells.map(bareUnit).map((unit) => (isUnit(unit) ? unit : '')) ?? [],
     headerEnd: (unitRow ?? header).line,
     sample: data.map(({ cells }) => cells),
@@ -80,9 +92,10 @@ function blocksOf(records: readonly CsvRecord[], namesTime: (record: CsvRecord) 
   for (const record of records) {
     const { cells } = record;
     // Headings may be numbers, such as room numbers.
-    const isData = cells.some((cell) => isClock(cell) || parseDate(cell)) || (cells.some(parseNumber) && !namesTime(record));
+    const isData =
+      cells.some((cell) => isClock(cell) || parseDate(cell)) || (cells.some(parseNumber) && !namesTime(record));
     const last = blocks.at(-1);
-    if (isData) last?.data.push(record);
+    if (isData || cells.every((cell) => VALUE_WORD.test(cell))) last?.data.push(record);
     else if (last?.data.length === 0) last.text.push(record);
     else blocks.push({ text: [record], data: [] });
   }

@@ -7,10 +7,29 @@ export interface NumberCell extends Record<DecimalMark, number> {
 }
 
 const PREFIXES = new Map(
-  Object.entries({ n: 1e-9, μ: 1e-6, u: 1e-6, m: 1e-3, c: 1e-2, h: 1e2, k: 1e3, K: 1e3, M: 1e6, G: 1e9, T: 1e12, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, Mil: 1e6, Bil: 1e9 }),
+  Object.entries({
+    n: 1e-9,
+    μ: 1e-6,
+    u: 1e-6,
+    m: 1e-3,
+    c: 1e-2,
+    h: 1e2,
+    k: 1e3,
+    K: 1e3,
+    M: 1e6,
+    G: 1e9,
+    T: 1e12,
+    Ki: 2 ** 10,
+    Mi: 2 ** 20,
+    Gi: 2 ** 30,
+    Ti: 2 ** 40,
+    Mil: 1e6,
+    Bil: 1e9,
+  }),
 );
 const SCALABLE = 'W|Wh|VA|var|VAr|V|A|Ah|J|Pa|bar|Hz|Ω|m|m3|g|[lL]|s|S|Sv|Bq|B|b|lx|lux';
-const OTHER = '°[CF]?|deg ?[CF]?|[CFK]|%(?: ?R?H| ?rH)?|pp[mb]|dB[mA]?|rpm|mph|kn|psi|(?:in|mm) ?Hg|in|ft|gal|mins?|h|hours?|days?|Mil|Bil';
+const OTHER =
+  '°[CF]?|deg ?[CF]?|[CFK]|%(?: ?R?H| ?rH)?|pp[mb]|dB[mA]?|rpm|mph|kn|psi|(?:in|mm) ?Hg|in|ft|gal|mins?|h|hours?|days?|Mil|Bil';
 const UNIT = new RegExp(`^(?:(?:${[...PREFIXES.keys()].join('|')})?(?:${SCALABLE})|${OTHER})(?:/\\w{1,3})?$`);
 
 const PLAIN = /^-?\d+(?:\.\d\d?)?$/;
@@ -29,7 +48,12 @@ export function parseNumber(cell: string): NumberCell | undefined {
   if (PLAIN.test(cell)) return { point: Number(cell), comma: cell.includes('.') ? Number.NaN : Number(cell), unit: '' };
   // Normalization would turn 10² into 102.
   if (/\d\p{No}/u.test(cell)) return undefined;
-  const text = cell.replace('º', '°').normalize('NFKC').replace(/[−–]/g, '-').replaceAll('’', "'").replace(/^\((.+)\)$/, '-$1');
+  const text = cell
+    .replace('º', '°')
+    .normalize('NFKC')
+    .replace(/[−–]/g, '-')
+    .replaceAll('’', "'")
+    .replace(/^\((.+)\)$/, '-$1');
   const [, sign, digits, exponent = '', trailingSign, unit = ''] = PARTS.exec(text) ?? [];
   if (digits === undefined || (unit !== '' && !UNIT.test(unit))) return undefined;
   const toNumber = (plain: string): number => Number(`${sign}${trailingSign}${plain}${exponent}`);

@@ -29,7 +29,8 @@ export async function* readRecords(
 ): AsyncGenerator<CsvRecord> {
   async function* text(): AsyncGenerator<string> {
     let number = 0;
-    for await (const batch of batches) yield batch.map((line) => (++number > headerEnd ? prepared(line, separator) : '\n')).join('');
+    for await (const batch of batches)
+      yield batch.map((line) => (++number > headerEnd ? prepared(line, separator) : '\n')).join('');
   }
   try {
     yield* pipeline(text(), parse(optionsOf(separator)), () => {});

@@ -11,7 +11,7 @@ import { ValueColumn } from './value-column.ts';
 /** Half of the fields that the store allows in one measurement by default. */
 const METRICS_MAX = 500;
 const DEVICES_MAX = 100_000;
-const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device']);
+const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device', '_field', '_measurement']);
 
 export interface TableOptions extends TimeOptions {
   /** For a replay: no text, the device column is ordinary, `Temperature` keeps its case, and time needs `timeColumn`. */
@@ -44,7 +44,8 @@ export interface Table {
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
-  if (!isTimeZone(options.timeZone ?? 'UTC')) throw report.error(`unknown time zone "${options.timeZone}"; an example is Europe/Berlin`);
+  if (!isTimeZone(options.timeZone ?? 'UTC'))
+    throw report.error(`unknown time zone "${options.timeZone}"; an example is Europe/Berlin`);
   const layout = findLayout(await headOf(file, HEAD_LINES), options, report);
   const reader = new RowReader(layout, options, report);
   const [first, second] = twoPasses(file);
@@ -86,14 +87,20 @@ class RowReader {
     this.#missing = new Set(missing.flatMap((text) => [text, numberOf(text) ?? text]));
     this.#columns = findColumns(layout, options, !isReplay || timeColumn !== undefined, report);
     const { time, device, long } = this.#columns;
-    this.#time = time.length === 0 ? undefined : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
+    this.#time =
+      time.length === 0 ? undefined : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
     const special = [...time, isReplay ? undefined : device, long?.metric, long?.unit];
     // Home Assistant adds a column for each attribute of a thermostat; other long tables add only tags.
     const hasAttributes = long === undefined || /entity/i.test(headings[long.metric] ?? '');
     this.#valueColumns = [...headings.keys()].filter((at) => {
       if (special.includes(at)) return false;
       const isValue = headings[at] !== '' && (hasAttributes || at === long.value);
-      if (!isValue) report.warn(headings[at] ? `skipped column "${headings[at]}": it is not the value column` : `skipped column ${at + 1}: it has no heading`);
+      if (!isValue)
+        report.warn(
+          headings[at]
+            ? `skipped column "${headings[at]}": it is not the value column`
+            : `skipped column ${at + 1}: it has no heading`,
+        );
       return isValue;
     });
     if (long === undefined) for (const at of this.#valueColumns) this.#column(at, '');
@@ -104,7 +111,8 @@ class RowReader {
     if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return;
     this.#time?.survey(timeText(cells, this.#columns), line);
     this.devices.add(cellAt(cells, this.#columns.device));
-    if (this.devices.size > DEVICES_MAX) throw this.#report.error(`the table exceeds the limit of ${DEVICES_MAX} devices`, line);
+    if (this.devices.size > DEVICES_MAX)
+      throw this.#report.error(`the table exceeds the limit of ${DEVICES_MAX} devices`, line);
     this.#eachValue(cells, (column, cell, unit) => column.survey(cell, unit, line));
   }
 
@@ -140,8 +148,10 @@ class RowReader {
     if (problem !== undefined) return skip(problem);
     const device = cellAt(cells, this.#columns.device);
     const series = cellAt(cells, this.#columns.long?.metric);
-    const timeNs = this.#time === undefined ? 0n : this.#time.read(timeText(cells, this.#columns), `${device}\n${series}`);
+    const timeNs =
+      this.#time === undefined ? 0n : this.#time.read(timeText(cells, this.#columns), `${device}\n${series}`);
     if (timeNs === undefined) return skip('a row without a valid timestamp');
+    if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
     const values: TableRow['values'] = {};
     this.#eachValue(cells, (column, cell, unit) => {
       const name = this.#names.get(column);
@@ -155,7 +165,8 @@ class RowReader {
   /** Loggers repeat the header after a restart. A different header would silently change the meaning of the columns. */
   #isHeader({ cells, line }: CsvRecord): boolean {
     const { headings } = this.#layout;
-    if (/^#(?![A-Z/0]+[!?]?$|\d)/.test(cells[0] ?? '') || headings.every((heading, at) => heading === cells[at])) return true;
+    if (/^#(?![A-Z/0]+[!?]?$|\d)/.test(cells[0] ?? '') || headings.every((heading, at) => heading === cells[at]))
+      return true;
     const timeHeading = cellAt(headings, this.#columns.time[0]);
     if (timeHeading === '' || !cells.includes(timeHeading) || cells.some((cell) => /^\d/.test(cell))) return false;
     throw this.#report.error('a table with other columns starts here; put each table in its own file', line);
@@ -163,7 +174,10 @@ class RowReader {
 
   #problemOf(cells: readonly string[]): string | undefined {
     const { long } = this.#columns;
-    if (cells.length > this.#layout.headings.length) return 'a row with more cells than the header, as an unquoted decimal comma causes';
+    if (cells.length > this.#layout.headings.length)
+      return 'a row with more cells than the header, as an unquoted decimal comma causes';
+    if (this.#layout.separator === ' ' && cells.length < this.#layout.headings.length)
+      return 'a row with a gap in an unknown column';
     if (long !== undefined && !cells[long.metric]) return 'a row without a metric name';
     return undefined;
   }
@@ -181,7 +195,8 @@ class RowReader {
   #column(at: number, series: string): ValueColumn {
     const known = this.#values.get(`${at} ${series}`);
     if (known !== undefined) return known;
-    if (this.#values.size >= METRICS_MAX) throw this.#report.error(`the table exceeds the limit of ${METRICS_MAX} metrics`);
+    if (this.#values.size >= METRICS_MAX)
+      throw this.#report.error(`the table exceeds the limit of ${METRICS_MAX} metrics`);
     const heading = at === this.#columns.long?.value ? '' : cellAt(this.#layout.headings, at);
     const column = new ValueColumn([series, heading].filter(Boolean).join('.'), this.#report);
     this.#values.set(`${at} ${series}`, column);
@@ -192,7 +207,10 @@ class RowReader {
   #nameOf(column: ValueColumn, all: readonly ValueColumn[]): string {
     const { label, metric } = column;
     const wanted = fieldName(this.#options.isReplay && isMetricName(label) ? label : (metric ?? label));
-    const taken = new Set([...this.#names.values(), ...all.map((other) => other.label).filter((other) => other !== label)]);
+    const taken = new Set([
+      ...this.#names.values(),
+      ...all.map((other) => other.label).filter((other) => other !== label),
+    ]);
     let name = wanted;
     for (let number = 2; taken.has(name); number++) name = fieldName(`${wanted}_${number}`);
     if (name !== wanted) this.#report.warn(`column "${label}" was named ${name}, because ${wanted} is taken`);

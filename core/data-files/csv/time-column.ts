@@ -88,7 +88,8 @@ export class TimeColumn {
     }
     const date = value === undefined || this.#kind === 'date' ? parseDate(text) : undefined;
     const localMs = date?.localMs.certain ?? date?.localMs[this.#order];
-    if (date !== undefined && localMs !== undefined) return this.#instant(localMs, date.zone, series) + BigInt(date.fractionNs);
+    if (date !== undefined && localMs !== undefined)
+      return this.#instant(localMs, date.zone, series) + BigInt(date.fractionNs);
     if (value === undefined) return undefined;
     if (this.#kind === 'elapsed') return scaled(text, this.#options.precision ?? elapsedUnit(this.#heading));
     return kindOf(value) === 'epoch' ? scaled(text, epochUnit(value)) : undefined;
@@ -98,7 +99,10 @@ export class TimeColumn {
     this.#counts.date++;
     if (zone !== '' && zoneOffsetMs(zone) === undefined && this.#options.timeZone === undefined) {
       const option = this.#report.option('timeZone', 'AREA/CITY');
-      throw this.#report.error(`the time zone in "${example.text}" is unknown or ambiguous; set ${option}`, example.line);
+      throw this.#report.error(
+        `the time zone in "${example.text}" is unknown or ambiguous; set ${option}`,
+        example.line,
+      );
     }
     if (localMs.certain !== undefined) return;
     for (const order of Object.keys(localMs)) this.#fits[order as DateOrder]++;
@@ -112,7 +116,8 @@ export class TimeColumn {
     const { date, compact, epoch, serial, elapsed } = this.#counts;
     const { text = '', line } = this.#first.any ?? {};
     const numbers = epoch + serial + elapsed;
-    if (date + numbers === 0) throw report.error(`"${text}" is not a valid timestamp, such as 2026-03-01 10:00:00`, line);
+    if (date + numbers === 0)
+      throw report.error(`"${text}" is not a valid timestamp, such as 2026-03-01 10:00:00`, line);
     if (dateFormat === 'serial') return 'serial';
     if (date > numbers) return 'date';
     if (precision !== undefined) return 'elapsed';
@@ -123,10 +128,14 @@ export class TimeColumn {
     if (compact > 0.9 * numbers) return assume('date', 'year, month, day and time');
     if (epoch > 0 && elapsedUnit(this.#heading) === 's') return 'epoch';
     if (epoch === numbers) return 'epoch';
-    if (serial === numbers && (this.#hasFractions || /dat|day/i.test(this.#heading))) return assume('serial', 'spreadsheet dates');
+    if (serial === numbers && (this.#hasFractions || /dat|day/i.test(this.#heading)))
+      return assume('serial', 'spreadsheet dates');
     const asSerial = report.option('dateFormat', 'serial');
     if (allowsElapsed) return serial === numbers ? assume('elapsed', 'elapsed time', asSerial) : 'elapsed';
-    throw report.error(`"${text}" is not a date; set ${asSerial} for spreadsheet dates, or ${report.option('precision', 'UNIT')} for time since 1970`, line);
+    throw report.error(
+      `"${text}" is not a date; set ${asSerial} for spreadsheet dates, or ${report.option('precision', 'UNIT')} for time since 1970`,
+      line,
+    );
   }
 
   #provenOrder(): DateOrder {
@@ -136,10 +145,14 @@ export class TimeColumn {
     const orders = (['dmy', 'mdy', 'ymd'] as const).filter((order) => this.#fits[order] === most);
     const choice = (among: string[]): string => among.map((order) => report.option('dateFormat', order)).join(' or ');
     if (dmy !== undefined && mdy !== undefined) {
-      throw report.error(`"${dmy.text}" has the day first, but "${mdy.text}" in line ${mdy.line} has the month first; set ${choice(['dmy', 'mdy'])}`, dmy.line);
+      throw report.error(
+        `"${dmy.text}" has the day first, but "${mdy.text}" in line ${mdy.line} has the month first; set ${choice(['dmy', 'mdy'])}`,
+        dmy.line,
+      );
     }
     // Locales that write 01.03.2026 put the day first.
-    if (orders.length === 1 || ambiguous === undefined || /^\d+\. ?\d+\. ?\d{4}/.test(ambiguous.text)) return orders[0] as DateOrder;
+    if (orders.length === 1 || ambiguous === undefined || /^\d+\. ?\d+\. ?\d{4}/.test(ambiguous.text))
+      return orders[0] as DateOrder;
     throw report.error(`the date "${ambiguous.text}" is ambiguous; set ${choice(orders)}`, ambiguous.line);
   }
 
@@ -152,14 +165,17 @@ export class TimeColumn {
   #fromLocal(localMs: number, series: string): number {
     const { timeZone, defaultTimeZone, allowsElapsed } = this.#options;
     if (timeZone === undefined && !allowsElapsed && this.#lastMs.size === 0) {
-      this.#report.warn(`timestamps without an offset were read as ${defaultTimeZone}; ${this.#report.option('timeZone', 'AREA/CITY')} overrides this`);
+      this.#report.warn(
+        `timestamps without an offset were read as ${defaultTimeZone}; ${this.#report.option('timeZone', 'AREA/CITY')} overrides this`,
+      );
     }
     const sign = this.#direction < 0 ? -1 : 1;
     const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
     const [first, second] = [near(-sign), near(sign)];
     const lastMs = this.#lastMs.get(series);
     // An equal timestamp is the repeated hour only in hourly data.
-    const isPassed = lastMs !== undefined && (sign * (lastMs - first) > 0 || (lastMs === first && this.#stepMs >= DAY_MS / 24));
+    const isPassed =
+      lastMs !== undefined && (sign * (lastMs - first) > 0 || (lastMs === first && this.#stepMs >= DAY_MS / 24));
     const instantMs = isPassed ? second : first;
     this.#stepMs = Math.abs(instantMs - (lastMs ?? instantMs));
     this.#lastMs.set(series, instantMs);
@@ -178,12 +194,20 @@ function kindOf(value: number): Exclude<Kind, 'date'> {
 }
 
 function elapsedUnit(heading: string): Precision {
-  const names = { ms: /\b(ms|milli\w+)\b/i, us: /\b(us|micro\w+)\b|[µμ]s/i, m: /\bmin(utes?)?\b/i, h: /\b(h|hours?)\b/i };
+  const names = {
+    ms: /\b(ms|milli\w+)\b/i,
+    us: /\b(us|micro\w+)\b|[µμ]s/i,
+    m: /\bmin(utes?)?\b/i,
+    h: /\b(h|hours?)\b/i,
+  };
   return (['ms', 'us', 'm', 'h'] as const).find((unit) => names[unit].test(heading.replaceAll('_', ' '))) ?? 's';
 }
 
 /** Exact, since a double cannot hold a timestamp in nanoseconds. */
 function scaled(text: string, unit: Precision): bigint {
   const [, whole, fraction = '', exponent = 'e0'] = NUMBER.exec(text) ?? [];
-  return (BigInt(`${whole}${fraction}`) * NS_PER_UNIT[unit] * 10n ** BigInt(exponent.slice(1))) / 10n ** BigInt(fraction.length);
+  return (
+    (BigInt(`${whole}${fraction}`) * NS_PER_UNIT[unit] * 10n ** BigInt(exponent.slice(1))) /
+    10n ** BigInt(fraction.length)
+  );
 }

@@ -53,7 +53,9 @@ export class ValueColumn {
   settle(fileMarks: ReadonlySet<DecimalMark>, decimal: DecimalMark | undefined, keepsText: boolean): void {
     const name = splitUnit(this.label).quantity.toLowerCase().replace(/[ -]/g, '_');
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
-    const isKnown = metricOf(name) !== undefined && (units.length === 0 || units.some((unit) => convertUnit(name, 1, unit) !== undefined));
+    const isKnown =
+      metricOf(name) !== undefined &&
+      (units.length === 0 || units.some((unit) => convertUnit(name, 1, unit) !== undefined));
     const { numbers, booleans, texts, identifiers } = this.#counts;
     if (numbers + booleans + texts === 0) return;
     const isText = numbers === 0 ? texts > 0 : keepsText && !isKnown && (identifiers > 0 || texts > numbers);
@@ -63,7 +65,8 @@ export class ValueColumn {
     // Grafana's short format has a bare multiplier: 950, then 1.2 K.
     const isShort = units.every((unit) => /^(K|Mil|Bil)$/.test(unit)) && this.#units.size > 1;
     this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
-    if (!isKnown && units.length > 1 && !isShort) this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
+    if (!isKnown && units.length > 1 && !isShort)
+      this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
     this.#mark = decimal ?? this.#settledMark(fileMarks);
   }
 
@@ -73,13 +76,16 @@ export class ValueColumn {
     const report = this.#report;
     const value = parseCell(cell);
     if (value === null) return void report.warn(`"${this.label}" is unavailable`, line, cell);
-    if (typeof value === 'string') return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
+    if (typeof value === 'string')
+      return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
     if (typeof value === 'boolean') return Number(value);
     if (PLACEHOLDER.test(cell) && (cell.startsWith('-') || !this.metric?.includes('pressure'))) {
       report.warn(`"${this.label}" has ${cell}; if that means no value, set ${report.option('missing', cell)}`, line);
     }
     const converted = this.#convert(value[provenMark(value) ?? this.#mark], value.unit || unit || this.#headingUnit);
-    return Number.isFinite(converted) ? converted : void report.skip(`a value of "${this.label}" in another unit`, line, cell);
+    return Number.isFinite(converted)
+      ? converted
+      : void report.skip(`a value of "${this.label}" in another unit`, line, cell);
   }
 
   #convert(value: number, unit: string): number | undefined {

@@ -5,12 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { stringify } from 'yaml';
 import { storeImport } from '../../../../cli/commands/store/import.ts';
 import { storeRepair } from '../../../../cli/commands/store/repair.ts';
-import {
-  storeBackup,
-  storeCheck,
-  storeCompact,
-  storeExport,
-} from '../../../../cli/commands/store/store.ts';
+import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type StoreService, startStore } from '../../../../store/index.ts';

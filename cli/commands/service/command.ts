@@ -1,0 +1,30 @@
+import type { Command } from 'commander';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
+
+const EXAMPLES = `
+Examples:
+  $ sudo lattice service install
+  $ sudo lattice service install --data /var/lib/lattice --user lattice --listen 0.0.0.0
+  $ lattice service install --dry-run`;
+
+/** `entry` is the script that the service runs. */
+export function addServiceCommands(program: Command, entry: string): void {
+  const service = program.command('service').description('run this node as a systemd service').addHelpText('after', EXAMPLES);
+  meshOptions(service.command('install'))
+    .description('write a hardened systemd unit for `lattice serve`')
+    .option('--user <name>', "system user to run as (default: the data folder's owner, else you, unless that is root)")
+    .option('--listen <address>', 'passed to `lattice serve` (default: last used)')
+    .option('--port-base <n>', 'passed to `lattice serve`, 1024 to 65000 (default: last used)', whole(1_024, 65_000))
+    .option('--config <file>', 'settings file (default: settings.yaml in the data folder)')
+    .option('--output <file>', 'unit file to write', '/etc/systemd/system/lattice.service')
+    .option('--force', 'replace a unit file with other content', false)
+    .option('--dry-run', 'print the unit and change nothing', false)
+    .addHelpText(
+      'after',
+      `
+Creates the data folder if needed, and prints the commands that start the service. To join a site or choose roles, run
+\`lattice serve\` once beforehand; the data folder remembers both. Install again after moving Lattice or Node.js.
+${EXAMPLES}`,
+    )
+    .action(run(async (options) => (await import('./install.ts')).installService({ ...options, entry })));
+}

@@ -1,0 +1,72 @@
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+
+export interface UnitOptions {
+  user: string;
+  /** The program and its arguments. */
+  command: readonly string[];
+  dataDir: string;
+  /** Paths that the service reads. They stay visible even in a home or temporary folder. */
+  readOnlyPaths: readonly string[];
+}
+
+/** The text of the systemd unit; see systemd.exec(5). Throws USAGE. */
+export function unitText({ user, command, dataDir, readOnlyPaths }: UnitOptions): string {
+  const unsafe = [...command, ...readOnlyPaths, dataDir].find((word) => /[\p{Cc}"'\\$]|^\/.*:/u.test(word));
+  if (unsafe !== undefined) {
+    throw new LatticeError('USAGE', `${JSON.stringify(unsafe)} cannot be used in a unit: avoid quotes, colons, \\, $ and control characters.`);
+  }
+  return `# Written by \`lattice service install\`. Put changes in a drop-in, with \`systemctl edit\`.
+[Unit]
+Description=Lattice node
+Wants=network-online.target
+After=network-online.target
+RequiresMountsFor=${quoted(dataDir)}
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+User=${user}
+ExecStart=${command.map(quoted).join(' ')}
+SyslogIdentifier=lattice
+Restart=always
+RestartSec=5
+# The node was removed from its site, or refuses its data folder.
+RestartPreventExitStatus=${EXIT.refused}
+LimitNOFILE=65536
+UMask=0077
+
+ProtectSystem=strict
+ProtectHome=tmpfs
+PrivateTmp=yes
+BindReadOnlyPaths=${readOnlyPaths.map(quoted).join(' ')}
+BindPaths=${quoted(dataDir)}
+
+NoNewPrivileges=yes
+CapabilityBoundingSet=
+PrivateDevices=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+# Netlink lists the network interfaces.
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+# Node.js probes for optional system calls. Its JIT compiler rules out MemoryDenyWriteExecute.
+SystemCallErrorNumber=EPERM
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+function quoted(word: string): string {
+  return /^[\w./:-]+$/.test(word) ? word : `"${word.replaceAll('%', '%%')}"`;
+}
