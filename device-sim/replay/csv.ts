@@ -20,7 +20,7 @@ export async function readRecording(fleet: CsvReplayFleet, onWarning: (warning: 
   const report = new FileReport(fleet.file, 'key');
   try {
     const file = openTextFile(fleet.file, { encoding: fleet.encoding, unreadable: 'SCENARIO_INVALID', report });
-    const defaultTimeZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+    const defaultTimeZone = Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC';
     const missing = fleet.missing?.map(String);
     const table = await readTable(file, { ...fleet, missing, defaultTimeZone, isReplay: true, allowsElapsed: true });
     checkTable(table, fleet, report);

@@ -88,11 +88,11 @@ function* readingsOf(
   { report }: TextFile,
   decoding: DecodeOptions,
 ): Generator<RecordedReading> {
+  if (/^\[\s*(\{|$)/.test(text)) return report.skip('a JSON array; write one message per line', line);
   const plain = TOPIC_AND_PAYLOAD.exec(text);
   const message: Record<string, unknown> =
     plain === null ? Object(JSON.parse(text)) : { topic: plain[1], payload: plain[2] };
   const { topic, payload = '' } = message;
-  if (Array.isArray(message)) return report.skip('a JSON array; write one message per line', line);
   if (typeof topic !== 'string') return report.skip('a line without a topic', line, text);
   const recordedMs = parseTimestamp(timeOf(message), decoding.timeZone);
   const bytes = Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));

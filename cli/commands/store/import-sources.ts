@@ -100,7 +100,7 @@ export async function* pointLines(
     delete fields['tq'];
     const encoded = encodePoint({ measurement, tags, fields, timeNs: timeNs + BigInt(repeats) });
     if (typeof encoded !== 'string') {
-      report.skip('a row that cannot be stored', line, encoded.reason);
+      report.skip('a row that cannot be stored', line, encoded.fault);
       continue;
     }
     devices.add(device);

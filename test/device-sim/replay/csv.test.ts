@@ -42,11 +42,16 @@ describe('the replay of a CSV file', () => {
     expect(readings.map(([, metrics]) => metrics)).toEqual([{ co2: 1 }, { co2: 3 }, { co2: 2 }, { co2: 4 }]);
   });
 
+  it('replays the chosen device by elapsed time', async () => {
+    const readings = await replay('millis,device,co2\n0,a,1\n0,b,2\n250,b,3\n', { timeColumn: 'millis', device: 'b' }, 2);
+    expect(readings).toEqual([[0, { co2: 2 }], [250, { co2: 3 }]]);
+  });
+
   it('says what does not fit, and where', async () => {
     await expect(replay('t,co2\n1,1\n', { timeColumn: 'time' })).rejects.toThrow('no column "time"; available: t, co2');
-    await expect(replay('t,co2\n10,1\n5,2\n', { timeColumn: 't' })).rejects.toThrow('row 3: the timestamp is earlier');
+    await expect(replay('t,co2\n1/2/2026,1\n', { timeColumn: 't' })).rejects.toThrow('dateFormat: dmy');
     await expect(replay('t,co2\nnever,1\n', { timeColumn: 't' })).rejects.toThrow(
-      'row 2: "never" is not a valid timestamp',
+      'line 2: "never" is not a valid timestamp',
     );
     await expect(replay('name\nx\n')).rejects.toThrow('no numeric column');
   });

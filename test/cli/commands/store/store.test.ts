@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { stringify } from 'yaml';
-import { storeImport } from '../../../../cli/commands/store/import.ts';
+import { sample } from '../../../core/data-files/read.ts';
+import { type ImportOptions, storeImport } from '../../../../cli/commands/store/import.ts';
 import { storeRepair } from '../../../../cli/commands/store/repair.ts';
 import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
@@ -115,4 +116,48 @@ test('an export is an import, also of a store that does not run', async () => {
   writeFileSync(file, 'm v="a text" 9\nm v=9 9\n');
   expect(await storeImport({ data, json: true }, file)).toBe(1);
   expect(json()).toMatchObject({ lines: 2, refusals: [expect.stringContaining('field type conflict')] });
+});
+
+const TEN = '2026-03-01T10:00:00Z';
+const TWO_POINTS = [[TEN, 19.5], ['2026-03-01T10:01:00Z', 19.7]];
+const rowsOf = async (q: string): Promise<unknown> => JSON.parse((await ask(urlOf(), { q, db: 'lattice' })).text).results[0].series?.[0].values;
+
+// biome-ignore format: one case per line
+test.each<[string, Partial<ImportOptions>, string, unknown[], RegExp]>([
+  ['seconds.lp', {}, 'temperature FROM air', TWO_POINTS, /read in s; --precision/],
+  ['seconds.lp', { precision: 's' }, 'temperature FROM air', TWO_POINTS, /^$/],
+  ['seconds.lp', { precision: 'ns' }, 'temperature FROM air LIMIT 1', [['1970-01-01T00:00:01.7723592Z', 19.5]], /^$/],
+  ['bom.lp', {}, '* FROM air', TWO_POINTS, /^$/],
+  ['bom-export.lp', {}, '* FROM old..air', [[TEN, 19.5]], /^$/],
+  ['cp1252.lp', {}, '* FROM air', [[TEN, 'Küche', 19.5]], /Windows-1252/],
+  ['no-stamps.lp', {}, 'temperature FROM air', [[expect.any(String), 19.9]], /lines 1, 2, 3: .*share the instant/],
+  ['overwrite-1.lp overwrite-2.lp', {}, '* FROM air', [[TEN, 2]], /^$/],
+  ['device-column.csv', {}, '* FROM reading LIMIT 1', [[TEN, '7', 'home', 19.5]], /^$/],
+  ['ha-two.csv', {}, '* FROM reading LIMIT 1', [[TEN, 'ha-two', 44, 19.5, 'home']], /^$/],
+  ['semicolons.csv', { deviceColumn: 'room', timeZone: 'Europe/Berlin' }, "humidity FROM reading WHERE device = 'Kitchen'", [['2026-03-01T09:00:00Z', 43]], /^$/],
+])('imports %s with %j', async (files, options, selection, rows, warning) => {
+  for (const name of files.split(' ')) {
+    expect(await storeImport({ data, json: true, ...options }, sample(name))).toBe(0);
+    expect(String(json()['warnings'])).toMatch(warning);
+  }
+  expect(await rowsOf(`SELECT ${selection}`)).toEqual(rows);
+});
+
+test('a CSV import keeps rows with one timestamp, can be repeated, and fails on a skipped row', async () => {
+  const file = join(data, 'log.txt');
+  writeFileSync(file, `time,v\n${TEN},1\n${TEN},2\nTotal,3\n`);
+  for (let run = 0; run < 2; run++) {
+    expect(await storeImport({ data, json: true }, file)).toBe(1);
+    expect(json()).toMatchObject({ format: 'csv', lines: 2, skipped: 1, devices: ['log'] });
+  }
+  expect(await rowsOf('SELECT v FROM reading')).toEqual([[TEN, 1], ['2026-03-01T10:00:00.000000001Z', 2]]);
+});
+
+test('a dry run prints an export with its timestamps and line breaks unchanged, and stores nothing', async () => {
+  const file = join(data, 'export.txt');
+  const point = 'm s="a \r\n b\rc" 1772359200\n';
+  writeFileSync(file, `# DML\n${point}`);
+  expect(await storeImport({ data, json: false, dryRun: true }, file)).toBe(0);
+  expect(printed).toEqual([point]);
+  expect(await rowsOf('SELECT * FROM m')).toBeUndefined();
 });
