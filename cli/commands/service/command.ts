@@ -9,7 +9,10 @@ Examples:
 
 /** `entry` is the script that the service runs. */
 export function addServiceCommands(program: Command, entry: string): void {
-  const service = program.command('service').description('run this node as a systemd service').addHelpText('after', EXAMPLES);
+  const service = program
+    .command('service')
+    .description('run this node as a systemd service')
+    .addHelpText('after', EXAMPLES);
   meshOptions(service.command('install'))
     .description('write a hardened systemd unit for `lattice serve`')
     .option('--user <name>', "system user to run as (default: the data folder's owner, else you, unless that is root)")

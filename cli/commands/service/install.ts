@@ -1,5 +1,15 @@
 import { spawnSync } from 'node:child_process';
-import { accessSync, chmodSync, chownSync, constants, existsSync, mkdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  chmodSync,
+  chownSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { writeFileAtomic } from '../../../core/files/index.ts';
@@ -42,7 +52,8 @@ export async function installService(options: InstallOptions): Promise<number> {
 async function install(options: InstallOptions): Promise<void> {
   const { entry, listen, portBase, dryRun } = options;
   const file = resolve(options.output);
-  if (!/^[\w.-]+\.service$/.test(basename(file))) throw new LatticeError('USAGE', '--output must be a file such as lattice.service.');
+  if (!/^[\w.-]+\.service$/.test(basename(file)))
+    throw new LatticeError('USAGE', '--output must be a file such as lattice.service.');
   const dataDir = existsSync(options.data) ? realpathSync(options.data) : resolve(options.data);
   const user = serviceUser(options.user, dataDir);
   const config = options.config === undefined ? undefined : realpathSync(options.config);
@@ -50,9 +61,21 @@ async function install(options: InstallOptions): Promise<void> {
   const unit = unitText({
     user: user.name,
     dataDir,
-    command: [process.execPath, resolve(packageRoot(entry), 'bin/lattice.js'), 'serve', ...flags.filter(([, value]) => value !== undefined).flat().map(String)],
+    command: [
+      process.execPath,
+      resolve(packageRoot(entry), 'bin/lattice.js'),
+      'serve',
+      ...flags
+        .filter(([, value]) => value !== undefined)
+        .flat()
+        .map(String),
+    ],
     // Dependencies may be hoisted above the package.
-    readOnlyPaths: [process.execPath, packageRoot(entry).replace(/(\/node_modules)\/.*/, '$1'), ...(config ? [config] : [])],
+    readOnlyPaths: [
+      process.execPath,
+      packageRoot(entry).replace(/(\/node_modules)\/.*/, '$1'),
+      ...(config ? [config] : []),
+    ],
   });
   if (!dryRun) {
     if (!options.force && existsSync(file) && readFileSync(file, 'utf8') !== unit) {
@@ -68,7 +91,9 @@ async function install(options: InstallOptions): Promise<void> {
     chmodSync(file, 0o644);
   }
   const text = dryRun ? unit : nextSteps(file, user.name, dataDir);
-  process.stdout.write(options.json ? `${JSON.stringify({ file, written: !dryRun, user: user.name, dataDir, unit })}\n` : text);
+  process.stdout.write(
+    options.json ? `${JSON.stringify({ file, written: !dryRun, user: user.name, dataDir, unit })}\n` : text,
+  );
 }
 
 function packageRoot(entry: string): string {
@@ -81,16 +106,21 @@ function serviceUser(named: string | undefined, dataDir: string): SystemUser {
   const key = String(named ?? folder?.uid ?? (process.getuid?.() || process.env['SUDO_UID'] || 0));
   const [name, , uid, gid] = (spawnSync('getent', ['passwd', '--', key], { encoding: 'utf8' }).stdout ?? '').split(':');
   if (!name) throw new LatticeError('USAGE', `There is no user "${key}"; ${CREATE_USER}.`);
-  if (uid === '0' && named === undefined) throw new LatticeError('USAGE', `The service would run as root. Name a user with --user; ${CREATE_USER}.`);
+  if (uid === '0' && named === undefined)
+    throw new LatticeError('USAGE', `The service would run as root. Name a user with --user; ${CREATE_USER}.`);
   if (folder !== undefined && folder.uid !== Number(uid)) {
-    throw new LatticeError('USAGE', `${name} does not own ${dataDir}; \`sudo chown -R ${name}: FOLDER\` changes the owner.`);
+    throw new LatticeError(
+      'USAGE',
+      `${name} does not own ${dataDir}; \`sudo chown -R ${name}: FOLDER\` changes the owner.`,
+    );
   }
   return { name, uid: Number(uid), gid: Number(gid) };
 }
 
 function nextSteps(file: string, user: string, dataDir: string): string {
   const name = basename(file, '.service');
-  const copy = dirname(file) === '/etc/systemd/system' ? '' : `  sudo cp ${JSON.stringify(file)} /etc/systemd/system/\n`;
+  const copy =
+    dirname(file) === '/etc/systemd/system' ? '' : `  sudo cp ${JSON.stringify(file)} /etc/systemd/system/\n`;
   return `Wrote ${file}. The service runs as ${user}, with its data in ${dataDir}.
 Stop any \`lattice serve\` on that folder, then start the service and follow its log:
 

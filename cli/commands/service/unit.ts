@@ -13,7 +13,10 @@ export interface UnitOptions {
 export function unitText({ user, command, dataDir, readOnlyPaths }: UnitOptions): string {
   const unsafe = [...command, ...readOnlyPaths, dataDir].find((word) => /[\p{Cc}"'\\$]|^\/.*:/u.test(word));
   if (unsafe !== undefined) {
-    throw new LatticeError('USAGE', `${JSON.stringify(unsafe)} cannot be used in a unit: avoid quotes, colons, \\, $ and control characters.`);
+    throw new LatticeError(
+      'USAGE',
+      `${JSON.stringify(unsafe)} cannot be used in a unit: avoid quotes, colons, \\, $ and control characters.`,
+    );
   }
   return `# Written by \`lattice service install\`. Put changes in a drop-in, with \`systemctl edit\`.
 [Unit]

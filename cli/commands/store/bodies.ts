@@ -14,8 +14,12 @@ const SECTION = /^# ?(DDL|DML)\s*$/;
 /**
  * Cuts the lines of an export into bodies of about a megabyte. Behind `# DDL` stand statements, behind `# DML` points, and
  * comments say where these belong; a file without any is points.
+ * The input is single lines without their LF, or batches of lines with their line ends.
  */
-export async function* bodiesOf(input: AsyncIterable<string[]>, scaler?: TimestampScaler): AsyncGenerator<ImportPiece> {
+export async function* bodiesOf(
+  input: AsyncIterable<string | string[]>,
+  scaler?: TimestampScaler,
+): AsyncGenerator<ImportPiece> {
   let isDefinition = false;
   let database: string | undefined;
   let policy: string | undefined;
@@ -39,10 +43,10 @@ export async function* bodiesOf(input: AsyncIterable<string[]>, scaler?: Timesta
     return [piece];
   };
   for await (const batch of input) {
-    for (const raw of batch) {
+    for (const raw of typeof batch === 'string' ? [`${batch}\n`] : batch) {
       number++;
       if (!isInText) pointStart = number;
-      const line: string = isInText ? raw.trimEnd() : raw.trim();
+      const line: string = isInText ? raw.trimEnd() : raw.trimEnd().replace(/^[ \t]+/, '');
       if (!isInText && line.startsWith('#')) {
         const section = SECTION.exec(line)?.[1];
         const context = CONTEXT.exec(line);

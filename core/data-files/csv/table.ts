@@ -209,7 +209,10 @@ class RowReader {
     // The store's text fields end in _text, and a field has one type.
     const typed = label.replace(/(?<=.)_text$/, column.type === 'text' ? '' : '_text_value');
     const wanted = fieldName(this.#options.isReplay && isMetricName(label) ? label : (metric ?? typed));
-    const taken = new Set([...this.#names.values(), ...all.map((other) => other.label).filter((other) => other !== label)]);
+    const taken = new Set([
+      ...this.#names.values(),
+      ...all.map((other) => other.label).filter((other) => other !== label),
+    ]);
     let name = wanted;
     for (let number = 2; taken.has(name); number++) name = fieldName(`${wanted}_${number}`);
     if (name !== wanted) this.#report.warn(`column "${label}" was named ${name}, because ${wanted} is taken`);

@@ -12,7 +12,10 @@ afterAll(() => folder.remove());
 async function alertsOf(file: string) {
   const { result, stdout, stderr } = await outputOf(() => detect(file, { data: folder.path }));
   expect(result).toBe(0);
-  const alerts = stdout.split('\n').filter(Boolean).map((line) => JSON.parse(JSON.parse(line).payload));
+  const alerts = stdout
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(JSON.parse(line).payload));
   return { opened: alerts.filter(({ state }) => state === 'open').map(({ value }) => value), stderr };
 }
 
@@ -33,9 +36,15 @@ const lines = (format: (s: number, value: number) => string): string[] =>
 
 it.each([
   ['CSV, newest first', ['Time;Temperature (°C)', ...lines((s, value) => `${s};${value}`).reverse()]],
-  ['Home Assistant history', ['entity_id,state,last_changed', ...lines((s, value) => `sensor.hall_temperature,${value},${s}`)]],
+  [
+    'Home Assistant history',
+    ['entity_id,state,last_changed', ...lines((s, value) => `sensor.hall_temperature,${value},${s}`)],
+  ],
   ['plain lattice sub output', ['Connected.', ...lines((_, value) => `mesh/v1/home/hall/temperature ${value}`)]],
-  ['mosquitto_sub JSON', lines((tst, temperature) => JSON.stringify({ tst, topic: 'zigbee2mqtt/hall', payload: { temperature } }))],
+  [
+    'mosquitto_sub JSON',
+    lines((tst, temperature) => JSON.stringify({ tst, topic: 'zigbee2mqtt/hall', payload: { temperature } })),
+  ],
 ])('finds the spike in %s', async (_, content) => {
   const file = join(folder.path, 'recording');
   writeFileSync(file, `\uFEFF${content.join('\r\n')}`, 'utf16le');

@@ -23,34 +23,54 @@ it('reads the same table from every dialect, however its bytes are split', async
     spell: dateSpelling,
     chunkBytes: fc.integer({ min: 1, max: 64 }),
   });
-  const property = fc.asyncProperty(file, async ({ rows, separator, end, title, locale, encoding, bom, spell, chunkBytes }) => {
-    const data = rows.map(([s, cents]) => [spell(new Date(s * 1_000)), (cents / 100).toLocaleString(locale, { minimumFractionDigits: 2 })]);
-    const lines = [...title, ['time', '温度'], ...data].map((cells) => cells.map((cell) => (cell.includes(separator) ? `"${cell}"` : cell)).join(separator));
-    const { timesMs, values } = await read(Buffer.from(bom + lines.join(end), encoding), {}, chunkBytes);
-    expect(timesMs).toEqual(rows.map(([s]) => s * 1_000));
-    expect(values).toEqual(rows.map(([, cents]) => ({ 温度: cents / 100 })));
-  });
+  const property = fc.asyncProperty(
+    file,
+    async ({ rows, separator, end, title, locale, encoding, bom, spell, chunkBytes }) => {
+      const data = rows.map(([s, cents]) => [
+        spell(new Date(s * 1_000)),
+        (cents / 100).toLocaleString(locale, { minimumFractionDigits: 2 }),
+      ]);
+      const lines = [...title, ['time', '温度'], ...data].map((cells) =>
+        cells.map((cell) => (cell.includes(separator) ? `"${cell}"` : cell)).join(separator),
+      );
+      const { timesMs, values } = await read(Buffer.from(bom + lines.join(end), encoding), {}, chunkBytes);
+      expect(timesMs).toEqual(rows.map(([s]) => s * 1_000));
+      expect(values).toEqual(rows.map(([, cents]) => ({ 温度: cents / 100 })));
+    },
+  );
   await fc.assert(property, RUNS);
 });
 
 it('reads any input deterministically, or refuses it with a code', async () => {
-  const token = fc.constantFrom(...'time|value|series|__proto__|,|,|;|\n|\n|"|#| |1|1,5|1e99|46095.5|1/2/26|2026-03-14|15:00|°C'.split('|'));
-  const text = fc.tuple(fc.constantFrom('', 'time,v\n2026-03-14,1\n'), fc.array(token, { size: 'medium' })).map((parts) => parts.flat().join(''));
+  const token = fc.constantFrom(
+    ...'time|value|series|__proto__|,|,|;|\n|\n|"|#| |1|1,5|1e99|46095.5|1/2/26|2026-03-14|15:00|°C'.split('|'),
+  );
+  const text = fc
+    .tuple(fc.constantFrom('', 'time,v\n2026-03-14,1\n'), fc.array(token, { size: 'medium' }))
+    .map((parts) => parts.flat().join(''));
   const outcome = (content: string | Uint8Array) =>
     read(content).catch((error) => {
       expect(error).toMatchObject({ code: 'FILE_INVALID' });
       return error.message;
     });
-  await fc.assert(fc.asyncProperty(fc.oneof(text, text, fc.uint8Array()), async (content) => {
-    expect(await outcome(content)).toEqual(await outcome(content));
-  }), RUNS);
+  await fc.assert(
+    fc.asyncProperty(fc.oneof(text, text, fc.uint8Array()), async (content) => {
+      expect(await outcome(content)).toEqual(await outcome(content));
+    }),
+    RUNS,
+  );
 });
 
 it('either reads a value or reports its line', async () => {
   const time = fc.constantFrom('2026-03-14', '2026-13-40', '', 'Total', '12', '#REF!');
   const cell = fc.stringMatching(/^[-(<a]?\d[\d.,; ]{0,5}(W|kW|°F|x|e999)?$/);
-  await fc.assert(fc.asyncProperty(time, cell, async (when, value) => {
-    const { values, warnings } = await read(`time;power\n2026-03-12;1\n2026-03-13;2\n${when};${value}`, { decimal: 'point' });
-    expect(Number.isFinite(values[2]?.['power']) || warnings.includes('line 4:')).toBe(true);
-  }), RUNS);
+  await fc.assert(
+    fc.asyncProperty(time, cell, async (when, value) => {
+      const { values, warnings } = await read(`time;power\n2026-03-12;1\n2026-03-13;2\n${when};${value}`, {
+        decimal: 'point',
+      });
+      expect(Number.isFinite(values[2]?.['power']) || warnings.includes('line 4:')).toBe(true);
+    }),
+    RUNS,
+  );
 });

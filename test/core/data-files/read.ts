@@ -13,7 +13,10 @@ export async function read(content: string | Uint8Array, options: Partial<TableO
     for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
   }
   const report = new FileReport('test.csv');
-  const table = await readTable({ report, lines: decodeLines(chunks(), report, options.encoding) }, { defaultTimeZone: 'UTC', ...options });
+  const table = await readTable(
+    { report, lines: decodeLines(chunks(), report, options.encoding) },
+    { defaultTimeZone: 'UTC', ...options },
+  );
   const rows = await Array.fromAsync(table.rows);
   const timesMs = rows.map(({ timeNs }) => Number(timeNs / 1_000_000n));
   return { rows, timesMs, values: rows.map(({ values }) => values), warnings: report.warnings.join('\n') };

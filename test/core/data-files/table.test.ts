@@ -5,7 +5,8 @@ import { read } from './read.ts';
 const ISO = '2026-03-14T15:00:00Z';
 const AT_MS = Date.parse(ISO);
 const timed = (...times: string[]): string => `time;v\n${times.map((time) => `${time};1\n`).join('')}`;
-const column = (heading: string, ...cells: string[]): string => `time;${heading}\n${cells.map((cell) => `${ISO};${cell}\n`).join('')}`;
+const column = (heading: string, ...cells: string[]): string =>
+  `time;${heading}\n${cells.map((cell) => `${ISO};${cell}\n`).join('')}`;
 
 // Made-up values in each program's layout.
 // biome-ignore format: one file per line
@@ -58,7 +59,9 @@ describe('timestamps', () => {
     ['03:00 02:30 02:00 02:30 02:00 01:30', -30],
     ['01:00 02:00 02:00 03:00', 60],
   ])('separates the repeated hour in %s', async (clocks, minutes) => {
-    const { timesMs } = await read(timed(...clocks.split(' ').map((clock) => `2026-10-25 ${clock}`)), { timeZone: 'Europe/Berlin' });
+    const { timesMs } = await read(timed(...clocks.split(' ').map((clock) => `2026-10-25 ${clock}`)), {
+      timeZone: 'Europe/Berlin',
+    });
     expect(new Set(timesMs.slice(1).map((ms, at) => ms - timesMs[at]!))).toEqual(new Set([minutes * 60_000]));
   });
 });
@@ -74,9 +77,17 @@ it.each([
 });
 
 it('reports each skipped row and value with its line', async () => {
-  const { values, warnings } = await read(`Title\ntime,v\n${ISO},1\n\n${ISO},#DIV/0!\n${ISO},1,5\n2026-02-30,2\ntime,v\nTotal,3`);
+  const { values, warnings } = await read(
+    `Title\ntime,v\n${ISO},1\n\n${ISO},#DIV/0!\n${ISO},1,5\n2026-02-30,2\ntime,v\nTotal,3`,
+  );
   expect(values).toEqual([{ v: 1 }, {}]);
-  for (const pattern of [/line 1: .*above/, /line 5: .*not a number/, /line 6: .*more cells/, /lines 7, 9: .*timestamp/, /line 8: .*header/]) {
+  for (const pattern of [
+    /line 1: .*above/,
+    /line 5: .*not a number/,
+    /line 6: .*more cells/,
+    /lines 7, 9: .*timestamp/,
+    /line 8: .*header/,
+  ]) {
     expect(warnings).toMatch(pattern);
   }
 });
@@ -107,5 +118,8 @@ it.each([
   ['empty', ''],
   ['limit of 500 metrics', column(Array(501).fill('v').join(';'), '1')],
 ])('refuses a file with: %s', async (message, content) => {
-  await expect(read(content)).rejects.toMatchObject({ code: 'FILE_INVALID', message: expect.stringContaining(message) });
+  await expect(read(content)).rejects.toMatchObject({
+    code: 'FILE_INVALID',
+    message: expect.stringContaining(message),
+  });
 });

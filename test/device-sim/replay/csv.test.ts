@@ -43,8 +43,15 @@ describe('the replay of a CSV file', () => {
   });
 
   it('replays the chosen device by elapsed time', async () => {
-    const readings = await replay('millis,device,co2\n0,a,1\n0,b,2\n250,b,3\n', { timeColumn: 'millis', device: 'b' }, 2);
-    expect(readings).toEqual([[0, { co2: 2 }], [250, { co2: 3 }]]);
+    const readings = await replay(
+      'millis,device,co2\n0,a,1\n0,b,2\n250,b,3\n',
+      { timeColumn: 'millis', device: 'b' },
+      2,
+    );
+    expect(readings).toEqual([
+      [0, { co2: 2 }],
+      [250, { co2: 3 }],
+    ]);
   });
 
   it('says what does not fit, and where', async () => {

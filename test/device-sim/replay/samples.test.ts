@@ -4,7 +4,11 @@ import { sample } from '../../core/data-files/read.ts';
 import { outputOf } from '../../support/output-of.ts';
 
 const DAYS_S = [0, 87_300, 174_600, 276_300];
-const ROOMS = { temperature: [19.5, 20, -1.25, 21.75], humidity: [43, 42, 41, 44], pressure: [1013.25, 998.5, 1009.75, 1011] };
+const ROOMS = {
+  temperature: [19.5, 20, -1.25, 21.75],
+  humidity: [43, 42, 41, 44],
+  pressure: [1013.25, 998.5, 1009.75, 1011],
+};
 const temperature = [19.5, 19.7];
 
 // biome-ignore format: one file per line

@@ -19,20 +19,36 @@ beforeEach(() => {
 afterEach(() => folder.remove());
 
 const install = (options: Partial<InstallOptions> = {}) =>
-  outputOf(() => installService({ entry: ENTRY, data, output, user: userInfo().username, force: false, dryRun: false, json: false, ...options }));
+  outputOf(() =>
+    installService({
+      entry: ENTRY,
+      data,
+      output,
+      user: userInfo().username,
+      force: false,
+      dryRun: false,
+      json: false,
+      ...options,
+    }),
+  );
 
 test('writes the unit and a private data folder', async () => {
   expect((await install({ listen: '::1' })).stdout).toContain('systemctl enable lattice');
-  expect(readFileSync(output, 'utf8')).toContain(`/bin/lattice.js serve --data "${folder.path}/my 100%% data" --listen ::1\n`);
+  expect(readFileSync(output, 'utf8')).toContain(
+    `/bin/lattice.js serve --data "${folder.path}/my 100%% data" --listen ::1\n`,
+  );
   expect(statSync(data).mode & 0o777).toBe(0o700);
 });
 
-test.runIf(existsSync('/usr/bin/systemd-analyze'))('systemd accepts the unit and rates its exposure below 3', async () => {
-  await install();
-  const analyze = (...args: string[]) => spawnSync('systemd-analyze', [...args, output], { encoding: 'utf8' });
-  expect(analyze('verify')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('lattice.service') });
-  expect(analyze('security', '--offline=true', '--threshold=29').status).toBe(0);
-});
+test.runIf(existsSync('/usr/bin/systemd-analyze'))(
+  'systemd accepts the unit and rates its exposure below 3',
+  async () => {
+    await install();
+    const analyze = (...args: string[]) => spawnSync('systemd-analyze', [...args, output], { encoding: 'utf8' });
+    expect(analyze('verify')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('lattice.service') });
+    expect(analyze('security', '--offline=true', '--threshold=29').status).toBe(0);
+  },
+);
 
 test('replaces a different unit only with --force', async () => {
   await install();
@@ -44,7 +60,12 @@ test('replaces a different unit only with --force', async () => {
 
 test('a dry run and invalid options change nothing', async () => {
   expect((await install({ dryRun: true })).stdout).toContain('ProtectSystem=strict');
-  for (const options of [{ user: 'no-such-user' }, { listen: 'two\nlines' }, { output: folder.path }, { config: data }]) {
+  for (const options of [
+    { user: 'no-such-user' },
+    { listen: 'two\nlines' },
+    { output: folder.path },
+    { config: data },
+  ]) {
     await expect(install(options)).rejects.toMatchObject({ code: 'USAGE' });
   }
   expect(readdirSync(folder.path)).toEqual([]);

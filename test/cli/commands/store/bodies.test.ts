@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { bodiesOf, type ImportPiece } from '../../../../cli/commands/store/bodies.ts';
 
 async function piecesOf(...lines: string[]): Promise<(string | undefined)[][]> {
-  async function* input(): AsyncGenerator<string[]> {
-    yield lines.map((line) => `${line}\n`);
+  async function* input(): AsyncGenerator<string> {
+    yield* lines;
   }
   const pieces: ImportPiece[] = [];
   for await (const piece of bodiesOf(input())) pieces.push(piece);

@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { stringify } from 'yaml';
-import { sample } from '../../../core/data-files/read.ts';
 import { type ImportOptions, storeImport } from '../../../../cli/commands/store/import.ts';
 import { storeRepair } from '../../../../cli/commands/store/repair.ts';
 import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type StoreService, startStore } from '../../../../store/index.ts';
+import { sample } from '../../../core/data-files/read.ts';
 import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../../../store/servers.ts';
 
 let folder: ReturnType<typeof tempFolder>;
@@ -119,8 +119,12 @@ test('an export is an import, also of a store that does not run', async () => {
 });
 
 const TEN = '2026-03-01T10:00:00Z';
-const TWO_POINTS = [[TEN, 19.5], ['2026-03-01T10:01:00Z', 19.7]];
-const rowsOf = async (q: string): Promise<unknown> => JSON.parse((await ask(urlOf(), { q, db: 'lattice' })).text).results[0].series?.[0].values;
+const TWO_POINTS = [
+  [TEN, 19.5],
+  ['2026-03-01T10:01:00Z', 19.7],
+];
+const rowsOf = async (q: string): Promise<unknown> =>
+  JSON.parse((await ask(urlOf(), { q, db: 'lattice' })).text).results[0].series?.[0].values;
 
 // biome-ignore format: one case per line
 test.each<[string, Partial<ImportOptions>, string, unknown[], RegExp]>([
@@ -150,7 +154,10 @@ test('a CSV import keeps rows with one timestamp, can be repeated, and fails on 
     expect(await storeImport({ data, json: true }, file)).toBe(1);
     expect(json()).toMatchObject({ format: 'csv', lines: 2, skipped: 1, devices: ['log'] });
   }
-  expect(await rowsOf('SELECT v FROM reading')).toEqual([[TEN, 1], ['2026-03-01T10:00:00.000000001Z', 2]]);
+  expect(await rowsOf('SELECT v FROM reading')).toEqual([
+    [TEN, 1],
+    ['2026-03-01T10:00:00.000000001Z', 2],
+  ]);
 });
 
 test('a dry run prints an export with its timestamps and line breaks unchanged, and stores nothing', async () => {
