@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { FileReport, readTable, type TableOptions } from '../../../core/data-files/index.ts';
+import { Readable } from 'node:stream';
+import { FileReport, readTable, type TableOptions, type TableRow } from '../../../core/data-files/index.ts';
 import { decodeLines } from '../../../core/data-files/lines.ts';
 
 export function sample(name: string): string {
@@ -17,7 +18,7 @@ export async function read(content: string | Uint8Array, options: Partial<TableO
     { report, lines: decodeLines(chunks(), report, options.encoding) },
     { defaultTimeZone: 'UTC', ...options },
   );
-  const rows = await Array.fromAsync(table.rows);
+  const rows: TableRow[] = await Readable.from(table.rows).toArray();
   const timesMs = rows.map(({ timeNs }) => Number(timeNs / 1_000_000n));
   return { rows, timesMs, values: rows.map(({ values }) => values), warnings: report.warnings.join('\n') };
 }

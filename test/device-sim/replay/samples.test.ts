@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { dryRun, parseScenario } from '../../../device-sim/index.ts';
 import { sample } from '../../core/data-files/read.ts';
@@ -31,7 +32,7 @@ it.each<[file: string, timeColumn: string, elapsedS: number[], metrics: Record<s
 ])('replays %s.csv', async (name, timeColumn, elapsedS, metrics, skipped) => {
   const fleets = [{ kind: 'csv-replay' as const, file: sample(`${name}.csv`), timeColumn }];
   const scenario = parseScenario({ stop: { afterReadings: elapsedS.length }, fleets });
-  const { result, stderr } = await outputOf(() => Array.fromAsync(dryRun({ ...scenario, seed: 1 }, { startWallMs: 1e12 })));
+  const { result, stderr } = await outputOf(() => Readable.from(dryRun({ ...scenario, seed: 1 }, { startWallMs: 1e12 })).toArray());
   expect(result.map(({ payload }) => JSON.parse(payload))).toEqual(
     elapsedS.map((s, row) => ({
       ...{ ts: 1e12 + s * 1_000, seq: row + 1, boot: expect.any(String), tq: expect.any(String) },
