@@ -1,5 +1,5 @@
 import { HLC_COUNTS } from '../../core/time/index.ts';
-import { type AccessPolicy, storedPermissions } from '../mqtt/auth/index.ts';
+import { storedPermissions } from '../mqtt/auth/index.ts';
 import type { Ingress, OfflineSessions } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { Will } from '../persistence/state/index.ts';
@@ -8,7 +8,7 @@ export interface OrphanedWillsOptions {
   store: BrokerStore;
   ingress: Ingress;
   offline: OfflineSessions;
-  policy: AccessPolicy;
+  policy: Parameters<typeof storedPermissions>[0];
 }
 
 /** Wills that share a sync after a crash: the clients wait until all are out. */

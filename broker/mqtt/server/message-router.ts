@@ -7,6 +7,7 @@ import {
   type Message,
   type Qos,
   type Receiver,
+  type Retained,
   retainedMessage,
   type Session,
   type ShareTarget,
@@ -161,8 +162,13 @@ export class MessageRouter {
   }
 
   /** Sends the retained messages that a new subscription asks for; those that are durable for a kept session it has already. */
-  sendRetained(sender: SessionConsumer, { topic: filter, qos, nl }: StoredSubscription): void {
+  sendRetained(
+    sender: SessionConsumer,
+    { topic: filter, qos, nl }: StoredSubscription,
+    only?: ReadonlySet<Retained>,
+  ): void {
     for (const { retained, topic } of this.#store.state.retainedFor(sender.session.indexedFilter(filter))) {
+      if (only?.has(retained) === false) continue;
       const sentQos = lesserQos(retained.qos, qos);
       if ((sender.isKept && sentQos > 0) || (nl ? retained.publisher : retained.via) === sender.session.clientId)
         continue;

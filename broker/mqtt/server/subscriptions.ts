@@ -3,7 +3,12 @@ import { parseShareFilter } from '../../../core/protocol/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
+import {
+  type Retained,
+  type StoredSubscription,
+  volatileMessage,
+  wantsRetained,
+} from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
@@ -57,7 +62,7 @@ export class Subscriptions {
   }
 
   subscribe(connection: Connection, sender: SessionSender, packet: ISubscribePacket): Promise<void> {
-    const { messageRouter, interestSettled } = this.#options;
+    const { store, messageRouter, interestSettled } = this.#options;
     const subscriptionIdentifier = packet.properties?.subscriptionIdentifier;
     const accepted = new Map<string, StoredSubscription>();
     const withRetained = new Map<string, StoredSubscription>();
@@ -77,13 +82,21 @@ export class Subscriptions {
     this.#report(connection, refusals);
     // The journal queues a persistent session's retained messages, and clients expect SUBACK first.
     const resume = sender.isKept ? sender.pause() : undefined;
-    // SUBACK waits for the links, so that a message published anywhere after it arrives.
-    const added =
-      accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(interestSettled);
+    // A message that is retained while SUBACK waits is delivered live, and must not be sent twice.
+    const existing = new Set<Retained>();
+    const settle = (): Promise<unknown> => {
+      for (const filter of withRetained.keys()) {
+        for (const { retained } of store.state.retainedFor(sender.session.indexedFilter(filter)))
+          existing.add(retained);
+      }
+      // SUBACK waits for the links, so that a message published anywhere after it arrives.
+      return interestSettled();
+    };
+    const added = accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(settle);
     return this.#acknowledge(connection, sender, added, () => {
       reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
       resume?.();
-      for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription);
+      for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
       this.announce(
         connection,
         'subscribes',
