@@ -24,6 +24,9 @@ Examples:
 Schedules are cron expressions in UTC, under \`jobs\` in the gateway configuration. The leader runs them and catches
 up on missed runs. Exit code 1 if any job's last run failed.
 
+As in crontab, a job with both a day of month and a weekday runs when either matches. Unlike crontab, a sixth field
+in front gives seconds, and @reboot and impossible dates are refused.
+
 Examples:
   $ lattice jobs
   $ lattice jobs --json`,

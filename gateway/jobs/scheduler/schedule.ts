@@ -14,6 +14,14 @@ export function isCronExpression(text: string): boolean {
   return validate(text);
 }
 
+/** crontab(5): if day of month and weekday are both restricted, either may match. node-cron requires both, so split them. */
+function alternativesOf(expression: string): string[] {
+  const fields = expression.trim().split(/\s+/);
+  const dayFields = [-3, -1];
+  if (dayFields.some((index) => /^[*?]/.test(fields.at(index) ?? '*'))) return [expression];
+  return dayFields.map((index) => fields.with(index, '*').join(' '));
+}
+
 const SILENT = { info() {}, warn() {}, error() {}, debug() {} };
 /** So soon it notices that the clock was set. */
 const LOOK_MS_MAX = 30_000;
@@ -22,8 +30,10 @@ const LOOK_MS_MAX = 30_000;
 export function cronSchedule(expression: string): Schedule {
   // It is asked for times alone: started, it would go through each one that a clock set forward has passed over, and after one set back
   // wait for the old time.
-  const task = createTask(expression, () => {}, { timezone: 'UTC', logger: SILENT });
-  const nextMs = (): number => task.getNextRuns(1)[0]!.getTime();
+  const tasks = alternativesOf(expression).map((each) =>
+    createTask(each, () => {}, { timezone: 'UTC', logger: SILENT }),
+  );
+  const nextMs = (): number => Math.min(...tasks.map((task) => task.getNextRuns(1)[0]!.getTime()));
   let timer: Timer | undefined;
   return {
     nextMs,
@@ -41,7 +51,7 @@ export function cronSchedule(expression: string): Schedule {
     },
     stop() {
       timer?.cancel();
-      void task.destroy();
+      for (const task of tasks) void task.destroy();
     },
   };
 }

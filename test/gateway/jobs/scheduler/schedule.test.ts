@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { cronSchedule, jobsConfigSchema } from '../../../../gateway/jobs/scheduler/index.ts';
 
 describe('a cron schedule', () => {
@@ -47,6 +47,25 @@ describe('a cron schedule', () => {
       expect(due).toBeGreaterThanOrEqual(2);
       expect(due).toBeLessThanOrEqual(3);
     });
+  });
+
+  it.each([
+    ['0 0 13 * 5', [2, 9, 13, 16]],
+    ['0 0 0 13 * fri', [2, 9, 13, 16]],
+    ['0 0 * * 7', [4, 11, 18, 25]],
+    ['0 0 5,13 * *', [5, 13]],
+    // A field that starts with * counts as unrestricted, so both must match.
+    ['0 0 */2 * 5', [9, 23]],
+    ['@weekly', [4, 11]],
+  ])('%s runs on the days %j of January 2026, as in crontab', (expression, days) => {
+    vi.useFakeTimers({ now: Date.UTC(2026, 0, 1, 12) });
+    onTestFinished(() => void vi.useRealTimers());
+    const schedule = cronSchedule(expression);
+    for (const day of days) {
+      expect(schedule.nextMs()).toBe(Date.UTC(2026, 0, day));
+      vi.setSystemTime(Date.UTC(2026, 0, day, 12));
+    }
+    schedule.stop();
   });
 
   it('is in UTC', () => {
