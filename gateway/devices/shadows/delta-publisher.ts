@@ -32,6 +32,8 @@ export class DeltaPublisher {
   readonly #due = new Map<string, boolean>();
   /** What devices were told last, as long as it is not reported. */
   readonly #told = new Map<string, string>();
+  /** The last document of each owned device, which the next change publishes as `previous`. */
+  readonly #documents = new Map<string, Omit<ShadowDocument, 'timestamp'>>();
   readonly #timers: Timer[] = [];
   #gathering: Timer | undefined;
   #stopListening: () => void = () => {};
@@ -91,9 +93,13 @@ export class DeltaPublisher {
       const shadow = isOwner(site, device) ? shadows.get(site, device) : undefined;
       if (shadow === undefined) {
         this.#told.delete(key);
+        this.#documents.delete(key);
         continue;
       }
-      if (isChanged) this.#publish(device, 'shadow/update/documents', documentsMessage(shadow)).catch(() => {});
+      const { timestamp, ...current } = shadow;
+      const documents = { previous: this.#documents.get(key), current, timestamp };
+      this.#documents.set(key, current);
+      if (isChanged) this.#publish(device, 'shadow/update/documents', documents).catch(() => {});
       this.#tellDevice(key, device, shadow);
     }
   }
@@ -114,9 +120,4 @@ export class DeltaPublisher {
   #publish(device: string, kind: ShadowKind, message: object): Promise<void> {
     return this.#options.publish(meshTopic(this.#options.site, device, kind), JSON.stringify(message));
   }
-}
-
-/** As AWS IoT tells of a change, but for what was there before. */
-function documentsMessage({ timestamp, ...current }: ShadowDocument): object {
-  return { current, timestamp };
 }

@@ -106,7 +106,10 @@ const KINDS: Record<TopicKind, Topic> = {
   'shadow/update/accepted': ACCEPTED,
   'shadow/update/rejected': REJECTED,
   'shadow/update/delta': ['gateway', 'Desired settings that differ from the reported ones.', 'Shadow delta'],
-  'shadow/update/documents': ['gateway', 'The shadow after a change, as `current`, with a `timestamp`.'],
+  'shadow/update/documents': [
+    'gateway',
+    'The shadow before and after a change, as `previous` and `current`, with a `timestamp`.',
+  ],
   'shadow/set': ['operator', 'Updates `state.desired`.', 'Shadow request'],
   'shadow/set/accepted': ACCEPTED,
   'shadow/set/rejected': REJECTED,

@@ -103,6 +103,23 @@ test('the device alone says what is reported, operators what is desired, and onl
   expect(site.shadows('gateway-1').get('home', 'pump')).toBeUndefined();
 });
 
+test('update/documents has the previous document, and a report checks the version without incrementing it', async () => {
+  await desire('gateway-1', 'blind', { level: 1 });
+  const documents = () => answers('blind', 'shadow/update/documents');
+  await eventually(() => expect(documents()).not.toEqual([]));
+  expect(documents()[0]).not.toHaveProperty('previous');
+  await say('blind', 'shadow/update', { state: { reported: { level: 2 } }, version: 0 });
+  expect(answers('blind', 'shadow/update/rejected')).toMatchObject([{ code: 409 }]);
+  await say('blind', 'shadow/update', { state: { reported: { level: 1 } }, version: 1 });
+  await eventually(() =>
+    expect(documents()).toContainEqual({
+      previous: expect.objectContaining({ version: 1, state: { desired: { level: 1 }, delta: { level: 1 } } }),
+      current: expect.objectContaining({ version: 1, state: { desired: { level: 1 }, reported: { level: 1 } } }),
+      timestamp: expect.any(Number),
+    }),
+  );
+});
+
 test('a device that is away hears of it when it is back', async () => {
   await desire('gateway-1', 'away-1', { on: true });
   await eventually(() => expect(answers('away-1', 'shadow/update/documents')).toHaveLength(1));
