@@ -25,6 +25,15 @@ const PEERS = {
   '/usr/lib/python3/dist-packages/jinja2': 'python3-jinja2',
   nc: 'netcat-openbsd',
   cc: 'gcc',
+  'g++': 'g++',
+  'systemd-analyze': 'systemd',
+  // Imported by cloud-init's validators; see test/firmware-shim/flash/validators.long.test.ts.
+  '/usr/lib/python3/dist-packages/yaml': 'python3-yaml',
+  '/usr/lib/python3/dist-packages/jsonschema': 'python3-jsonschema',
+  '/usr/lib/python3/dist-packages/requests': 'python3-requests',
+  '/usr/lib/python3/dist-packages/jinja2': 'python3-jinja2',
+  '/usr/lib/python3/dist-packages/configobj': 'python3-configobj',
+  '/usr/lib/python3/dist-packages/jsonpatch.py': 'python3-jsonpatch',
   'qemu-aarch64-static': 'qemu-user-static',
   '/usr/aarch64-linux-gnu/lib/libstdc++.so.6': 'libstdc++6-arm64-cross',
 } as const;

@@ -3,6 +3,7 @@
 #include <Adafruit_BME280.h>
 #include <PubSubClient.h>
 #include <WiFi.h>
+#include <Wire.h>
 
 const char *WIFI_SSID = "Home";
 const char *WIFI_PASSWORD = "…";
@@ -11,10 +12,12 @@ const char *SITE = "home";
 const char *DEVICE = "kitchen";
 const char *PASSWORD = "…";  // see README.md beside this folder
 const unsigned long INTERVAL_MS = 10000;
+const uint8_t SENSOR_ADDRESS = 0x76;  // 0x77 on Adafruit's boards
 
 WiFiClient network;
 PubSubClient mqtt(network);
 Adafruit_BME280 sensor;
+bool isSensorReady = false;
 char boot[9];
 unsigned long seq = 0;
 unsigned long publishedMs = 0;
@@ -29,10 +32,24 @@ bool connect() {
   return mqtt.publish(availability.c_str(), "online", true);
 }
 
+// Writes the metrics as JSON members. Returns false if the sensor gave no valid measurement.
+bool measure(char *metrics, size_t size) {
+  // Without a successful begin() the library has no calibration, and computes plausible but wrong values.
+  if (!isSensorReady && !sensor.begin(SENSOR_ADDRESS)) return false;
+  const float temperature = sensor.readTemperature();
+  const float humidity = sensor.readHumidity();
+  const float pressure = sensor.readPressure() / 100.0F;
+  // The library ignores bus errors, so check that the chip still responds. After a power loss it gives NaN.
+  Wire.beginTransmission(SENSOR_ADDRESS);
+  isSensorReady = Wire.endTransmission() == 0 && !isnan(temperature) && !isnan(humidity) && !isnan(pressure);
+  snprintf(metrics, size, "\"temperature\":%.2f,\"humidity\":%.1f,\"pressure\":%.1f", temperature, humidity, pressure);
+  return isSensorReady;
+}
+
 void setup() {
-  snprintf(boot, sizeof boot, "%08lx", (unsigned long)esp_random());
-  sensor.begin(0x76);
   WiFi.begin(WIFI_SSID, WIFI_PASSWORD);
+  // esp_random() draws its entropy from the radio.
+  snprintf(boot, sizeof boot, "%08lx", (unsigned long)esp_random());
   mqtt.setServer(BROKER, 1883);
   mqtt.setBufferSize(512);
 }
@@ -45,10 +62,10 @@ void loop() {
   mqtt.loop();
   if (seq > 0 && millis() - publishedMs < INTERVAL_MS) return;
   publishedMs = millis();
-  const float temperature = sensor.readTemperature();
-  if (isnan(temperature)) return;  // never a stale or invented value
+  const char *unavailable = "\"temperature\":null,\"humidity\":null,\"pressure\":null";
+  char metrics[96];
   char reading[160];
-  snprintf(reading, sizeof reading, "{\"boot\":\"%s\",\"seq\":%lu,\"temperature\":%.2f,\"humidity\":%.1f,\"pressure\":%.1f}", boot,
-           ++seq, temperature, sensor.readHumidity(), sensor.readPressure() / 100.0F);
+  snprintf(reading, sizeof reading, "{\"boot\":\"%s\",\"seq\":%lu,%s}", boot, ++seq,
+           measure(metrics, sizeof metrics) ? metrics : unavailable);
   mqtt.publish(topic("state").c_str(), reading);
 }
