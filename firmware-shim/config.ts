@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { z } from 'zod';
 import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
-import { brokerUrlSchema, isMeshName, isMetricName, metricOf } from '../core/protocol/index.ts';
+import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
 import { BACKFILL_ORDERS } from './spans.ts';
@@ -14,7 +14,7 @@ const name = z.string().refine(isMeshName, 'a name must be 1 to 64 letters, digi
 const switchName = z
   .string()
   .refine(
-    (text) => isMetricName(text) && metricOf(text) === undefined,
+    (text) => isMetricName(text) && !isNumericMetric(text),
     'must be letters, digits or underscores, and not a metric that has a unit',
   );
 

@@ -34,7 +34,9 @@ export class Sampling {
   #timer: Timer | undefined;
   #isStopping = false;
   #underWay: Promise<unknown> = Promise.resolve();
+  #slowWrites: Promise<unknown> = Promise.resolve();
   #doneMs: number;
+  #latest: Values = {};
 
   private constructor(config: ShimConfig, deps: SamplingDeps, names: SensorNames) {
     const { fs, clock, log } = deps;
@@ -45,7 +47,7 @@ export class Sampling {
     this.#sensors = new Sensors({
       ...{ fs, clock, names },
       isEnabled: (driver) => config.drivers[driver],
-      onLate: (driver) => log.warn({ driver }, 'sensors are not responding; marked unavailable'),
+      onLate: (driver, sensor) => log.warn({ driver, sensor }, 'sensors are not responding; marked unavailable'),
     });
     this.#inputs = new GpioInputs({
       ...{ lines: config.gpio.inputs, clock },
@@ -70,9 +72,10 @@ export class Sampling {
     return this.#deps.clock.monotonicMs() - this.#doneMs <= this.intervalMs + LATE_MS_MAX;
   }
 
-  /** All values now; they are told too. */
-  readNow(): Promise<Values> {
-    return this.#look(true);
+  /** Reads and publishes all sensors. For a slow one that is still measuring, the result has its previous value. */
+  async readNow(): Promise<Values> {
+    const values = await this.#look(true);
+    return { ...this.#latest, ...values };
   }
 
   /** From now on in the present interval. */
@@ -90,15 +93,20 @@ export class Sampling {
     this.#isStopping = true;
     this.#timer?.cancel();
     await this.#inputs.stop();
-    await this.#underWay;
+    await Promise.all([this.#underWay, this.#slowWrites]);
   }
 
   #look(isAll: boolean): Promise<Values> {
-    const look = this.#sensors.read().then(async (read) => {
-      const values = calibrated({ ...read, ...this.#inputs.values }, this.#deps.settings());
+    const record = async (read: Values): Promise<Values> => {
+      const values = calibrated(read, this.#deps.settings());
+      this.#latest = { ...this.#latest, ...values };
       await this.#record(values, isAll);
       return values;
-    });
+    };
+    const onSlow = (read: Values): void => {
+      if (!this.#isStopping) this.#slowWrites = this.#slowWrites.then(() => record(read));
+    };
+    const look = this.#sensors.read(onSlow).then((read) => record({ ...read, ...this.#inputs.values }));
     this.#underWay = look;
     return look;
   }

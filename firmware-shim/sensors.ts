@@ -1,26 +1,28 @@
 import { type MetricValue, metricOf } from '../core/protocol/index.ts';
-import { type Clock, delay } from '../core/time/index.ts';
+import { type Clock, waitAtMost } from '../core/time/index.ts';
+import { toMetricUnit } from './drivers/catalog.ts';
 import { readDisk } from './drivers/disk.ts';
-import type { Driver, Sample } from './drivers/driver.ts';
-import { readHwmon } from './drivers/hwmon.ts';
-import { readIio } from './drivers/iio.ts';
+import type { Device, DeviceScanner, Driver, Sample } from './drivers/driver.ts';
+import { scanHwmon } from './drivers/hwmon.ts';
+import { scanIio } from './drivers/iio.ts';
 import { readLoad } from './drivers/load.ts';
 import { readMemory } from './drivers/memory.ts';
-import { readOneWire } from './drivers/one-wire.ts';
+import { scanOneWire } from './drivers/one-wire.ts';
 import { readBatteries } from './drivers/power-supply.ts';
 import { readThermalZones } from './drivers/thermal.ts';
 import { readThrottling } from './drivers/throttling.ts';
 import { readUptime } from './drivers/uptime.ts';
 import { readWifi } from './drivers/wifi.ts';
+import { ReadScheduler } from './read-scheduler.ts';
 import type { SensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';
 
-/** In the order in which they choose names: a sensor on the bus is `temperature` before something inside the machine. */
+/** In the order in which they are assigned names, except that all external devices come first. */
 const DRIVERS = {
-  iio: readIio,
-  oneWire: readOneWire,
+  iio: scanIio,
+  oneWire: scanOneWire,
   thermal: readThermalZones,
-  hwmon: readHwmon,
+  hwmon: scanHwmon,
   powerSupply: readBatteries,
   throttling: readThrottling,
   load: readLoad,
@@ -28,15 +30,24 @@ const DRIVERS = {
   disk: readDisk,
   wifi: readWifi,
   uptime: readUptime,
-} satisfies Record<string, Driver>;
+} satisfies Record<string, Driver | DeviceScanner>;
 
 export type DriverName = keyof typeof DRIVERS;
 export const DRIVER_NAMES = Object.keys(DRIVERS) as DriverName[];
 
-/** A driver that takes longer is stuck: in a bus that is wedged, or in a file that blocks. */
-const DRIVER_TIMEOUT_MS = 2_000;
-/** Thermometers that are fed by the data line of a 1-Wire bus measure one after the other. */
-const ONE_WIRE_TIMEOUT_MS = 10_000;
+/** Devices that respond within this time share one reading. */
+const BATCH_MS = 2_000;
+const THREAD_POOL_SIZE = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
+
+type SensorValues = Record<string, MetricValue | null>;
+
+/** The progress of one device, or one immediate sample, during a read. */
+interface Measurement {
+  driver: DriverName;
+  device?: Device;
+  /** Undefined while it is pending. */
+  samples?: Sample[];
+}
 
 export interface SensorsOptions {
   fs: SensorFs;
@@ -45,8 +56,8 @@ export interface SensorsOptions {
   names?: SensorNames;
   /** Default: all. */
   isEnabled?: (driver: DriverName) => boolean;
-  /** Told of each driver that begins to hang. */
-  onLate?: (driver: DriverName) => void;
+  /** Called when a driver, or one of its devices, misses its deadline. */
+  onLate?: (driver: DriverName, device?: string) => void;
 }
 
 /** All sensors of the machine, each under a name of its own; see SensorNames. */
@@ -54,48 +65,101 @@ export class Sensors {
   readonly #options: SensorsOptions;
   readonly #names: SensorNames;
   readonly #drivers: DriverName[];
-  /** Drivers that were late and have not come back. */
-  readonly #hanging = new Set<DriverName>();
+  readonly #scheduler: ReadScheduler;
 
   constructor(options: SensorsOptions) {
     this.#options = options;
     this.#names = options.names ?? new SensorNames();
+    this.#scheduler = new ReadScheduler(options.clock, THREAD_POOL_SIZE);
     this.#drivers = DRIVER_NAMES.filter(options.isEnabled ?? (() => true));
   }
 
   /**
-   * The values now, after a driver's time-out at most; null for each sensor that was there before, and is gone or gives an error. So are all
-   * of a driver that is late, which is not started again before it has come back.
+   * The current values; null for a known sensor that is gone, fails or has missed its deadline. With `onSlow`, devices that need
+   * more than 2 s are omitted, and passed to it as each finishes. Without it, this waits for every device.
    */
-  async read(): Promise<Record<string, MetricValue | null>> {
-    const samples = (await Promise.all(this.#drivers.map((driver) => this.#samplesOf(driver)))).flat();
-    const present = new Set(samples.map(({ sensor }) => sensor));
-    const found = new Map<string, MetricValue>();
-    for (const { sensor, metric, value } of samples) {
-      const name = this.#names.nameOf(sensor, metric, present);
-      if (name !== undefined) found.set(name, typeof value === 'number' ? rounded(name, value) : value);
-    }
-    const mine = [...this.#names.entries()].filter(([sensor]) => this.#drivers.includes(driverOf(sensor)));
-    return Object.fromEntries(mine.map(([, name]) => [name, found.get(name) ?? null]));
+  async read(onSlow?: (values: SensorValues) => void): Promise<SensorValues> {
+    const found = (await Promise.all(this.#drivers.map((driver) => this.#scan(driver)))).flat();
+    const rank = ({ device }: Measurement): number => (device?.isExternal ? 0 : 1);
+    const measurements = found.sort((one, other) => rank(one) - rank(other));
+    let hasReturned = false;
+    const all = Promise.all(
+      measurements.map(async (measurement) => {
+        const { driver, device } = measurement;
+        if (device === undefined) return;
+        // The read that started a slow device delivers its values.
+        const isJoining = this.#scheduler.isPending(device.id);
+        if (isJoining && onSlow !== undefined && device.kind !== 'fast') return;
+        measurement.samples = await this.#scheduler.run({
+          ...device,
+          read: () => measure(device),
+          onTimeout: () => this.#options.onLate?.(driver, device.id),
+        });
+        if (!hasReturned || isJoining) return;
+        this.#assignNames(measurements);
+        onSlow?.(this.#values([measurement], (key) => keysOf(measurement).includes(key)));
+      }),
+    );
+    await (onSlow === undefined ? all : waitAtMost(this.#options.clock, BATCH_MS, all));
+    hasReturned = true;
+    this.#assignNames(measurements);
+    const pending = measurements.filter(({ samples }) => samples === undefined).flatMap(keysOf);
+    return this.#values(measurements, (key) => this.#drivers.includes(driverOf(key)) && !pending.includes(key));
   }
 
-  async #samplesOf(name: DriverName): Promise<Sample[]> {
-    if (this.#hanging.has(name)) return [];
-    const { fs, clock, onLate } = this.#options;
-    const driver: Driver = DRIVERS[name];
-    const inTime = new AbortController();
-    const reading = driver(fs).finally(() => {
-      inTime.abort();
-      this.#hanging.delete(name);
+  async #scan(driver: DriverName): Promise<Measurement[]> {
+    const { fs, onLate } = this.#options;
+    const found = await this.#scheduler.run<Sample | Device>({
+      id: driver,
+      kind: 'system',
+      read: () => DRIVERS[driver](fs),
+      onTimeout: () => onLate?.(driver),
     });
-    await delay(clock, name === 'oneWire' ? ONE_WIRE_TIMEOUT_MS : DRIVER_TIMEOUT_MS, inTime.signal);
-    if (inTime.signal.aborted) {
-      return (await reading).map((sample) => ({ ...sample, sensor: `${name} ${sample.sensor}` }));
-    }
-    this.#hanging.add(name);
-    onLate?.(name);
-    return [];
+    return found.map((each) => ('channels' in each ? { driver, device: each } : { driver, samples: [each] }));
   }
+
+  /** A pending external device reserves its names, so that they do not depend on which device responds first. */
+  #assignNames(measurements: readonly Measurement[]): void {
+    const metrics = new Map<string, string>();
+    for (const { driver, device, samples } of measurements) {
+      for (const { sensor, metric } of samples ?? []) metrics.set(keyOf(driver, sensor), metric);
+      if (samples !== undefined || !device?.isExternal) continue;
+      for (const { sensor, quantity } of device.channels) metrics.set(keyOf(driver, sensor), quantity[0]);
+    }
+    const present = new Set([...metrics.keys(), ...measurements.flatMap(keysOf)]);
+    for (const [key, metric] of metrics) this.#names.nameOf(key, metric, present);
+  }
+
+  #values(measurements: readonly Measurement[], isIncluded: (key: string) => boolean): SensorValues {
+    const found = new Map<string, MetricValue>();
+    for (const { driver, samples = [] } of measurements) {
+      for (const { sensor, value } of samples) found.set(keyOf(driver, sensor), value);
+    }
+    const values: SensorValues = {};
+    for (const [key, name] of this.#names.entries()) {
+      const value = found.get(key) ?? null;
+      if (isIncluded(key)) values[name] = typeof value === 'number' ? rounded(name, value) : value;
+    }
+    return values;
+  }
+}
+
+async function measure({ channels }: Device): Promise<Sample[]> {
+  const samples: Sample[] = [];
+  for (const { sensor, quantity, read } of channels) {
+    const value = await read();
+    if (value !== undefined) samples.push({ sensor, metric: quantity[0], value: toMetricUnit(value, quantity) });
+  }
+  return samples;
+}
+
+/** The key under which a sensor's name is saved. */
+function keyOf(driver: DriverName, sensor: string): string {
+  return `${driver} ${sensor}`;
+}
+
+function keysOf({ driver, device }: Measurement): string[] {
+  return device?.channels.map(({ sensor }) => keyOf(driver, sensor)) ?? [];
 }
 
 function driverOf(sensor: string): DriverName {

@@ -106,7 +106,7 @@ export {
 } from './home-assistant.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
-export { isMetricName, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';

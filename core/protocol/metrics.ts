@@ -21,6 +21,11 @@ export interface Metric {
   decimals: number;
 }
 
+const particulates = (label: string): Metric => ({
+  ...{ unit: 'ug/m3', label, symbol: 'µg/m³' },
+  ...{ haUnit: 'µg/m³', grafanaUnit: 'conμgm3', decimals: 1 },
+});
+
 export const METRICS = {
   temperature: {
     unit: 'Cel',
@@ -71,6 +76,24 @@ export const METRICS = {
     haUnit: 'ppm',
     grafanaUnit: 'ppm',
     decimals: 0,
+  },
+  pm1: { ...particulates('PM1'), haDeviceClass: 'pm1' },
+  pm25: { ...particulates('PM2.5'), haDeviceClass: 'pm25' },
+  pm4: particulates('PM4'),
+  pm10: { ...particulates('PM10'), haDeviceClass: 'pm10' },
+  tvoc: { unit: '[ppb]', label: 'Total VOC', symbol: 'ppb', haUnit: 'ppb', grafanaUnit: 'conppb', decimals: 0 },
+  gas_resistance: { unit: 'Ohm', label: 'Gas resistance', symbol: 'Ω', haUnit: 'Ω', grafanaUnit: 'ohm', decimals: 0 },
+  uv_index: { unit: '1', label: 'UV index', symbol: '', grafanaUnit: 'short', decimals: 1 },
+  shunt_voltage: { unit: 'V', label: 'Shunt voltage', symbol: 'V', haUnit: 'V', grafanaUnit: 'volt', decimals: 3 },
+  board_voltage: { unit: 'V', label: 'Board voltage', symbol: 'V', haUnit: 'V', grafanaUnit: 'volt', decimals: 2 },
+  board_temperature: {
+    unit: 'Cel',
+    label: 'Board temperature',
+    symbol: '°C',
+    haDeviceClass: 'temperature',
+    haUnit: '°C',
+    grafanaUnit: 'celsius',
+    decimals: 1,
   },
   battery: {
     unit: '%',

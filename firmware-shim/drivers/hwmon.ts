@@ -1,52 +1,60 @@
-import type { MetricName } from '../../core/protocol/index.ts';
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
-import type { Driver, Sample } from './driver.ts';
+import { type Channels, findModel, TEMPERATURE } from './catalog.ts';
+import type { Channel, Device, DeviceScanner } from './driver.ts';
+import { batteryNames } from './power-supply.ts';
 import { thermalZones } from './thermal.ts';
 
 const FOLDER = 'sys/class/hwmon';
 
-/** Attributes and what one unit of theirs is. Documentation/hwmon/sysfs-interface.rst. */
-const KINDS: Record<string, { metric: MetricName; scale: number }> = {
-  temp: { metric: 'temperature', scale: 1e-3 },
-  humidity: { metric: 'humidity', scale: 1e-3 },
-  fan: { metric: 'fan_speed', scale: 1 },
-  in: { metric: 'voltage', scale: 1e-3 },
-  curr: { metric: 'current', scale: 1e-3 },
-  power: { metric: 'power', scale: 1e-6 },
+/** Units by channel type, for chips outside the catalog. Documentation/hwmon/sysfs-interface.rst. */
+const ABI: Channels = {
+  temp: TEMPERATURE,
+  humidity: ['humidity', 'm%'],
+  fan: ['fan_speed', 'rpm'],
+  in: ['voltage', 'mV'],
+  curr: ['current', 'mA'],
+  power: ['power', 'µW'],
 };
 
-const ATTRIBUTE = /^((temp|humidity|fan|in|curr|power)\d+)_input$/;
-/** What other drivers read: 1-Wire thermometers are here too where the kernel has it so (drivers/w1/slaves/w1_therm.c). */
-const READ_ELSEWHERE = new Set(['w1_slave_temp']);
-/** Chips that measure the processor. */
-const CPU_CHIP = /^(coretemp|k10temp|zenpower|cpu_thermal|soc_thermal)$/;
+/** Chips that measure the machine itself. RP1 is the I/O controller of a Raspberry Pi 5. */
+const BUILT_IN: [chip: RegExp, types: Channels][] = [
+  [/^(coretemp|k10temp|zenpower|cpu_thermal|soc_thermal)$/, { temp: ['cpu_temperature', 'm°C'] }],
+  [/^rp1_adc$/, { temp: ['board_temperature', 'm°C'], in: ['board_voltage', 'mV'] }],
+];
 
-/** Hardware monitoring chips: temperatures, fans, voltages, currents, powers, humidities. */
-export const readHwmon: Driver = async (fs) => {
-  // thermal_hwmon.c registers each thermal zone here as well, its type with underscores for dashes.
-  const zones = new Set((await thermalZones(fs)).map(({ type }) => type.replaceAll('-', '_')));
-  const samples: Sample[] = [];
+/** Mirrors of 1-Wire and IIO devices. The overlay `dht11` adds one, named after its node: `iio_hwmon@4`. */
+const MIRROR = /^(w1_slave_temp$|iio[_-]hwmon)/;
+/** A battery's voltage and current, which power_supply_hwmon.c mirrors. */
+const BATTERY_CHANNELS = ['in0', 'curr1'];
+
+const hwmonName = (name: string): string => name.replaceAll('-', '_');
+
+/** Hardware monitoring chips, without the channels that another driver reads. */
+export const scanHwmon: DeviceScanner = async (fs) => {
+  // thermal_hwmon.c mirrors each thermal zone.
+  const zones = (await thermalZones(fs)).map(({ type }) => hwmonName(type));
+  const batteries = (await batteryNames(fs)).map(hwmonName);
+  const devices: Device[] = [];
   for (const name of await fs.list(FOLDER)) {
     const path = `${FOLDER}/${name}`;
     const chip = (await fs.read(`${path}/name`)) ?? '';
-    if (!zones.has(chip) && !READ_ELSEWHERE.has(chip)) samples.push(...(await readChip(fs, path, chip)));
+    if (zones.includes(chip) || MIRROR.test(chip)) continue;
+    const device = await fs.deviceOf(path);
+    const model = findModel('hwmon', chip);
+    const types = { ...ABI, ...BUILT_IN.find(([pattern]) => pattern.test(chip))?.[1] };
+    const channels = (await fs.list(path)).flatMap((attribute): Channel[] => {
+      const [, channel = '', type = ''] = /^(([a-z]+)\d+)_input$/.exec(attribute) ?? [];
+      const quantity = model?.channels[channel] ?? types[type];
+      if (quantity === undefined || (batteries.includes(chip) && BATTERY_CHANNELS.includes(channel))) return [];
+      return [{ sensor: `${device}/${channel}`, quantity, read: () => readChannel(fs, `${path}/${channel}`) }];
+    });
+    devices.push({ id: `${device}/${name}`, kind: 'fast', isExternal: model !== undefined, channels });
   }
-  return samples;
+  return devices;
 };
 
-async function readChip(fs: SensorFs, path: string, chip: string): Promise<Sample[]> {
-  const samples: Sample[] = [];
-  const device = await fs.deviceOf(path);
-  for (const attribute of await fs.list(path)) {
-    const match = ATTRIBUTE.exec(attribute);
-    if (match === null) continue;
-    const [, sensor, kind] = match as unknown as [string, string, string];
-    const { metric, scale } = KINDS[kind] as { metric: MetricName; scale: number };
-    const raw = await readNumber(fs, `${path}/${attribute}`);
-    // A chip says by _fault that a probe is broken or not plugged in; the value is meaningless then.
-    if (raw === undefined || (await readNumber(fs, `${path}/${sensor}_fault`)) === 1) continue;
-    const isCpu = kind === 'temp' && CPU_CHIP.test(chip);
-    samples.push({ sensor: `${device}/${sensor}`, metric: isCpu ? 'cpu_temperature' : metric, value: raw * scale });
-  }
-  return samples;
+async function readChannel(fs: SensorFs, prefix: string): Promise<number | undefined> {
+  const value = await readNumber(fs, `${prefix}_input`);
+  // `_fault` marks a broken or disconnected probe.
+  return (await readNumber(fs, `${prefix}_fault`)) === 1 ? undefined : value;
 }

@@ -1,39 +1,43 @@
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
-import type { Driver, Sample } from './driver.ts';
+import { TEMPERATURE } from './catalog.ts';
+import type { DeviceScanner } from './driver.ts';
 
 const FOLDER = 'sys/bus/w1/devices';
 /** Families of thermometers: DS18S20, DS1822, DS18B20, DS1825, DS28EA00. The rest of the name is the chip's serial number. */
 const THERMOMETER = /^(?:10|22|28|3b|42)-[0-9a-f]{12}$/i;
 /** What the chip holds before its first measurement: one that did not take place, for want of power. */
 const POWER_UP_MILLI_CEL = 85_000;
+/** 0x07ff, the result of a conversion during which the power failed. */
+const BROWNOUT_MILLI_CEL = 127_937;
 
-/** Each holds up one of the four threads that Node has for all files, those of the readings too. */
-const AT_A_TIME = 2;
+/** Thermometers on a 1-Wire bus. Each read starts a conversion of up to 750 ms. Documentation/w1/slaves/w1_therm.rst. */
+export const scanOneWire: DeviceScanner = async (fs) =>
+  (await fs.list(FOLDER))
+    .filter((name) => THERMOMETER.test(name))
+    .map((id) => ({
+      id,
+      kind: 'oneWire',
+      isExternal: true,
+      channels: [{ sensor: id, quantity: TEMPERATURE, read: () => readMilliCel(fs, id) }],
+    }));
 
-/**
- * Thermometers on a 1-Wire bus, m°C. Documentation/w1/slaves/w1_therm.rst. Each read makes a measurement, which takes up to 750 ms, so two
- * are asked at a time. Kernels before 5.10 have no `temperature`, but the older `w1_slave`.
- */
-export const readOneWire: Driver = async (fs) => {
-  const names = (await fs.list(FOLDER)).filter((name) => THERMOMETER.test(name));
-  const samples: Sample[][] = [];
-  const rest = names.entries();
-  const readRest = async (): Promise<void> => {
-    for (const [index, name] of rest) samples[index] = await readThermometer(fs, name);
-  };
-  await Promise.all(Array.from({ length: AT_A_TIME }, readRest));
-  return samples.flat();
-};
-
-async function readThermometer(fs: SensorFs, name: string): Promise<Sample[]> {
-  const path = `${FOLDER}/${name}`;
-  const milliCel = (await readNumber(fs, `${path}/temperature`)) ?? ofSlaveFile(await fs.read(`${path}/w1_slave`));
-  if (milliCel === undefined || milliCel === POWER_UP_MILLI_CEL) return [];
-  return [{ sensor: name, metric: 'temperature', value: milliCel / 1_000 }];
+/** Prefers `w1_slave`, because only its scratchpad distinguishes a true 0 °C or 85 °C from a fault. */
+async function readMilliCel(fs: SensorFs, id: string): Promise<number | undefined> {
+  const text = await fs.read(`${FOLDER}/${id}/w1_slave`);
+  const { milliCel, scratchpad } =
+    text === undefined ? { milliCel: await readNumber(fs, `${FOLDER}/${id}/temperature`) } : parseSlaveFile(text);
+  if (milliCel === undefined) return undefined;
+  // A data line that is stuck low reads as zeros, whose CRC is valid.
+  if (scratchpad?.every((byte) => byte === '00')) return undefined;
+  // Byte 6 is 0x0c at power-on, and 0x10 after a conversion that gave a whole degree.
+  if (milliCel === POWER_UP_MILLI_CEL && scratchpad?.[6] !== '10') return undefined;
+  // Family 3b includes the MAX31850 thermocouple converter, whose range is far wider.
+  const isInRange = id.startsWith('3b') || (milliCel >= -55_000 && milliCel <= 125_000);
+  return isInRange && milliCel !== BROWNOUT_MILLI_CEL ? milliCel : undefined;
 }
 
-/** Two lines: the bytes with whether their CRC is right, and the bytes with the temperature. */
-function ofSlaveFile(text = ''): number | undefined {
-  const found = /crc=\w+ YES\n.*t=(-?\d+)$/.exec(text);
-  return found === null ? undefined : Number(found[1]);
+/** Two lines: the scratchpad with the result of its CRC check, and the scratchpad with the temperature. */
+function parseSlaveFile(text: string): { milliCel?: number; scratchpad?: string[] } {
+  const [, bytes, value] = /^(.+) : crc=\w+ YES\n.*t=(-?\d+)$/.exec(text) ?? [];
+  return bytes === undefined ? {} : { milliCel: Number(value), scratchpad: bytes.split(' ') };
 }

@@ -1,22 +1,28 @@
-import { readNumber } from '../sensor-fs.ts';
+import { readNumber, type SensorFs } from '../sensor-fs.ts';
+import { BATTERY, type Channels, toMetricUnit } from './catalog.ts';
 import type { Driver, Sample } from './driver.ts';
 
 const FOLDER = 'sys/class/power_supply';
-const MICRO = 1e-6;
+const CHANNELS: Channels = { ...BATTERY, current_now: ['current', 'µA'] };
 
 /** Batteries: charge in %, voltage (µV), current (µA). Documentation/ABI/testing/sysfs-class-power. */
 export const readBatteries: Driver = async (fs) => {
   const samples: Sample[] = [];
-  for (const name of await fs.list(FOLDER)) {
+  for (const name of await batteryNames(fs)) {
     const path = `${FOLDER}/${name}`;
     // `present` is 0 while the battery's bay is empty; its other values mean nothing then.
-    if ((await fs.read(`${path}/type`)) !== 'Battery' || (await fs.read(`${path}/present`)) === '0') continue;
-    const capacity = await readNumber(fs, `${path}/capacity`);
-    const voltage = await readNumber(fs, `${path}/voltage_now`);
-    const current = await readNumber(fs, `${path}/current_now`);
-    if (capacity !== undefined) samples.push({ sensor: `${path}/capacity`, metric: 'battery', value: capacity });
-    if (voltage !== undefined) samples.push({ sensor: `${path}/voltage`, metric: 'voltage', value: voltage * MICRO });
-    if (current !== undefined) samples.push({ sensor: `${path}/current`, metric: 'current', value: current * MICRO });
+    if ((await fs.read(`${path}/present`)) === '0') continue;
+    for (const [attribute, quantity] of Object.entries(CHANNELS)) {
+      const value = await readNumber(fs, `${path}/${attribute}`);
+      const sensor = `${path}/${attribute.replace('_now', '')}`;
+      if (value !== undefined) samples.push({ sensor, metric: quantity[0], value: toMetricUnit(value, quantity) });
+    }
   }
   return samples;
 };
+
+export async function batteryNames(fs: SensorFs): Promise<string[]> {
+  const names = await fs.list(FOLDER);
+  const types = await Promise.all(names.map((name) => fs.read(`${FOLDER}/${name}/type`)));
+  return names.filter((_, index) => types[index] === 'Battery');
+}

@@ -7,6 +7,7 @@ import { configurationPage } from './reference/configuration.ts';
 import { httpPage, openApiFiles } from './reference/http-api.ts';
 import { metricsPage } from './reference/metrics.ts';
 import { mqttPage } from './reference/mqtt.ts';
+import { sensorsPage } from './reference/sensors.ts';
 
 const { check } = new Command('npm run docs --')
   .description('Generate docs/reference from the source. Starts a temporary mesh to list its routes and metrics.')
@@ -21,6 +22,7 @@ const files = {
   'errors.md': errorsPage(),
   'metrics.md': metricsPage(served.metrics),
   'mqtt.md': mqttPage(),
+  'sensors.md': sensorsPage(),
   'http-api.md': httpPage(served.routes),
   ...(await openApiFiles()),
 };

@@ -1,0 +1,93 @@
+import { setImmediate } from 'node:timers/promises';
+import pino from 'pino';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Values } from '../../core/protocol/index.ts';
+import { delay, VirtualClock } from '../../core/time/index.ts';
+import { shimConfigSchema } from '../../firmware-shim/config.ts';
+import { Sampling } from '../../firmware-shim/sampling.ts';
+import type { SensorFs } from '../../firmware-shim/sensor-fs.ts';
+import { Sensors } from '../../firmware-shim/sensors.ts';
+import { eventually } from '../support/eventually.ts';
+import { FIXTURES, type Files, iio, probe } from './drivers/fixtures.ts';
+import { FakeSysfs } from './fake-sysfs.ts';
+
+const LIGHT = iio('tsl4531', { in_illuminance_raw: '321' }, 1);
+const PROBES: Files = Object.assign(
+  {},
+  ...Array.from({ length: 30 }, (_, serial) => probe('72 01 4b 46 7f ff 0e 10 57', 23_125, serial)),
+);
+
+/** An in-memory sysfs whose reads take virtual time. */
+function machine(files: Files, latencyMs: (path: string) => number) {
+  const clock = new VirtualClock();
+  const blocked = { now: 0, max: 0 };
+  const fs: SensorFs = {
+    async read(path) {
+      if (latencyMs(path) > 0) {
+        blocked.max = Math.max(blocked.max, ++blocked.now);
+        await delay(clock, latencyMs(path));
+        blocked.now--;
+      }
+      return files[path];
+    },
+    async list(folder) {
+      const below = Object.keys(files).filter((path) => path.startsWith(`${folder}/`));
+      return [...new Set(below.map((path) => path.slice(folder.length + 1).replace(/\/.*/, '')))];
+    },
+    deviceOf: async (path) => path,
+    space: async () => undefined,
+  };
+  const after = async <T>(durationMs: number, result?: T): Promise<T | undefined> => {
+    for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 250) {
+      await setImmediate();
+      clock.advance(250);
+    }
+    return result;
+  };
+  return { fs, clock, blocked, after };
+}
+
+it('records an SCD4x once, when it has finished, and the other sensors meanwhile', async () => {
+  const { fs, clock, after } = machine({ ...FIXTURES.scd4x[0], ...LIGHT }, (path) =>
+    /device0.*_raw/.test(path) ? 5_000 : 0,
+  );
+  const folder = await FakeSysfs.create({});
+  onTestFinished(() => folder.remove());
+  const recorded: Values[] = [];
+  const sampling = await Sampling.open(shimConfigSchema.parse({ dataDir: folder.root }), {
+    ...{ fs, clock, log: pino({ enabled: false }), settings: () => ({}) },
+    recorder: { recordOwn: async (values) => void recorded.push(values) },
+  });
+  await after(2_000, sampling.readNow());
+  await after(13_000, sampling.readNow());
+  await eventually(() => expect(recorded).toEqual([{ illuminance: 321 }, { illuminance: 321 }, FIXTURES.scd4x[1]]));
+  expect(await after(2_000, sampling.readNow())).toEqual({ illuminance: 321, ...FIXTURES.scd4x[1] });
+  await sampling.stop();
+});
+
+it('reads 30 DS18B20 probes, two at a time', async () => {
+  const { fs, clock, blocked, after } = machine(PROBES, (path) => (path.endsWith('w1_slave') ? 1_500 : 0));
+  const values = await after(23_000, new Sensors({ fs, clock }).read());
+  expect(Object.values(values ?? {})).toEqual(Array(30).fill(23.125));
+  expect(blocked.max).toBe(2);
+});
+
+it.each([
+  ['one probe', /000000000000\/w1_slave/, 1],
+  ['the whole bus', /w1_slave/, 30],
+])('when %s hangs, only that is unavailable, until it recovers', async (_case, pattern, unavailable) => {
+  let hangMs = 0;
+  const { fs, clock, blocked, after } = machine({ ...PROBES, ...LIGHT }, (path) => (pattern.test(path) ? hangMs : 0));
+  const sensors = new Sensors({ fs, clock });
+  const healthy = await sensors.read();
+  hangMs = 60_000;
+  for (let round = 0; round < 3; round++) {
+    const values = await after(10_000, sensors.read());
+    expect(values).toMatchObject({ illuminance: 321, temperature: null });
+    expect(Object.values(values ?? {}).filter((value) => value === null)).toHaveLength(unavailable);
+  }
+  expect(blocked.max).toBe(Math.min(unavailable, 2));
+  hangMs = 0;
+  await after(31_000);
+  expect(await sensors.read()).toEqual(healthy);
+});
