@@ -8,7 +8,7 @@ import { LogRing } from './commands/index.ts';
 import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { Sensors } from './sensors.ts';
-import { tellServiceManager } from './service-manager.ts';
+import { statusReporter, tellServiceManager } from './service-manager.ts';
 import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 
@@ -48,9 +48,11 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});
   const restart = Promise.withResolvers<void>();
   let isToRestart = false;
+  const onFailed = (reason: string): void => log.warn({ reason }, 'could not notify systemd');
   const exitCode = await hostService(async () => {
     const shim = await startShim(config, {
       log,
+      onStatus: statusReporter({ env: process.env, onFailed }),
       recentLog: (linesMax) => ring.last(linesMax),
       restart: () => {
         isToRestart = true;
@@ -62,7 +64,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
       env: process.env,
       clock: systemClock,
       isWell: () => shim.isWell(),
-      onFailed: (reason) => log.warn({ reason }, 'could not notify systemd'),
+      onFailed,
     });
     return {
       detail: { device, sensors: shim.sensors, ...(socketPath === undefined ? {} : { socketPath }) },

@@ -16,13 +16,7 @@ export interface ServiceManagerOptions {
 export function tellServiceManager(options: ServiceManagerOptions): { stop(): void } {
   const { env, clock, isWell, onFailed } = options;
   if (env['NOTIFY_SOCKET'] === undefined) return { stop() {} };
-  const notify =
-    options.notify ??
-    ((state: string) => {
-      const child = spawn('systemd-notify', [state], { stdio: 'ignore' });
-      child.on('error', (error) => onFailed(error.message));
-      child.on('exit', (code) => code && onFailed(`systemd-notify exited with ${code}.`));
-    });
+  const notify = options.notify ?? ((state: string) => void systemdNotify(state, onFailed));
   notify('READY=1');
   const watchdogMs = Number(env['WATCHDOG_USEC']) / 1_000;
   if (!(watchdogMs > 0)) return { stop() {} };
@@ -31,4 +25,31 @@ export function tellServiceManager(options: ServiceManagerOptions): { stop(): vo
     if (isWell()) notify('WATCHDOG=1');
   });
   return { stop: () => timer.cancel() };
+}
+
+/** Returns a function that sets the text shown by `systemctl status`, which flash/card/status.sh also reads. */
+export function statusReporter({
+  env,
+  onFailed,
+}: Pick<ServiceManagerOptions, 'env' | 'onFailed'>): (text: string) => void {
+  let latest = '';
+  let sent = '';
+  let sending = Promise.resolve();
+  return (text) => {
+    if (env['NOTIFY_SOCKET'] === undefined) return;
+    latest = text.replaceAll('\n', ' ');
+    // One process at a time, so that an older status cannot overtake a newer one.
+    sending = sending.then(async () => {
+      if (sent === latest) return;
+      sent = latest;
+      await systemdNotify(`STATUS=${sent}`, onFailed);
+    });
+  };
+}
+
+function systemdNotify(state: string, onFailed: (reason: string) => void): Promise<void> {
+  const child = spawn('systemd-notify', [state], { stdio: 'ignore' });
+  child.on('error', (error) => onFailed(error.message));
+  child.on('exit', (code) => code && onFailed(`systemd-notify exited with ${code}.`));
+  return new Promise((resolve) => child.on('close', () => resolve()));
 }

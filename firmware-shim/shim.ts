@@ -51,6 +51,8 @@ export async function startShim(
     clock?: Clock;
     random?: Random;
     recentLog?: (linesMax: number) => readonly string[];
+    /** Receives the connection state: `Connected to URL`, or an error code and its message. */
+    onStatus?: (text: string) => void;
     /** Ends the shim, so that another release of it begins; without it there are no updates. */
     restart?: () => void;
   },
@@ -164,6 +166,7 @@ export async function startShim(
     events: {
       up: (broker) => {
         logger.info({ broker }, 'connected');
+        deps.onStatus?.(`Connected to ${broker}`);
         publisher.linkUp();
         live?.linkUp();
         time.linkUp();
@@ -172,11 +175,15 @@ export async function startShim(
       },
       down: (error) => {
         logger.warn({ code: error.code, err: error.message }, 'connection lost; buffering readings on disk');
+        deps.onStatus?.(`${error.code}: ${error.message}`);
         publisher.linkDown();
         live?.linkDown();
         updater?.linkDown();
       },
-      refused: (error) => logger.warn({ code: error.code, err: error.message }, 'no connection'),
+      refused: (error) => {
+        logger.warn({ code: error.code, err: error.message }, 'no connection');
+        deps.onStatus?.(`${error.code}: ${error.message}`);
+      },
       heard: (kind, payload) => {
         if (kind === 'cmd') calls.take(payload);
         else if (!shadow.heard(kind, payload)) time.heard(payload);

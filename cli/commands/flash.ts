@@ -22,7 +22,7 @@ export function addFlashCommand(program: Command, entered: Entered): void {
     .option('--name <node>', 'device name and hostname')
     .option('--count <n>', 'number of cards, named NAME-1, NAME-2 …', whole(1, 1_000), 1)
     .option('--labels <file>', 'write printable QR code labels (HTML)')
-    .option('--sensors <list>', 'attached sensors: bme280,sht3x@0x45,ds18b20 …', list)
+    .option('--sensors <list>', 'sensors, with @ADDRESS or @GPIO: bme280,sht3x@0x45,dht22@17 …, or none', list)
     .option('--overlay <text...>', 'other device-tree overlays, as in config.txt after dtoverlay=')
     .option('--wifi-ssid <name>', 'Wi-Fi network; prompts for the passphrase')
     .option('--wifi-password-file <file>', 'read the Wi-Fi passphrase from a file')
@@ -57,7 +57,8 @@ export function addFlashCommand(program: Command, entered: Entered): void {
       `
 The card holds the shim, Node.js and device credentials, so the first boot needs no network. That boot removes the
 secrets from the boot partition. A partly written card does not boot; --verify detects it (exit code 5). Mounted,
-system, virtual, empty, internal and oversized disks are refused (exit code 4).
+system, virtual, empty, internal and oversized disks are refused (exit code 4). If a Pi does not join, read
+lattice-status.txt on its boot partition. --reprovision keeps a card's sensors and Wi-Fi unless you pass new ones.
 
 Examples:
   $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run

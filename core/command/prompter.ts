@@ -8,7 +8,7 @@ export interface Prompter {
   /** Throws USAGE when nobody answers. */
   ask(question: string): Promise<string>;
   /** The same without showing what is typed. */
-  secret(question: string): Promise<string>;
+  secret(question: string, options?: { verbatim: boolean }): Promise<string>;
   close(): void;
 }
 
@@ -19,17 +19,21 @@ export class TerminalPrompter implements Prompter {
   #isMuted = false;
 
   async ask(question: string): Promise<string> {
+    return (await this.#readLine(question)).trim();
+  }
+
+  async #readLine(question: string): Promise<string> {
     process.stderr.write(question);
     this.#answers ??= this.#open();
     const { value, done } = await this.#answers.next();
     if (done) throw new LatticeError('USAGE', 'Input ended at a prompt.');
-    return (value as string).trim();
+    return value as string;
   }
 
-  async secret(question: string): Promise<string> {
+  async secret(question: string, { verbatim } = { verbatim: false }): Promise<string> {
     this.#isMuted = true;
     try {
-      return await this.ask(question);
+      return await (verbatim ? this.#readLine(question) : this.ask(question));
     } finally {
       this.#isMuted = false;
       process.stderr.write('\n');

@@ -3,12 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Image } from './image.ts';
+import { I2C_OVERLAY_PATH } from './plan/sensors.ts';
 import { FatVolume } from './target/fat-volume.ts';
 import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-table.ts';
 import { writeAll } from './target/write.ts';
 
 /** What a plan looks at. */
-const NAMES = ['cmdline.txt', 'config.txt', 'user-data', 'meta-data', 'firstrun.sh', 'rpi-preseed.toml'];
+const NAMES = [
+  ...['cmdline.txt', 'config.txt', 'issue.txt', I2C_OVERLAY_PATH],
+  ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],
+];
+/** Only 32-bit Raspberry Pi OS has these. It has kernel8.img too, so that file proves nothing. */
+const KERNEL_32_BIT = /^kernel(7l?)?\.img$/i;
 
 export interface BootFiles {
   partition: Partition;
@@ -18,6 +24,7 @@ export interface BootFiles {
 
 /** Looks into an image before anything is written: unpacks it as far as its boot partition goes. Rejects with IMAGE_UNUSABLE. */
 export async function bootFilesOf(image: Image): Promise<BootFiles> {
+  if (/(?<![a-z])armhf(?![a-z])/.test(image.name)) throw not64Bit('its name contains armhf');
   const folder = await mkdtemp(join(tmpdir(), 'lattice-image-'));
   const file = await open(join(folder, 'boot.img'), 'w+', 0o600);
   try {
@@ -46,8 +53,17 @@ export async function readBootFiles(fd: number, partition: Partition): Promise<B
   const volume = await FatVolume.open(fd, partition);
   const texts = new Map(NAMES.map((name) => [name, volume.read(name)?.toString('utf8')]));
   const freeBytes = volume.freeBytes();
+  const kernel = volume.files().find((path) => KERNEL_32_BIT.test(path));
   volume.close();
+  if (kernel !== undefined) throw not64Bit(`it has ${kernel}`);
   return { partition, freeBytes, read: (path) => texts.get(path) };
+}
+
+function not64Bit(evidence: string): LatticeError {
+  return new LatticeError(
+    'IMAGE_UNUSABLE',
+    `This is a 32-bit system (${evidence}). Use Raspberry Pi OS Lite (64-bit), *-arm64-lite.img.xz, on a Pi 3, Zero 2 W or newer.`,
+  );
 }
 
 const ZEROS = Buffer.alloc(1024 * 1024);

@@ -33,8 +33,13 @@ export async function candidates(limits: TargetLimits): Promise<string> {
 }
 
 async function listDevices(): Promise<BlockDevice[]> {
-  const { stdout } = await promisify(execFile)('lsblk', LSBLK_ARGS);
-  return parseLsblk(stdout);
+  try {
+    return parseLsblk((await promisify(execFile)('lsblk', LSBLK_ARGS)).stdout);
+  } catch (cause) {
+    const reason = errnoOf(cause) === 'ENOENT' ? 'lsblk is not installed' : `lsblk failed (${messageOf(cause).trim()})`;
+    const advice = 'Install util-linux 2.33 or newer, or flash to a file and write that to the card with another tool';
+    throw new LatticeError('USAGE', `Cannot list disks: ${reason}. ${advice}.`, { cause });
+  }
 }
 
 /** Looks at a target. Throws REFUSED_FOR_SAFETY when it may not be written. */

@@ -8,10 +8,11 @@ import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts
 import { candidates, checkApart, checkRoom, choose, confirmed } from './choose.ts';
 import { checkDigest, openImage } from './image.ts';
 import { makePayload } from './payload.ts';
+import { findFirstBoot } from './plan/first-boot.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
 import { planFiles } from './plan/plan.ts';
-import { overlaysOf } from './plan/sensors.ts';
+import { configLines } from './plan/sensors.ts';
 import { progressLine } from './progress.ts';
 import { type CardPlan, report } from './report.ts';
 import { type IdentityOptions, identitiesOf } from './settings.ts';
@@ -115,7 +116,9 @@ export async function reprovision(
   try {
     const limits = limitsOf(options);
     const boot = await bootFilesOnCard((await choose(targetPath, limits)).path);
-    const plans = await plansOf(await identitiesOf(options, prompter, note), boot, options);
+    // Only firstrun.sh leaves no trace on a card that has booted.
+    const init = options.init ?? findFirstBoot(boot.read, 'firstrun');
+    const plans = await plansOf(await identitiesOf(options, prompter, note), boot, { ...options, init });
     const { identity, files, firstBoot } = plans[0] as CardPlan;
     if (firstBoot === 'rpi-preseed') {
       throw new LatticeError('USAGE', 'An rpi-preseed system is configured only at first boot; flash the card again.');
@@ -138,8 +141,8 @@ async function plansOf(
   { read, freeBytes }: BootFiles,
   options: FlashOptions,
 ): Promise<CardPlan[]> {
-  const { sensors = [], overlay = [], init, nodeBinary } = options;
-  const overlays = [...overlaysOf(sensors), ...overlay.map((text) => `dtoverlay=${text}`)];
+  const { init, nodeBinary } = options;
+  const overlays = configLines(options, read);
   const cache = options.cache ?? join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'lattice');
   const payload = await makePayload(resolve(cache), nodeBinary);
   return identities.map((identity) => {

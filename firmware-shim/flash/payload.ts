@@ -8,6 +8,9 @@ import { bundleShim } from './shim-bundle.ts';
 
 const SCRIPTS = [
   'install.sh',
+  'status.sh',
+  'lattice-status.service',
+  'lattice-status.timer',
   'lattice-install.service',
   'lattice-shim.service',
   'lattice-reboot.path',

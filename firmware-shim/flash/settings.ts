@@ -19,7 +19,7 @@ import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
-import { pskOf, type Wifi } from './plan/wifi.ts';
+import { countryOf, pskOf, type Wifi } from './plan/wifi.ts';
 
 /** Options that say what a card is to know of its mesh and its network. */
 export interface IdentityOptions {
@@ -72,6 +72,14 @@ export async function identitiesOf(
   const ca = options.caFile === undefined ? undefined : await textOf('--ca-file', options.caFile);
   const wifi = await wifiOf(options, prompter);
   const sshKeys = await sshKeysOf(options.sshKey ?? []);
+  if (wifi === undefined && options.wifiCountry !== undefined)
+    warn('Warning: --wifi-country has no effect without --wifi-ssid.');
+  if (sshKeys.length > 0 && !/^(?!root$)[a-z_][a-z0-9_-]{0,31}$/.test(user)) {
+    throw new LatticeError(
+      'USAGE',
+      `--user: "${user}" is invalid. Use up to 32 lowercase letters, digits and dashes, starting with a letter, and not root.`,
+    );
+  }
   return names.map((node) => ({
     ...{ node, site, brokers, ca, wifi, user, sshKeys, releaseKeys },
     password: passwordOf(node),
@@ -119,7 +127,7 @@ async function secretsOf(
   names: readonly string[],
 ): Promise<{ passwordOf: (node: string) => string; releaseKeys: string[] }> {
   if (options.passwordFile !== undefined) {
-    const password = await textOf('--password-file', options.passwordFile);
+    const password = await passwordIn('--password-file', options.passwordFile);
     if (options.count > 1)
       throw new LatticeError('USAGE', '--password-file is for one device; use --site-key-file for several.');
     return { passwordOf: () => password, releaseKeys: [] };
@@ -158,17 +166,14 @@ async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wif
     if (file !== undefined) throw new LatticeError('USAGE', '--wifi-password-file needs --wifi-ssid.');
     return undefined;
   }
-  const country = (wifiCountry ?? '').toUpperCase();
-  if (!/^[A-Z]{2}$/.test(country)) {
-    throw new LatticeError('USAGE', 'Wi-Fi needs --wifi-country, a two-letter code such as DE, GB or US.');
-  }
-  if (Buffer.byteLength(ssid) > 32 || /\p{Cc}/u.test(ssid)) {
-    throw new LatticeError('USAGE', '--wifi-ssid must be at most 32 bytes, without control characters.');
+  const country = countryOf(wifiCountry);
+  if (ssid === '' || Buffer.byteLength(ssid) > 32 || /\p{Cc}/u.test(ssid)) {
+    throw new LatticeError('USAGE', '--wifi-ssid must be 1 to 32 bytes, without control characters.');
   }
   const passphrase =
     file === undefined
-      ? await prompter.secret(`Passphrase for "${ssid}": `)
-      : await textOf('--wifi-password-file', file);
+      ? await prompter.secret(`Passphrase for "${ssid}": `, { verbatim: true })
+      : await passwordIn('--wifi-password-file', file);
   return { ssid, psk: pskOf(ssid, passphrase), country };
 }
 
@@ -182,9 +187,18 @@ async function sshKeysOf(files: readonly string[]): Promise<string[]> {
   return plain;
 }
 
+/** Spaces at either end belong to a password; a byte order mark and line endings do not. */
+async function passwordIn(option: string, path: string): Promise<string> {
+  return (await contentOf(option, path)).replace(/^\ufeff|[\r\n]+$/g, '');
+}
+
 async function textOf(option: string, path: string): Promise<string> {
+  return (await contentOf(option, path)).trim();
+}
+
+async function contentOf(option: string, path: string): Promise<string> {
   try {
-    return (await readFile(path, 'utf8')).trim();
+    return await readFile(path, 'utf8');
   } catch (cause) {
     throw new LatticeError('USAGE', `${option}: ${messageOf(cause)}.`, { cause });
   }

@@ -12,12 +12,23 @@ boot=$(dirname -- "$card")
 units=$root/etc/systemd/system
 
 register() {
-  mkdir -p "$units"
+  mkdir -p "$units" "$root/opt/lattice"
+  # The status report comes first, so that it covers a failed installation.
+  install -m 644 "$card/status.sh" "$root/opt/lattice/status.sh"
+  install -m 644 "$card/lattice-status.timer" "$units/lattice-status.timer"
+  sed "s|@BOOT@|$boot|g" "$card/lattice-status.service" >"$units/lattice-status.service"
   sed "s|@CARD@|$card|g" "$card/lattice-install.service" >"$units/lattice-install.service"
   systemctl daemon-reload
-  systemctl enable lattice-install.service
+  systemctl enable lattice-install.service lattice-status.timer
   # Does not wait: the first boot goes on. Where the system boots again before it runs, it runs then.
-  systemctl start --no-block lattice-install.service || true
+  systemctl start --no-block lattice-install.service lattice-status.timer || true
+}
+
+# Raspberry Pi OS ships with the radio off, both in rfkill and in NetworkManager, until a country is set.
+enable_wifi() {
+  grep -qs 'cfg80211\.ieee80211_regdom=' "$boot/cmdline.txt" || return 0
+  rfkill unblock wifi || true
+  nmcli radio wifi on || true
 }
 
 # Overwrites a file where it lies before it is removed, so that its blocks do not keep it.
@@ -95,6 +106,7 @@ clean_up() {
 run() {
   # It has another name when the power failed during the clean-up: then all else is done.
   if [ -f "$card/shim.yaml" ]; then
+    enable_wifi
     install_shim
     mv "$card/shim.yaml" "$card/installed"
   fi

@@ -1,56 +1,62 @@
-import { stringify } from 'yaml';
-import type { FirstBootFiles } from './first-boots.ts';
+import { parseDocument, Scalar, stringify } from 'yaml';
+import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
+import type { Wifi } from './wifi.ts';
 
 /** Of the first user of Raspberry Pi OS. */
 const GROUPS = 'users,adm,dialout,audio,netdev,video,plugdev,games,input,gpio,spi,i2c,render,sudo';
 
 /** The files of cloud-init's NoCloud source, docs.cloud-init.io: `user-data`, `meta-data` and a network in netplan's form. */
-export function cloudInitFiles(identity: NodeIdentity): FirstBootFiles {
-  const { node, instance, wifi, user, sshKeys } = identity;
+export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
+  const { node, instance, wifi } = identity;
+  const wasFlashed = read('cmdline.txt')?.includes('ds=nocloud;i=lattice-');
+  const users = usersOf(identity) ?? (wasFlashed ? parseDocument(read('user-data') ?? '').toJS()?.users : undefined);
+  // `enable_ssh` is ignored by cloud-init.
+  const enableSsh = users === undefined ? '' : 'systemctl enable --now --no-block ssh; ';
+  const register = `[ -f $d/lattice/install.sh ] || continue; ${enableSsh}exec sh $d/lattice/install.sh register`;
   const userData = {
     hostname: node,
     manage_etc_hosts: true,
     ssh_pwauth: false,
-    ...(sshKeys.length === 0
-      ? {}
-      : {
-          users: [
-            {
-              ...{ name: user, groups: GROUPS, shell: '/bin/bash', lock_passwd: true },
-              ...{ sudo: 'ALL=(ALL) NOPASSWD:ALL', ssh_authorized_keys: [...sshKeys] },
-            },
-          ],
-        }),
-    runcmd: [
-      // `enable_ssh` is ignored by cloud-init.
-      ...(sshKeys.length === 0 ? [] : [['systemctl', 'enable', '--now', 'ssh']]),
-      ...(wifi === undefined ? [] : [['rfkill', 'unblock', 'wifi']]),
-      [
-        'sh',
-        '-c',
-        'for d in /boot/firmware /boot; do [ ! -f $d/lattice/install.sh ] || exec sh $d/lattice/install.sh register; done',
-      ],
-    ],
+    users,
+    // `runcmd` would wait for multi-user.target, which the user-name dialog (userconfig.service) blocks. `bootcmd` runs early in
+    // every boot, and does nothing once the installer has removed itself.
+    bootcmd: [['sh', '-c', `for d in /boot/firmware /boot; do ${register}; done`]],
   };
-  return {
-    files: {
-      'user-data': `#cloud-config\n${stringify(userData, { lineWidth: 0 })}`,
-      'meta-data': stringify({ 'instance-id': instance, 'local-hostname': node }),
-      ...(wifi === undefined ? {} : { 'network-config': networkConfig(wifi) }),
-    },
-    // With the instance in it cloud-init knows without reading the card again that nothing is new.
-    parameters: [`ds=nocloud;i=${instance}`],
+  const files: Record<string, string> = {
+    'user-data': `#cloud-config\n${yaml11(userData)}`,
+    'meta-data': yaml11({ 'instance-id': instance, 'local-hostname': node }),
   };
+  if (wifi !== undefined) files['network-config'] = networkConfig(wifi);
+  else if (wasFlashed && read('network-config') === undefined) {
+    // For a new instance, cloud-init would replace the installed network configuration with its fallback.
+    files['network-config'] = yaml11({ network: { config: 'disabled' } });
+  }
+  // With the instance in it cloud-init knows without reading the card again that nothing is new.
+  return { files, parameters: [`ds=nocloud;i=${instance}`] };
 }
 
-function networkConfig({ ssid, psk, country }: NonNullable<NodeIdentity['wifi']>): string {
-  const accessPoints = { [ssid]: { password: psk } };
-  return stringify({
+function usersOf({ user, sshKeys }: NodeIdentity): object[] | undefined {
+  if (sshKeys.length === 0) return undefined;
+  const account = { name: user, groups: GROUPS, shell: '/bin/bash', lock_passwd: true };
+  return [{ ...account, sudo: 'ALL=(ALL) NOPASSWD:ALL', ssh_authorized_keys: sshKeys }];
+}
+
+function networkConfig({ ssid, psk, country }: Wifi): string {
+  const accessPoints = new Map([[Object.assign(new Scalar(ssid), { type: Scalar.QUOTE_DOUBLE }), { password: psk }]]);
+  return yaml11({
     network: {
       version: 2,
       ethernets: { eth0: { dhcp4: true, optional: true } },
       wifis: { wlan0: { dhcp4: true, optional: true, 'regulatory-domain': country, 'access-points': accessPoints } },
     },
   });
+}
+
+/** cloud-init reads YAML 1.1, in which a plain `NO` is false, `12:30` is a number and U+2028 is a line break. */
+function yaml11(value: object): string {
+  return stringify(value, { lineWidth: 0, defaultStringType: 'QUOTE_DOUBLE', defaultKeyType: 'PLAIN' }).replace(
+    /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }

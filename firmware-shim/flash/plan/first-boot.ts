@@ -1,12 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { cloudInitFiles } from './cloud-init.ts';
-import { FIRST_BOOTS, type FirstBoot, type FirstBootFiles } from './first-boots.ts';
+import { FIRST_BOOTS, type FirstBoot, type FirstBootFiles, type ReadBootFile } from './first-boots.ts';
 import { firstRunFiles } from './first-run.ts';
 import type { NodeIdentity } from './identity.ts';
 import { preseedFiles } from './preseed.ts';
 
 /** Finds the form by what lies on the boot partition. Throws IMAGE_UNUSABLE when nothing tells. */
-export function findFirstBoot(read: (path: string) => string | undefined): FirstBoot {
+export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBoot {
   const commandLine = read('cmdline.txt');
   if (commandLine === undefined) {
     throw new LatticeError(
@@ -19,6 +19,7 @@ export function findFirstBoot(read: (path: string) => string | undefined): First
   if (has('user-data') || has('meta-data') || commandLine.includes('ds=nocloud')) return 'cloud-init';
   // The script that enlarges the root partition also cares for firstrun.sh.
   if (has('firstrun.sh') || /raspberrypi-sys-mods|init_resize|\bresize\b/.test(commandLine)) return 'firstrun';
+  if (fallback !== undefined) return fallback;
   const forms = FIRST_BOOTS.join(', ');
   throw new LatticeError(
     'IMAGE_UNUSABLE',
@@ -26,12 +27,12 @@ export function findFirstBoot(read: (path: string) => string | undefined): First
   );
 }
 
-export function firstBootFiles(form: FirstBoot, identity: NodeIdentity): FirstBootFiles {
+export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   switch (form) {
     case 'cloud-init':
-      return cloudInitFiles(identity);
+      return cloudInitFiles(identity, read);
     case 'firstrun':
-      return firstRunFiles(identity);
+      return firstRunFiles(identity, read);
     case 'rpi-preseed':
       return preseedFiles(identity);
     default:
@@ -40,10 +41,13 @@ export function firstBootFiles(form: FirstBoot, identity: NodeIdentity): FirstBo
 }
 
 /** Parameters of an earlier flash, or of Raspberry Pi Imager. */
-const OURS = /^(ds=nocloud|systemd\.(run|run_success_action|unit)=|cfg80211\.ieee80211_regdom=)/;
+const OURS = /^(ds=nocloud|systemd\.(run|run_success_action|unit)=)/;
+const REGDOM = 'cfg80211.ieee80211_regdom=';
 
-/** cmdline.txt with more parameters. The firmware reads one line of it. */
-export function commandLineText(before: string, parameters: readonly string[]): string {
-  const kept = before.split(/\s+/).filter((parameter) => parameter !== '' && !OURS.test(parameter));
+/** cmdline.txt with more parameters, on the one line that the firmware reads. Without `country`, the regulatory domain is kept. */
+export function commandLineText(before: string, parameters: readonly string[], country?: string): string {
+  const existing = before.split(/\s+/).filter((parameter) => parameter !== '' && !OURS.test(parameter));
+  const kept =
+    country === undefined ? existing : [...existing.filter((each) => !each.startsWith(REGDOM)), REGDOM + country];
   return `${[...kept, ...parameters].join(' ')}\n`;
 }

@@ -5,6 +5,9 @@
 export const FIRST_BOOTS = ['cloud-init', 'firstrun', 'rpi-preseed'] as const;
 export type FirstBoot = (typeof FIRST_BOOTS)[number];
 
+/** Reads a file of the boot partition as it was before flashing; undefined if it does not exist. */
+export type ReadBootFile = (path: string) => string | undefined;
+
 /** What a form adds to the boot partition. */
 export interface FirstBootFiles {
   files: Record<string, string>;

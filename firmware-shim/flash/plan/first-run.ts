@@ -1,5 +1,6 @@
-import type { FirstBootFiles } from './first-boots.ts';
+import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
+import { isKeyfileSafe } from './wifi.ts';
 
 /** Quotes for a POSIX shell. */
 export function shellQuoted(text: string): string {
@@ -8,23 +9,31 @@ export function shellQuoted(text: string): string {
 
 /**
  * `firstrun.sh`, which the parameters below let systemd run once, before anything else. The names of the commands are Raspberry Pi
- * OS's own, of raspberrypi-sys-mods and userconf-pi. The system mends the path of /boot where the partition is at /boot/firmware.
+ * OS's own, of raspberrypi-sys-mods and userconf-pi.
  */
-export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity): FirstBootFiles {
+export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const custom = '/usr/lib/raspberrypi-sys-mods/imager_custom';
-  const commands = [
-    `${custom} set_hostname ${shellQuoted(node)}`,
-    ...(sshKeys.length === 0
-      ? []
-      : [
-          `${custom} enable_ssh -k ${sshKeys.map(shellQuoted).join(' ')}`,
-          // Without it the system would ask for a user at the screen. No password: the keys alone open it.
-          `/usr/lib/userconf-pi/userconf ${shellQuoted(user)} ''`,
-        ]),
-    ...(wifi === undefined
-      ? []
-      : [`${custom} set_wlan ${[wifi.ssid, wifi.psk, wifi.country].map(shellQuoted).join(' ')}`]),
-  ];
+  const userconf = '/usr/lib/userconf-pi/userconf';
+  // Debian 12 brought an initramfs, NetworkManager and the mount point /boot/firmware.
+  const isBeforeBookworm = read('issue.txt') !== undefined && !read('config.txt')?.includes('auto_initramfs');
+  // The initramfs corrects /boot in cmdline.txt, but only for the next boot; only the `init=` of a new image reboots in between.
+  const mountPoint = isBeforeBookworm || /\binit=/.test(read('cmdline.txt') ?? '') ? '/boot' : '/boot/firmware';
+  // A card that is reprovisioned before its first boot keeps the settings that it has yet to apply.
+  const earlier = (read('firstrun.sh') ?? '').split('\n').map((line) => line.trim());
+  const kept = (command: string): string[] => earlier.filter((line) => line.startsWith(`${command} `));
+  const commands = [`${custom} set_hostname ${shellQuoted(node)}`];
+  if (sshKeys.length === 0) commands.push(...kept(`${custom} enable_ssh`), ...kept(userconf));
+  else {
+    // imager_custom passes keys through dash's `echo`, which interprets backslashes.
+    const keys = sshKeys.map((key) => shellQuoted(key.replaceAll('\\', '\\\\')));
+    // userconf cancels the user-name dialog. The account gets no password.
+    commands.push(`${custom} enable_ssh -k ${keys.join(' ')}`, `${userconf} ${shellQuoted(user)} ''`);
+  }
+  if (wifi === undefined) commands.push(...kept(`${custom} set_wlan`));
+  else {
+    const ssid = isBeforeBookworm || isKeyfileSafe(wifi.ssid) ? wifi.ssid : `${Buffer.from(wifi.ssid).join(';')};`;
+    commands.push(`${custom} set_wlan ${[ssid, wifi.psk, wifi.country].map(shellQuoted).join(' ')}`);
+  }
   // Read as a whole before it runs, since what it starts removes this file.
   const script = [
     '#!/bin/sh',
@@ -41,7 +50,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity): Firs
   return {
     files: { 'firstrun.sh': script.join('\n') },
     parameters: [
-      'systemd.run=/boot/firstrun.sh',
+      `systemd.run=${mountPoint}/firstrun.sh`,
       'systemd.run_success_action=reboot',
       'systemd.unit=kernel-command-line.target',
     ],

@@ -28,6 +28,9 @@ export interface PlanInput {
 }
 
 const FOLDER = 'lattice';
+/** card/status.sh replaces it. */
+const INITIAL_STATUS =
+  'This card has not run for a minute since it was flashed, or its first boot did not start the installer.\n';
 /** Files that may hold the key of the Wi-Fi. */
 const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
 
@@ -35,7 +38,7 @@ const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
 export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: PlannedFile[] } {
   const { identity, payload, overlays, read } = input;
   const firstBoot = input.firstBoot ?? findFirstBoot(read);
-  const { files, parameters } = firstBootFiles(firstBoot, identity);
+  const { files, parameters } = firstBootFiles(firstBoot, identity, read);
   const ours: Record<string, Uint8Array> = { ...payload, 'shim.yaml': Buffer.from(shimYaml(identity)) };
   if (identity.ca !== undefined) ours['ca.pem'] = Buffer.from(identity.ca);
   ours['SHA256SUMS'] = Buffer.from(sumsText(ours));
@@ -48,12 +51,17 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
     firstBoot,
     files: [
       ...Object.entries(ours).map(([name, content]) => planned(`${FOLDER}/${name}`, content, name === 'shim.yaml')),
+      planned('lattice-status.txt', INITIAL_STATUS),
       planned('config.txt', configText(read('config.txt') ?? '', overlays)),
       ...Object.entries(files).map(([path, content]) =>
-        planned(path, content, identity.wifi !== undefined && WITH_WIFI.includes(path)),
+        planned(
+          path,
+          content,
+          WITH_WIFI.includes(path) && (identity.wifi !== undefined || content.includes(' set_wlan ')),
+        ),
       ),
       // Last: it is what makes the first boot look at the others.
-      planned('cmdline.txt', commandLineText(read('cmdline.txt') ?? '', parameters)),
+      planned('cmdline.txt', commandLineText(read('cmdline.txt') ?? '', parameters, identity.wifi?.country)),
     ],
   };
 }

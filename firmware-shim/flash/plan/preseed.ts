@@ -1,5 +1,6 @@
 import type { FirstBootFiles } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
+import { isKeyfileSafe } from './wifi.ts';
 
 /** A basic string of TOML 1.0: its escapes are those of JSON, but for DEL. */
 const quoted = (text: string): string => JSON.stringify(text).replaceAll('\x7f', '\\u007f');
@@ -23,6 +24,7 @@ export function preseedFiles({ node, wifi, user, sshKeys }: NodeIdentity): First
       : [
           [
             ...['[wlan]', `ssid = ${quoted(wifi.ssid)}`, `password = ${quoted(wifi.psk)}`],
+            ...(isKeyfileSafe(wifi.ssid) ? [] : [`ssid_hex = "${Buffer.from(wifi.ssid).toString('hex')}"`]),
             ...['password_encrypted = true', `country = ${quoted(wifi.country)}`],
           ],
         ]),

@@ -1,49 +1,117 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from '../../drivers/catalog.ts';
+import type { ReadBootFile } from './first-boots.ts';
 
-/** Sensors on I2C that the overlay `i2c-sensor` of Raspberry Pi's kernel binds, see its overlays/README. */
-const I2C_SENSORS = [
-  ...['adt7410', 'aht10', 'bh1750', 'bme280', 'bme680', 'bmp085', 'bmp180', 'bmp280', 'bmp380', 'ds1621', 'hdc100x'],
-  ...[
-    'hts221',
-    'htu21',
-    'htu31',
-    'ina238',
-    'jc42',
-    'lm75',
-    'max17040',
-    'ms5637',
-    'ms5803',
-    'ms5805',
-    'ms5837',
-    'ms8607',
-  ],
-  ...['sgp30', 'sht20', 'sht3x', 'sht4x', 'shtc3', 'si7020', 'sps30', 'tmp102', 'tsl4531', 'veml6070', 'veml6075'],
-];
-/** Others, with overlays of their own. DHT22 speaks the protocol of DHT11. */
-const OTHER_SENSORS: Record<string, string> = {
-  ads1015: 'ads1015',
-  ads1115: 'ads1115,cha_enable',
-  dht11: 'dht11',
-  dht22: 'dht11',
-  ds18b20: 'w1-gpio',
-};
+const ENABLE_I2C = 'dtparam=i2c_arm=on';
+/** GPIO 0 and 1 are reserved for HATs, and 2 and 3 are the I²C bus. */
+const GPIO_PINS = Array.from({ length: 24 }, (_, index) => DEFAULT_GPIO + index);
+/** The firmware ignores the rest of a longer line. */
+const LINE_LENGTH_MAX = 98;
+export const I2C_OVERLAY_PATH = 'overlays/i2c-sensor.dtbo';
+
+interface Placement {
+  name: string;
+  model: SensorModel;
+  line: string;
+  /** The pin or address that it occupies. */
+  resource: string;
+  /** Each pin or address that it supports, and the text after `@` that selects it. */
+  choices: { resource: string; suffix: string }[];
+}
+
+const usage = (text: string): LatticeError => new LatticeError('USAGE', `--sensors: ${text}`);
+
+function placementOf(text: string): Placement {
+  const [, name = '', given] = /^([^@]*)(?:@(.*))?$/.exec(text.toLowerCase()) ?? [];
+  const model = SENSOR_MODELS[name];
+  const overlay = overlayOf(name);
+  if (model?.overlay === null) throw usage(`${name} has no known overlay. ${model.note}`);
+  if (model === undefined || overlay === undefined) {
+    throw usage(`unknown sensor "${text}". Supported: ${Object.keys(SENSOR_MODELS).filter(overlayOf).join(', ')}.`);
+  }
+  const isGpio = model.addresses.length === 0;
+  const choiceOf = (at: number): Placement['choices'][number] => {
+    const suffix = isGpio ? String(at) : `0x${at.toString(16)}`;
+    return { suffix, resource: `${isGpio ? 'GPIO' : 'I2C address'} ${suffix}` };
+  };
+  const choices = (isGpio ? GPIO_PINS : model.addresses).map(choiceOf);
+  const chosen = choices.find(({ suffix }) => given === undefined || suffix === given.replace(/^gpio/, ''));
+  if (chosen === undefined) {
+    const valid = isGpio
+      ? 'a GPIO number from 4 to 27'
+      : `the address ${choices.map(({ suffix }) => suffix).join(' or ')}`;
+    throw usage(`"${text}" is invalid: ${name} takes ${valid}.`);
+  }
+  const parameter = given === undefined ? '' : `,${isGpio ? 'gpiopin' : 'addr'}=${chosen.suffix}`;
+  return { name, model, line: `dtoverlay=${overlay}${parameter}`, resource: chosen.resource, choices };
+}
+
+function checkConflicts(placements: readonly Placement[]): void {
+  const used = placements.map(({ resource }) => resource);
+  for (const [index, second] of placements.entries()) {
+    for (const first of placements.slice(0, index)) {
+      if (first.resource !== second.resource || [first, second].every(({ model }) => model.subsystem === 'w1'))
+        continue;
+      const [free] = [second, first].flatMap(({ name, choices }) =>
+        choices.filter(({ resource }) => !used.includes(resource)).map(({ suffix }) => `${name}@${suffix}`),
+      );
+      const advice =
+        free === undefined ? 'Neither has a free alternative' : `Rewire one and name its place, such as ${free}`;
+      throw usage(`${first.name} and ${second.name} both use ${first.resource}. ${advice}.`);
+    }
+  }
+}
 
 /**
- * The lines for config.txt that bind the named sensors to their kernel drivers. An address on the bus may follow: `bme280@0x77`.
- * Throws USAGE.
+ * The lines for config.txt that bind sensors to their kernel drivers. An I²C address or a GPIO number may follow a name:
+ * `bme280@0x77`, `dht22@17`. Throws USAGE.
  */
 export function overlaysOf(sensors: readonly string[]): string[] {
-  const lines = sensors.map((sensor) => {
-    const [, name = '', address] = /^([a-z0-9]+)(?:@(0x[0-9a-f]{2}))?$/.exec(sensor.toLowerCase()) ?? [];
-    if (I2C_SENSORS.includes(name)) {
-      return `dtoverlay=i2c-sensor,${name}${address === undefined ? '' : `,addr=${address}`}`;
+  const placements = sensors.filter((sensor) => sensor !== 'none').map(placementOf);
+  checkConflicts(placements);
+  // 1-Wire probes on the same pin share one overlay.
+  const lines = new Map(placements.map(({ resource, line }) => [resource, line]));
+  return lines.size === 0 ? [] : [ENABLE_I2C, ...lines.values()];
+}
+
+/** Our lines of config.txt. An omitted option keeps its lines from an earlier flash. Throws USAGE and IMAGE_UNUSABLE. */
+export function configLines(
+  { sensors, overlay }: { sensors?: string[]; overlay?: string[] },
+  read: ReadBootFile,
+): string[] {
+  const block = BLOCK.exec((read('config.txt') ?? '').replaceAll('\r', ''))?.[0] ?? '';
+  const earlier = block.split('\n').filter((line) => !['', BEGIN, '[all]', END].includes(line));
+  const sensorLines = sensors === undefined ? earlier.filter(isSensorLine) : overlaysOf(sensors);
+  const otherLines = overlay?.map(overlayLine) ?? earlier.filter((line) => !isSensorLine(line));
+  for (const line of sensorLines) {
+    const parameter = /^dtoverlay=i2c-sensor,(\w+)/.exec(line)?.[1];
+    // A compiled overlay lists its parameters as NUL-terminated strings. The firmware skips an unknown one silently.
+    if (
+      sensors !== undefined &&
+      parameter !== undefined &&
+      read(I2C_OVERLAY_PATH)?.includes(`${parameter}\0`) === false
+    ) {
+      throw new LatticeError(
+        'IMAGE_UNUSABLE',
+        `The image has no overlay for ${parameter}; use a newer Raspberry Pi OS.`,
+      );
     }
-    const other = Object.hasOwn(OTHER_SENSORS, name) ? OTHER_SENSORS[name] : undefined;
-    if (other !== undefined && address === undefined) return `dtoverlay=${other}`;
-    const known = [...I2C_SENSORS, ...Object.keys(OTHER_SENSORS)].sort().join(', ');
-    throw new LatticeError('USAGE', `--sensors: unknown sensor "${sensor}". Supported: ${known}.`);
-  });
-  return lines.length === 0 ? [] : ['dtparam=i2c_arm=on', ...new Set(lines)];
+  }
+  return [...new Set([...sensorLines, ...otherLines])];
+}
+
+function isSensorLine(line: string): boolean {
+  const overlay = /^dtoverlay=([^,]+)/.exec(line)?.[1] ?? '';
+  return line === ENABLE_I2C || Object.keys(SENSOR_MODELS).some((name) => overlayOf(name)?.split(',')[0] === overlay);
+}
+
+function overlayLine(text: string): string {
+  const line = `dtoverlay=${text.replace(/^dtoverlay=/, '')}`;
+  if (line.length <= LINE_LENGTH_MAX && !/\p{Cc}/u.test(line)) return line;
+  throw new LatticeError(
+    'USAGE',
+    `--overlay: ${JSON.stringify(line)} must be one line of at most ${LINE_LENGTH_MAX} characters.`,
+  );
 }
 
 const BEGIN = '# lattice: sensors';

@@ -20,3 +20,25 @@ export function pskOf(ssid: string, passphrase: string): string {
   }
   return pbkdf2Sync(passphrase, ssid, 4_096, 32, 'sha1').toString('hex');
 }
+
+/**
+ * imager_custom and rpi-preseed copy an SSID unescaped into a NetworkManager keyfile, where backslashes, semicolons and outer
+ * spaces are syntax; imager_custom also takes `-h` for an option. Such an SSID has to be passed as bytes.
+ */
+export function isKeyfileSafe(ssid: string): boolean {
+  return !/[\\;]|^[-\s]|\s$/.test(ssid);
+}
+
+/** Normalizes a country code. The Pi keeps its radio off for an unassigned one, such as UK. Throws USAGE. */
+export function countryOf(text = ''): string {
+  const code = text.toUpperCase();
+  const regions = new Intl.DisplayNames('en', { type: 'region', fallback: 'none' });
+  // Unicode's list of regions also has groups and placeholders.
+  const isRegion = /^(?!EU|EZ|UN|QO|XA|XB|ZZ)[A-Z]{2}$/.test(code) && regions.of(code) !== undefined;
+  if (isRegion && new Intl.Locale(`und-${code}`).region === code) return code;
+  const given = text === '' ? '' : `, not "${text}"`;
+  throw new LatticeError(
+    'USAGE',
+    `Wi-Fi needs --wifi-country, a two-letter ISO 3166 code such as DE, GB or US${given}.`,
+  );
+}

@@ -48,7 +48,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     [broker, sysfs] = await Promise.all([new PlainBroker().start(), FakeSysfs.create()]);
     for (const name of ['bin', 'root/dev', 'boot/lattice']) mkdirSync(at(name), { recursive: true });
     writeFileSync(at('root/dev/watchdog'), '');
-    for (const name of ['systemctl', 'groupadd', 'useradd', 'usermod', 'chgrp']) {
+    for (const name of ['systemctl', 'groupadd', 'useradd', 'usermod', 'chgrp', 'rfkill', 'nmcli']) {
       writeFileSync(at('bin', name), `#!/bin/sh\necho ${name} "$@" >>${at('calls')}\n`, { mode: 0o755 });
     }
     writeFileSync(at('bin/getent'), '#!/bin/sh\n[ "$2" = 1000 ] && echo ann:x:1000:1000::/home/ann:/bin/sh\n', {
@@ -76,21 +76,33 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
 
   it('installs without a network, once, and leaves no secret on the partition', () => {
     install('register');
-    expect(calls()).toContain('systemctl enable lattice-install.service');
+    expect(calls()).toContain('systemctl enable lattice-install.service lattice-status.timer');
     const units = at('root/etc/systemd/system');
     expect(readFileSync(join(units, 'lattice-install.service'), 'utf8')).toContain(at('boot/lattice/install.sh'));
     install('run');
     expect(calls()).toEqual(
-      expect.arrayContaining(['usermod -aG lattice ann', 'systemctl enable lattice-shim.service']),
+      expect.arrayContaining([
+        'nmcli radio wifi on',
+        'usermod -aG lattice ann',
+        'systemctl enable lattice-shim.service',
+      ]),
     );
     expect(readdirSync(units).sort()).toEqual([
       'lattice-reboot.path',
       'lattice-reboot.service',
       'lattice-shim.service',
+      'lattice-status.service',
+      'lattice-status.timer',
     ]);
     const watchdog = at('root/etc/systemd/system.conf.d/lattice-watchdog.conf');
     expect(readFileSync(watchdog, 'utf8')).toContain('RuntimeWatchdogSec=');
-    expect(readdirSync(at('boot')).sort()).toEqual(['cmdline.txt', 'config.txt', 'meta-data', 'user-data']);
+    expect(readdirSync(at('boot')).sort()).toEqual([
+      'cmdline.txt',
+      'config.txt',
+      'lattice-status.txt',
+      'meta-data',
+      'user-data',
+    ]);
     expect(spawnSync('grep', ['-rlE', `${PSK}|secret-word`, at('boot')]).status).toBe(1);
   });
 

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import {
   chmodSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -21,7 +22,7 @@ import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { verifyCard } from '../../../firmware-shim/flash/card.ts';
-import { type FlashOptions, flash, reprovision } from '../../../firmware-shim/flash/flash.ts';
+import { candidatesFor, type FlashOptions, flash, reprovision } from '../../../firmware-shim/flash/flash.ts';
 import { checkDigest, openImage } from '../../../firmware-shim/flash/image.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 import { describeWithPeers, PEER_PATH } from '../../support/peers.ts';
@@ -246,6 +247,41 @@ exec sleep 60
       'garden',
       'cellar',
     ]);
+  });
+
+  it('is not written from a 32-bit image', async () => {
+    const old = await makePiImage(at('32.img'), {
+      ...BOOT_FILES['cloud-init'],
+      'kernel7.img': KERNEL,
+      'kernel8.img': KERNEL,
+    });
+    await expect(outputOf(() => flash(old, at('never.img'), options()))).rejects.toThrow(/32-bit.*Lite \(64-bit\)/);
+    expect(existsSync(at('never.img'))).toBe(false);
+  });
+
+  it('keeps its sensors and regulatory domain when it is reprovisioned after Bookworm has booted', async () => {
+    const config = 'auto_initramfs=1\n\n# lattice: sensors\n[all]\ndtoverlay=w1-gpio\n# lattice: end\n';
+    const card = await makePiImage(at('booted.img'), {
+      'cmdline.txt': 'rootwait cfg80211.ieee80211_regdom=NO\n',
+      'config.txt': config,
+      'issue.txt': 'Raspberry Pi reference 2024-11-19\n',
+    });
+    await loadSecrets(folder);
+    const { siteKeyFile, sensors, wifiSsid, wifiPasswordFile, wifiCountry, ...rest } = options();
+    await outputOf(() =>
+      reprovision(card, { ...rest, data: folder, site: 'home', yes: true, lockOut: async () => {} }),
+    );
+    expect(fatFile(card, 'config.txt').toString()).toBe(config);
+    expect(fatFile(card, 'cmdline.txt').toString()).toContain('regdom=NO systemd.run=/boot/firmware/firstrun.sh ');
+  });
+
+  it('cannot be listed without lsblk, and the error names its package', async () => {
+    vi.stubEnv('PATH', at('no-programs'));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await expect(candidatesFor(options())).rejects.toMatchObject({
+      code: 'USAGE',
+      message: expect.stringContaining('util-linux'),
+    });
   });
 
   it('comes from an image that is packed or not, with the digest that it should have', async () => {

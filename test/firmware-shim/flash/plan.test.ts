@@ -1,14 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { findFirstBoot } from '../../../firmware-shim/flash/plan/first-boot.ts';
 import { FIRST_BOOTS, type FirstBoot } from '../../../firmware-shim/flash/plan/first-boots.ts';
 import type { NodeIdentity } from '../../../firmware-shim/flash/plan/identity.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
-import { configText, overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
+import { configLines, configText, overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
 import { pskOf } from '../../../firmware-shim/flash/plan/wifi.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { ARE_PEERS_REQUIRED } from '../../support/peers.ts';
@@ -81,20 +78,71 @@ it('what cloud-init reads is YAML with the names as they are', () => {
   expect(wlan0).toMatchObject({ 'regulatory-domain': 'DE', 'access-points': { [SSID]: { password: PSK } } });
 });
 
-// Not among the peers that are installed by themselves: it would take a machine over at its next start.
-const hasCloudInit = spawnSync('cloud-init', ['--version']).status === 0;
-it.skipIf(!hasCloudInit)("cloud-init's own check takes it (needs cloud-init)", () => {
-  const folder = mkdtempSync(join(tmpdir(), 'lattice-cloud-'));
-  writeFileSync(join(folder, 'user-data'), plan('cloud-init').texts['user-data'] as string);
-  const args = ['schema', '--config-file', join(folder, 'user-data')];
-  const { stdout, stderr, status } = spawnSync('cloud-init', args, { encoding: 'utf8' });
-  rmSync(folder, { recursive: true });
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  expect(stdout).toContain('Valid');
+it('cloud-init starts the installer and SSH before the user-name dialog can block it', () => {
+  const userData = parse(plan('cloud-init').texts['user-data'] as string);
+  expect(userData).not.toHaveProperty('runcmd');
+  expect(userData.bootcmd).toEqual([['sh', '-c', expect.stringMatching(/--no-block ssh; .*install.sh register/)]]);
 });
 
-it('firstrun.sh hands the words over as they are', () => {
-  const { texts } = plan('firstrun');
+describe('reprovisioning without Wi-Fi or SSH options', () => {
+  const omitted = { wifi: undefined, sshKeys: [] };
+
+  it.each([
+    ['cloud-init', 'user-data'],
+    ['firstrun', 'firstrun.sh'],
+  ] as const)('keeps the settings of a %s card that has not booted', (form, file) => {
+    const first = plan(form).texts;
+    const { texts, secrets } = plan(form, omitted, first);
+    expect(texts[file]).toBe(first[file]);
+    expect(texts).not.toHaveProperty('network-config');
+    expect(secrets.includes(file)).toBe(form === 'firstrun');
+    expect(texts['cmdline.txt']?.match(/cfg80211\S+/g)).toEqual(['cfg80211.ieee80211_regdom=DE']);
+  });
+
+  it('keeps cloud-init from replacing the installed network', () => {
+    const { 'network-config': _scrubbed, ...booted } = plan('cloud-init').texts;
+    expect(parse(plan('cloud-init', omitted, booted).texts['network-config'] as string)).toEqual({
+      network: { config: 'disabled' },
+    });
+  });
+});
+
+it.each([
+  [['dht22', 'ds18b20'], /both use GPIO 4.*ds18b20@5/],
+  [['bme280', 'bmp280'], /both use I2C address 0x76.*bmp280@0x77/],
+  [['ads1115', 'lm75@0x48'], /both use I2C address 0x48/],
+  [['aht20', 'veml6070'], /Neither has a free alternative/],
+  [['sgp30@0x59'], /takes the address 0x58/],
+  [['dht22@2'], /GPIO number from 4 to 27/],
+  [['ina219'], /no known overlay.*new_device/],
+  [['constructor'], /unknown sensor/],
+])('refuses the sensors %j', (sensors, message) => {
+  expect(() => overlaysOf(sensors)).toThrow(message);
+});
+
+it('--sensors and --overlay each replace only their own lines, and are checked against the image', () => {
+  const earlier = [...overlaysOf(['bme280']), 'dtoverlay=disable-bt'];
+  const files: Record<string, string> = {
+    'config.txt': configText('', earlier),
+    'overlays/i2c-sensor.dtbo': 'bme280\0sht3x\0',
+  };
+  const read = (path: string) => files[path];
+  expect(configLines({}, read)).toEqual(earlier);
+  expect(configLines({ sensors: ['sht3x'] }, read)).toEqual(earlier.with(1, 'dtoverlay=i2c-sensor,sht3x'));
+  expect(configLines({ overlay: ['pwm'] }, read)).toEqual(earlier.with(2, 'dtoverlay=pwm'));
+  expect(configLines({ sensors: ['none'] }, read)).toEqual(['dtoverlay=disable-bt']);
+  expect(() => configLines({ sensors: ['scd4x'] }, read)).toThrow('no overlay for scd4x');
+  expect(() => configLines({ overlay: ['a\nb'] }, read)).toThrow('one line');
+});
+
+it.each([
+  [`Bob's "Wi-Fi" #1: $HOME`, `Bob's "Wi-Fi" #1: $HOME`],
+  ['a\\b', '97;92;98;'],
+  [' é', '32;195;169;'],
+  ['1;', '49;59;'],
+  ['-h', '45;104;'],
+])('firstrun.sh passes the SSID %j as %j', (ssid, passed) => {
+  const { texts } = plan('firstrun', { wifi: { ssid, psk: PSK, country: 'DE' } });
   const script = (texts['firstrun.sh'] as string)
     .replaceAll('/usr/lib/raspberrypi-sys-mods/imager_custom', 'told')
     .replaceAll('/usr/lib/userconf-pi/userconf', 'told userconf')
@@ -105,7 +153,7 @@ it('firstrun.sh hands the words over as they are', () => {
     '<set_hostname><kitchen>',
     `<enable_ssh><-k><${KEY}>`,
     '<userconf><ann><>',
-    `<set_wlan><${SSID}><${PSK}><DE>`,
+    `<set_wlan><${passed}><${PSK}><DE>`,
     '',
   ]);
   expect(texts['cmdline.txt']).toContain(' systemd.run=/boot/firstrun.sh systemd.run_success_action=reboot ');
@@ -125,7 +173,13 @@ it('rpi-preseed.toml is TOML with the names as they are', ({ skip }) => {
     config_version: '1.0',
     system: { hostname: 'kitchen' },
     ssh: { enabled: true, password_authentication: false, authorized_keys: [KEY] },
-    wlan: { ssid: SSID, password: PSK, password_encrypted: true, country: 'DE' },
+    wlan: {
+      ssid: SSID,
+      ssid_hex: Buffer.from(SSID).toString('hex'),
+      password: PSK,
+      password_encrypted: true,
+      country: 'DE',
+    },
     runcmd: { early: ['sh /boot/firmware/lattice/install.sh register'] },
   });
 });
@@ -137,11 +191,13 @@ it('an image that tells nothing, and what is no image of a Pi, are refused with 
 });
 
 it('sensors become overlays for all models, below what is there', () => {
-  expect(overlaysOf(['bme280@0x77', 'sht3x', 'dht22', 'dht11'])).toEqual([
+  expect(overlaysOf(['bme280@0x77', 'sht3x', 'dht22', 'ds18b20@17', 'ds18b20@GPIO17', 'ads1115@0x49'])).toEqual([
     'dtparam=i2c_arm=on',
     'dtoverlay=i2c-sensor,bme280,addr=0x77',
     'dtoverlay=i2c-sensor,sht3x',
     'dtoverlay=dht11',
+    'dtoverlay=w1-gpio,gpiopin=17',
+    'dtoverlay=ads1115,cha_enable,addr=0x49',
   ]);
   expect(() => overlaysOf(['bme281'])).toThrow('bme280, bme680');
   const before = '[cm5]\r\ndtoverlay=dwc2\r\n';

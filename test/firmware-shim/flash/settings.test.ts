@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { pskOf } from '../../../firmware-shim/flash/plan/wifi.ts';
 import { identitiesOf } from '../../../firmware-shim/flash/settings.ts';
 
 const prompter = { ask: async () => '', secret: async () => '', close() {} };
@@ -23,6 +24,22 @@ it.each(['192.168.1.10', '192.168.1.10:1883', 'tcp://192.168.1.10', 'mqtt://fd00
     });
   },
 );
+
+it('keeps the spaces of a passphrase, and refuses a country, SSID or user that the Pi would', async () => {
+  await writeFile(join(folder, 'wifi'), ' pass phrase \r\n');
+  await writeFile(join(folder, 'id.pub'), 'ssh-ed25519 AAAA\n');
+  const options = {
+    ...{ data: folder, name: 'kitchen', count: 1, user: 'pi', siteKeyFile: join(folder, 'key') },
+    ...{ wifiSsid: 'Home', wifiCountry: 'no', wifiPasswordFile: join(folder, 'wifi') },
+    ...{ broker: ['mqtt://127.0.0.1:1883'], sshKey: [join(folder, 'id.pub')] },
+  };
+  const identities = (changes: object) => identitiesOf({ ...options, ...changes }, prompter, () => {});
+  expect(await identities({})).toMatchObject([{ wifi: { country: 'NO', psk: pskOf('Home', ' pass phrase ') } }]);
+  for (const wifiCountry of ['UK', 'EU', 'XX', 'DEU'])
+    await expect(identities({ wifiCountry })).rejects.toThrow('ISO 3166');
+  for (const user of ['root', 'a b', '-x']) await expect(identities({ user })).rejects.toThrow('--user');
+  await expect(identities({ wifiSsid: '' })).rejects.toThrow('1 to 32 bytes');
+});
 
 it('writes the advertised broker by default, and warns of one where the mesh does not listen', async () => {
   await loadSecrets(folder);
