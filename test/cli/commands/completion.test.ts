@@ -11,7 +11,7 @@ it.each([
   ['device r', 'rotate remove'],
   ['time --w', '--watch'],
   ['completion ', 'bash zsh fish'],
-  ['user add grafana --role ', 'reader operator'],
+  ['user add grafana --role ', 'reader operator client'],
   ['user add --role = o', 'operator'],
   ['sim --data score --de', '--devices'],
   ['store import ', ''],
