@@ -266,6 +266,7 @@ class Gateway {
     });
     const { agreement, author, artifacts } = this.#site;
     const admin = {
+      authenticator: this.#authenticator,
       config: this.#config,
       agreement,
       author,

@@ -99,11 +99,9 @@ export class AccountAdmin {
     // A later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
     const siteKey = this.#siteKey;
-    const written =
-      siteKey === undefined
-        ? askGateways(this.endpoints, '/v1/admin/accounts', { name, record })
-        : writeAccount(this.#clients, { site: this.endpoints.site, siteKey }, name, record);
-    await Promise.race([written, ...this.#disconnects]);
+    const { site } = this.endpoints;
+    if (siteKey === undefined) await askGateways(this.endpoints, '/v1/admin/accounts', { name, record });
+    else await Promise.race([writeAccount(this.#clients, { site, siteKey }, name, record), ...this.#disconnects]);
     return record;
   }
 

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
@@ -90,7 +90,7 @@ export async function refreshContext(dataDir: string): Promise<void> {
     if (!(error instanceof LatticeError)) throw error;
     if (error.code === 'AUTH_FAILED')
       process.stderr.write(
-        `The saved password was rejected. Run: lattice login ${loginUrl(dataDir)} --username ${username}\n`,
+        `The saved password was rejected. Run: lattice login ${saved.gateways[0]?.http} --name ${basename(dataDir)} --username ${username}\n`,
       );
   }
 }

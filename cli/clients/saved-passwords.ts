@@ -26,8 +26,8 @@ export async function updateSavedPasswords(
       await sleep(delayMs);
       const request = { account, body: { username, change }, timeoutMs: TIMEOUT_MS };
       status = (await gatewayRequest(`${http}/v1/admin/built-in-users`, request).catch(() => undefined))?.status;
-      // The new password may not have reached this gateway yet.
-      if (status !== 401) break;
+      // The new password may not have reached this gateway yet, and its arrival closes open connections.
+      if (status !== 401 && status !== undefined) break;
     }
     if (status !== 200 && change.password !== undefined) {
       process.stderr.write(

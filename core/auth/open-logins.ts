@@ -14,6 +14,11 @@ export class OpenLogins {
     this.#sockets.set(socket, (logins ?? new Map()).set(username, isValid));
   }
 
+  /** Lets the current response finish even if its login is revoked. The next request on the socket authenticates again. */
+  release(socket: LoginSocket): void {
+    this.#sockets.get(socket)?.clear();
+  }
+
   closeRevoked(username: string): void {
     for (const [socket, logins] of this.#sockets) if (logins.get(username)?.() === false) socket.destroy();
   }

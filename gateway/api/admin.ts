@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { Authenticator } from '../../core/auth/index.ts';
 import { hashSchema } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { updateBuiltInUser } from '../../core/local-mesh/index.ts';
@@ -27,6 +28,7 @@ import { requireOperator } from './require-operator.ts';
 
 export interface AdminApi {
   config: GatewayConfig;
+  authenticator: Authenticator;
   agreement: Agreement | undefined;
   author?: AuditAuthor | undefined;
   shared: SharedState | undefined;
@@ -46,7 +48,8 @@ export const builtInUserSchema = z.strictObject({
 const LARGE = { bodyLimit: 1024 * 1024 };
 
 /** Remote administration: the site's addresses, and the operations that need the site key. */
-export function adminRoutes({ config, agreement, author, shared, artifacts, clock }: AdminApi): FastifyPluginAsync {
+export function adminRoutes(api: AdminApi): FastifyPluginAsync {
+  const { config, authenticator, agreement, author, shared, artifacts, clock } = api;
   const { id, siteKey } = config;
   const keys = localSiteKeys(siteKey);
   const required = <T>(value: T | undefined, key: string): T => {
@@ -94,6 +97,8 @@ export function adminRoutes({ config, agreement, author, shared, artifacts, cloc
     });
     scope.get('/accounts', async (request) => listAccounts(accountSite(request)));
     scope.post('/accounts', LARGE, async (request) => {
+      // Users may change their own password.
+      authenticator.openLogins.release(request.socket);
       await changeAccount(accountSite(request), checked(accountChangeSchema, request.body));
       return {};
     });
