@@ -68,6 +68,8 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});
         await expect.poll(() => laptop.output(`device show ${PUMP}`)).toContain('online');
       }
+      // The remaining nodes restart their parts after `node remove`.
+      if (line.startsWith('audit revoke')) await vi.waitFor(() => laptop.output('store check'), WAIT);
       if (exit === 'stream') {
         let tick = 0;
         const change = () =>
@@ -78,7 +80,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       }
       const { code, stdout, stderr } = await laptop.run(filledIn(line));
       expect({ code, text: stdout + stderr }, stdout + stderr).toEqual({
-        code: exit,
+        code: expect.toBeOneOf([exit].flat()),
         text: expect.stringMatching(output),
       });
     },

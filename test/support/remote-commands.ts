@@ -1,5 +1,5 @@
 /** A command line, a pattern of its output, and its exit code. `stream`: it runs until stopped. $NAMES are filled in by the test. */
-export type RemoteCommand = [line: string, output: RegExp, exit?: number | 'stream'];
+export type RemoteCommand = [line: string, output: RegExp, exit?: number | number[] | 'stream'];
 
 /** Every command that addresses a site, in the order in which a laptop runs them while node-1 of three is down. */
 export const REMOTE_COMMANDS: RemoteCommand[] = [
@@ -23,7 +23,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['user list', /operator.*reader/s],
   ['pub garden/mode eco --retain', /^$/],
   ['sub garden/mode --count 1', /eco/],
-  ['sim --devices 1 --readings 2 --interval-ms 10 --json', /"acknowledged":2/],
+  ['sim --devices 1 --readings 5 --broker $BROKER --json', /"acknowledged":5/],
   ['device call $PUMP ping --timeout-s 60', /\S/],
   ['flash pi.img card.img --name shed --broker $BROKER --node-binary node --cache cache --yes', /shed/],
   ['shadow set kitchen intervalMs 1000', /intervalMs/],
@@ -43,14 +43,15 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['rollout halt shim-2', /halted/i],
   ['rollout resume shim-2', /shim-2/],
   ['rollout status', /shim-2/],
-  ['query count(temperature)', /count/i],
+  ['query count(temperature)', /VALUE +READINGS/],
   ['store import points.txt', /stored|Imported/],
   ['store export', /note n=7/],
   ['store repair $STORE', /\d/],
-  ['dead-letter list', /letter/i],
-  ['dead-letter replay --all', /0/],
-  ['dead-letter discard --all', /0/],
-  ['jobs list', /rollups/],
+  ['dead-letter list', /No dead letters.*gateway-1 did not respond/s, 3],
+  ['dead-letter replay --all', /^0 stored/, 3],
+  ['dead-letter discard --all', /^0 discarded/, 3],
+  // The repair job fails if its schedule comes up while node-1 is down.
+  ['jobs list', /rollups/, [0, 1]],
   ['jobs run ledger-verify', /ledger-verify/],
   ['time show', /gateway-2/, 1],
   ['time set --to wall --yes', /has set mesh time/],
@@ -61,7 +62,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['kv put plan summer --json', /"succeeded":true/],
   ['kv get plan', /summer/],
   ['kv watch plan --from 1', /summer/, 'stream'],
-  ['kv delete other --json', /"deleted":0/],
+  ['kv delete ready --json', /"deleted":1/],
   ['lock job -- printenv LATTICE_FENCING_TOKEN', /^\d+\n/],
   ['gateway list', /gateway-3/],
   ['gateway transfer gateway-3', /gateway-3 is the leader/],

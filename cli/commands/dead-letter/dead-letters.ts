@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { count, oneLine, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
 import { printJson } from '../../clients/site.ts';
@@ -39,15 +39,13 @@ const outcomeSchema = z.object({
 /** Prints the rejected messages and points, gateway by gateway. Throws UNREACHABLE. */
 export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
-  const pages = await Promise.all(
-    endpoints.gateways.map(async (gateway) => ({
-      gateway: gateway.id,
-      ...pageSchema.parse(await askGateways(only(endpoints, gateway.id), `/dead-letters?limit=${limit}`)),
-    })),
-  );
+  const ids = endpoints.gateways.map(({ id }) => id);
+  const responses = await askEach(ids, (id) => askGateways(only(endpoints, id), `/dead-letters?limit=${limit}`));
+  const pages = [...responses].map(([gateway, page]) => ({ gateway, ...pageSchema.parse(page) }));
+  const exitCode = responses.size < ids.length ? EXIT.unreachable : EXIT.ok;
   if (json) {
     printJson(pages);
-    return EXIT.ok;
+    return exitCode;
   }
   const rows = pages.flatMap(({ gateway, letters }) =>
     letters.map(({ id, atMs, measurement, tags, reason, store, code, topic, record }) => [
@@ -66,7 +64,7 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
       ? 'No dead letters.\n'
       : `${table(['ID', 'TIME', 'SOURCE', 'REASON', 'REJECTED BY', 'PAYLOAD'], rows)}\n${more}`,
   );
-  return EXIT.ok;
+  return exitCode;
 }
 
 /** Has letters written again, or let go. Throws USAGE, UNREACHABLE. */
@@ -78,8 +76,10 @@ export async function actOnDeadLetters(
   const endpoints = loadEndpoints(resolve(data));
   const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
   const sum = { stored: 0, refused: [] as { id: string; reason: string }[], withoutStore: 0, discarded: 0 };
-  for (const [gateway, own] of chosen) {
-    const answer = await askGateways(only(endpoints, gateway), `/dead-letters/${act}`, { ids: own });
+  const responses = await askEach([...chosen.keys()], (id) =>
+    askGateways(only(endpoints, id), `/dead-letters/${act}`, { ids: chosen.get(id) }),
+  );
+  for (const [gateway, answer] of responses) {
     const outcome = outcomeSchema.parse(answer);
     sum.stored += outcome.stored;
     sum.withoutStore += outcome.withoutStore;
@@ -88,7 +88,22 @@ export async function actOnDeadLetters(
   }
   if (json) printJson(sum);
   else process.stdout.write(act === 'discard' ? `${count(sum.discarded)} discarded.\n` : replayText(sum));
+  if (responses.size < chosen.size) return EXIT.unreachable;
   return sum.refused.length + sum.withoutStore > 0 ? EXIT.failed : EXIT.ok;
+}
+
+/** The responses by gateway id. Skips an unreachable gateway with a warning; throws UNREACHABLE if all are. */
+async function askEach(ids: readonly string[], ask: (id: string) => Promise<unknown>): Promise<Map<string, unknown>> {
+  const responses = new Map<string, unknown>();
+  for (const id of ids) {
+    try {
+      responses.set(id, await ask(id));
+    } catch (error) {
+      if (codeOf(error) !== 'UNREACHABLE' || (id === ids.at(-1) && responses.size === 0)) throw error;
+      process.stderr.write(`UNREACHABLE: ${id} did not respond; its dead letters were skipped.\n`);
+    }
+  }
+  return responses;
 }
 
 function replayText({

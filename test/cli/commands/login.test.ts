@@ -13,7 +13,8 @@ function remoteCommands({ commands }: Command, path = ''): string[] {
 }
 
 it('has a row in REMOTE_COMMANDS for every command that follows the context', () => {
-  const commands = remoteCommands(createProgram(''));
+  // These two only read the context's settings.
+  const commands = remoteCommands(createProgram('')).filter((name) => !/^(decode|detect) /.test(name));
   expect(commands).toContain('device add ');
   expect(commands.filter((name) => !REMOTE_COMMANDS.some(([line]) => `${line} `.startsWith(name)))).toEqual([]);
 });
