@@ -41,20 +41,17 @@ export function mapFields(fields: readonly Field[], table: Quantities): Field[] 
 
 /** One report, or none without fields or issues. Fields that compete for a name keep their source names. */
 export function reportOf(report: Report, fields: readonly Field[]): Report[] {
-  const issues = [...(report.issues ?? [])];
-  if (fields.length === 0 && issues.length === 0) return [];
+  if (fields.length === 0 && !report.issues?.length) return [];
   const claims = new Map<string, number>();
   for (const { source, name = source } of fields) claims.set(name, (claims.get(name) ?? 0) + 1);
   const values: Record<string, unknown> = Object.create(null);
   const units: Record<string, string> = Object.create(null);
+  let copies = 1;
   for (const { source, name = source, value, unit } of fields) {
-    const stored = claims.get(name) === 1 ? name : source;
-    if (stored in values) {
-      issues.push({ field: source, reason: 'has the same name as another field' });
-      continue;
-    }
+    let stored = claims.get(name) === 1 ? name : source;
+    while (stored in values) stored = `${source}~${++copies}`;
     values[stored] = value;
     if (unit !== undefined) units[stored] = unit;
   }
-  return [{ ...report, values, units, issues }];
+  return [{ ...report, values, units }];
 }

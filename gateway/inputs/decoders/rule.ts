@@ -96,14 +96,8 @@ function applyRule(rule: InputRule, { time, fields, tags = [], issues }: Row, { 
   const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
-  const picked = fields
-    .filter((field) => !consumed.has(field))
-    .map((field) => ({ ...field, source: prefixed(prefix, field.source) }))
-    .filter(({ source }) => rule.pick?.some((name) => source === name || source.startsWith(`${name}.`)) ?? true);
-  return reportOf(
-    { device, time, issues },
-    picked.flatMap((field) => transform(rule, field, issues)),
-  );
+  const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
+  return reportOf({ device, time, issues }, stored);
 }
 
 function prefixed(prefix: string, source: string): string {
@@ -111,9 +105,15 @@ function prefixed(prefix: string, source: string): string {
   return prefix === '' ? source : `${prefix}.${source}`;
 }
 
-function transform(rule: InputRule, { source, value, unit }: Field, issues: FieldIssue[]): Field[] {
-  const field = { source, value, name: own(rule.rename, source), unit: own(rule.units, source) ?? unit };
-  const [scale, offset] = [own(rule.scale, source), own(rule.offset, source)];
+/** An option names a field with its prefix or, to apply under every prefix, without. */
+function transform(rule: InputRule, prefix: string, { source: local, value, unit }: Field, issues: FieldIssue[]): Field[] {
+  const source = prefixed(prefix, local);
+  const covers = (name: string): boolean => [source, local].some((each) => `${each}.`.startsWith(`${name}.`));
+  if (rule.pick?.some(covers) === false) return [];
+  const option = <T>(table: Record<string, T>): T | undefined => own(table, source) ?? own(table, local || 'value');
+  const name = own(rule.rename, source) ?? prefixed(prefix, option(rule.rename) ?? local);
+  const field = { source, value, name, unit: option(rule.units) ?? unit };
+  const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
   const scaled = Number(parseValue(value)) * (scale ?? 1) + (offset ?? 0);
   if (Number.isFinite(scaled)) return [{ ...field, value: Number(scaled.toPrecision(15)) }];

@@ -34,9 +34,9 @@ export function decodeSparkplug(message: RoutedMessage): Report[] {
   if (body?.length) throw new LatticeError('READING_SCHEMA', 'Compressed Sparkplug payloads are not supported.');
   const availability = path === 'DATA' ? [] : trackSession(message, device, metrics);
   if (path === 'DEATH') return availability;
-  if (path === 'BIRTH') declareBirth(message, device, expand(metrics, new Map()));
   const birth = declared.get<Birth>(`birth/${device}`);
-  const definitions = birth !== undefined && receivedMs >= birth.sinceMs ? birth.definitions : [];
+  const known = birth !== undefined && receivedMs >= birth.sinceMs ? birth.definitions : [];
+  const definitions = path === 'BIRTH' ? declareBirth(message, device, expand(metrics, new Map())) : known;
   const byName = new Map(definitions.map((definition) => [definition[0], definition]));
   const stored = expand(metrics, aliasesOf(definitions)).filter((one) => !one.isTransient && !CONTROL.test(one.name));
   const byTime = Map.groupBy(stored, (metric) => metric.timestamp ?? timestamp);
@@ -70,14 +70,16 @@ function expand(
   });
 }
 
-function declareBirth({ declared, receivedMs }: RoutedMessage, device: string, metrics: NamedMetric[]): void {
+function declareBirth({ declared, receivedMs }: RoutedMessage, device: string, metrics: NamedMetric[]): Definition[] {
   const definitions = metrics.map((one): Definition => [one.name, one.alias ?? '', one.datatype ?? 0, unitOf(one)]);
   const before = declared.get<Birth>(`birth/${device}`) ?? { definitions, sinceMs: 0 };
+  if (receivedMs < before.sinceMs) return definitions;
   const aliases = aliasesOf(definitions);
   const hasChanged = [...aliasesOf(before.definitions)].some(([alias, name]) => aliases.get(alias) !== name);
   // Deleted first, so that the old aliases are gone even if the new ones exceed a limit.
   if (hasChanged) declared.set(`birth/${device}`, undefined);
   declared.set(`birth/${device}`, { definitions, sinceMs: hasChanged ? receivedMs : before.sinceMs });
+  return definitions;
 }
 
 function unitOf({ properties }: Metric): string {

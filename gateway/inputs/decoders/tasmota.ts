@@ -69,7 +69,7 @@ const HEADER = new Set(['Time', 'Epoch', 'TempUnit', 'PressureUnit', 'SpeedUnit'
 const SENSOR_OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
 const STATE_OMITTED = /^(Time|Epoch|Uptime|Sleep(Mode)?|Hostname|IPAddress|Wifi\.(AP|B?SSId|Mode|Downtime))$/;
 /** One of several sensors of a type, by index or address. These may report in separate messages. */
-const NUMBERED_SENSOR = /[-_][\da-f]+$|[\da-f]{6}$/i;
+const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
 
 export function decodeTasmota({ key, path, captures, payload, receivedMs }: RoutedMessage): Report[] {
   const levels = (captures['name'] ?? key).split('/');
@@ -101,7 +101,8 @@ function sensorFields(json: JsonObject): Field[] {
   const fields: Field[] = [];
   for (const member in json) {
     const readings = json[member];
-    const sensor = fieldName(member);
+    // Smart meter scripts often leave the name empty.
+    const sensor = fieldName(member || 'SML');
     if (!isObject(readings)) {
       if (!HEADER.has(sensor)) leavesOf(readings, sensor, fields);
       continue;
@@ -141,11 +142,10 @@ function zigbeeNodes(json: JsonObject): [string, JsonObject][] {
   const body = asObject(wrapped ?? json);
   const isNode = (value: unknown): boolean => isObject(value) && 'Device' in value && 'LinkQuality' in value;
   if (isNode(body)) return [[asText(body['Device']) ?? '', body]];
-  if (wrapped === undefined && !Object.values(body).every(isNode)) return [];
-  return Object.entries(body).map(([id, node]) => [id, asObject(node)]);
+  return Object.entries(body).filter(([, node]) => wrapped !== undefined || isNode(node)).map(([id, node]) => [id, asObject(node)]);
 }
 
-function zigbeeReport(report: Report, { Device, Name, Endpoint, ...readings }: JsonObject): Report[] {
+function zigbeeReport(report: Report, { Time, Device, Name, Endpoint, ...readings }: JsonObject): Report[] {
   const suffix = typeof Endpoint === 'number' && Endpoint > 1 ? `_${Endpoint}` : '';
   const fields = mapFields(leavesOf(readings), ZIGBEE);
   return reportOf(
