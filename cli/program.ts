@@ -8,6 +8,7 @@ import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
+import { addDecodeCommand } from './commands/decode/command.ts';
 import { addDetectCommand } from './commands/detect/command.ts';
 import { addDeviceCommands } from './commands/device/command.ts';
 import type { Entered } from './commands/device/lock-out.ts';
@@ -69,6 +70,7 @@ export function createProgram(entry: string): Command {
   addDeviceCommands(program, entered);
   addSubCommand(program);
   addPubCommand(program);
+  addDecodeCommand(program);
   addTopCommand(program);
   addDoctorCommand(program);
 

@@ -10,7 +10,11 @@ type Settings = Record<string, unknown>;
 
 const settingsSchema = z
   .object({ inputs: inputsSchema.unwrap().optional() })
-  .catchall(z.record(z.string(), z.unknown()));
+  .catchall(
+    z
+      .record(z.string(), z.unknown())
+      .refine((section) => !('inputs' in section), 'move inputs to the top level; brokers and gateways share it'),
+  );
 
 export interface SettingsFile {
   file: string;
@@ -55,14 +59,7 @@ export function withSettings(
 /** The sections of settings.yaml, if there is one. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
 export function readSettings(dataDir: string): z.output<typeof settingsSchema> {
   const file = join(dataDir, 'settings.yaml');
-  if (!existsSync(file)) return {};
-  const sections = loadConfig(file, settingsSchema);
-  const misplaced = Object.keys(sections).find((name) => sections[name]?.['inputs'] !== undefined);
-  if (misplaced === undefined) return sections;
-  throw new LatticeError(
-    'CONFIG_INVALID',
-    `${file}: move ${misplaced}.inputs to the top level; brokers and gateways share it.`,
-  );
+  return existsSync(file) ? loadConfig(file, settingsSchema) : {};
 }
 
 /** The address on which a process accepts clients; undefined if it accepts none. */

@@ -24,7 +24,12 @@ interface Parts {
   devices: DeviceNotes;
 }
 
-export function decodeOptionsOf({ site, timeZone, accounts, trustedAccounts }: GatewayConfig): DecodeOptions {
+export function decodeOptionsOf({
+  site,
+  timeZone,
+  accounts,
+  trustedAccounts,
+}: Pick<GatewayConfig, 'site' | 'timeZone' | 'accounts' | 'trustedAccounts'>): DecodeOptions {
   const operators = accounts.filter(({ role }) => role === 'operator').map(({ username }) => username);
   return {
     site,

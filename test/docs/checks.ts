@@ -133,7 +133,9 @@ export function invalidYaml(text: string): string[] {
     if (tag === 'external') return [];
     if (tag !== 'settings') return configIssues(tag, example);
     return Object.entries<Config>(example).flatMap(([name, section]) =>
-      configIssues(name.replace(/-\d+$/, ''), section),
+      name === 'inputs'
+        ? configIssues('gateway', { inputs: section })
+        : configIssues(name.replace(/-\d+$/, ''), section),
     );
   });
 }

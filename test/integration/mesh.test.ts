@@ -60,11 +60,12 @@ describe('lattice up', () => {
     const influx = influxClient();
     await eventually(async () => {
       const rows = await influx.query<{ device: string; count: number }>(
-        'SELECT count("seq") FROM "reading" WHERE time > now() - 1h GROUP BY "device"',
+        'SELECT count("tq") FROM "reading" WHERE time > now() - 1h GROUP BY "device"',
       );
       const devices = rows.map(({ device }) => device);
       expect(devices.filter((device) => device.startsWith('sim-')).length).toBe(20);
       expect(devices.filter((device) => device.startsWith('mote-')).length).toBe(4);
+      expect(devices).toEqual(expect.arrayContaining(['tasmota-001', 'tasmota-002', 'zigbee-001', 'zigbee-002']));
       expect(devices).toContain('this-machine');
     });
   });
@@ -88,8 +89,8 @@ describe('lattice up', () => {
       expect(code).toBe(0);
       const { rows, sources } = JSON.parse(stdout);
       expect(rows).toMatchObject([{ site: 'home' }]);
-      // Of 25 devices two may look like one.
-      expect(Math.abs(rows[0].value - 25)).toBeLessThanOrEqual(1);
+      // Of 29 devices two may look like one.
+      expect(Math.abs(rows[0].value - 29)).toBeLessThanOrEqual(1);
       expect(sources.map(({ isAway }: { isAway: boolean }) => isAway)).toEqual([false, false, false]);
     });
     const { username, password, gateways } = mesh.endpoints;

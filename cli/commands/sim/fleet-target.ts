@@ -41,7 +41,9 @@ export async function fleetTarget(options: {
   }
   const siteKey = options.username === undefined ? readSecrets(dataDir)?.siteKey : undefined;
   if (options.broker !== undefined) {
-    return { brokers: options.broker, ...(siteKey === undefined ? {} : { siteKey }) };
+    const [mesh, ...others] = options.broker.map((url) => meshOf(url, dataDir));
+    const dialectLogin = mesh && others.every(Boolean) && { username: mesh.username, password: mesh.password };
+    return { brokers: options.broker, ...(siteKey && { siteKey }), ...(dialectLogin && { dialectLogin }) };
   }
   if (siteKey === undefined && options.username === undefined) {
     throw new LatticeError('UNREACHABLE', `No mesh has run in ${dataDir}.`);

@@ -17,10 +17,16 @@ interface Watched {
   series: Map<string, Series>;
 }
 
+const SERIES_PER_DEVICE_MAX = 256;
+const CACHED_NAMES_MAX = 4_096;
+/** These jump by design. */
+const SETPOINT = /target|set_?point/i;
+
 /** What is unusual in the readings of many devices, for each metric by itself. */
 export class Detector {
   readonly #options: DetectorOptions;
-  readonly #metrics: readonly (readonly [string, number])[];
+  readonly #metrics: ReadonlyMap<string, number>;
+  readonly #noiseFloors = new Map<string, number | null>();
   readonly #devices = new Map<string, Watched>();
   /** Readings of devices that are beyond the bound. */
   unwatched = 0;
@@ -29,7 +35,7 @@ export class Detector {
 
   constructor(options: DetectorOptions) {
     this.#options = options;
-    this.#metrics = Object.entries(options.metrics);
+    this.#metrics = new Map(Object.entries(options.metrics));
   }
 
   get devices(): number {
@@ -37,17 +43,18 @@ export class Detector {
   }
 
   note({ site, device, shard, tsMs, metrics }: StampedReading): void {
-    if (this.#metrics.length === 0) return;
+    if (this.#metrics.size === 0) return;
     const watched = this.#watched(site, device, shard);
     // What comes late, as after an outage, would look like a jump there and one back.
     if (watched === undefined || tsMs < watched.lastMs) return;
     watched.lastMs = tsMs;
-    for (const [metric, scaleMin] of this.#metrics) {
+    for (const metric in metrics) {
       const value = metrics[metric];
-      if (typeof value !== 'number') continue;
+      const scaleMin = this.#noiseFloorOf(metric);
+      if (typeof value !== 'number' || scaleMin === null) continue;
       const series = watched.series.get(metric);
       if (series === undefined) {
-        watched.series.set(metric, startSeries(value));
+        if (watched.series.size < SERIES_PER_DEVICE_MAX) watched.series.set(metric, startSeries(value));
         continue;
       }
       const event = step(series, value, tsMs, scaleMin);
@@ -62,6 +69,17 @@ export class Detector {
   /** These shards have other owners, who learn anew. */
   forget(shards: ReadonlySet<number>): void {
     for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(key);
+  }
+
+  /** `air.temperature` and `temperature_2` are monitored like `temperature`. Null for a metric that is not monitored. */
+  #noiseFloorOf(metric: string): number | null {
+    const cached = this.#noiseFloors.get(metric);
+    if (cached !== undefined) return cached;
+    const quantity = SETPOINT.test(metric) ? metric : metric.replace(/[_.]\d+$/, '').replace(/^.*[./]/, '');
+    const floor = this.#metrics.get(metric) ?? this.#metrics.get(quantity) ?? null;
+    if (this.#noiseFloors.size >= CACHED_NAMES_MAX) this.#noiseFloors.clear();
+    this.#noiseFloors.set(metric, floor);
+    return floor;
   }
 
   #watched(site: string, device: string, shard: number | undefined): Watched | undefined {

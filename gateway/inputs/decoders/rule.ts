@@ -106,7 +106,12 @@ function prefixed(prefix: string, source: string): string {
 }
 
 /** An option names a field with its prefix or, to apply under every prefix, without. */
-function transform(rule: InputRule, prefix: string, { source: local, value, unit }: Field, issues: FieldIssue[]): Field[] {
+function transform(
+  rule: InputRule,
+  prefix: string,
+  { source: local, value, unit }: Field,
+  issues: FieldIssue[],
+): Field[] {
   const source = prefixed(prefix, local);
   const covers = (name: string): boolean => [source, local].some((each) => `${each}.`.startsWith(`${name}.`));
   if (rule.pick?.some(covers) === false) return [];

@@ -142,7 +142,9 @@ function zigbeeNodes(json: JsonObject): [string, JsonObject][] {
   const body = asObject(wrapped ?? json);
   const isNode = (value: unknown): boolean => isObject(value) && 'Device' in value && 'LinkQuality' in value;
   if (isNode(body)) return [[asText(body['Device']) ?? '', body]];
-  return Object.entries(body).filter(([, node]) => wrapped !== undefined || isNode(node)).map(([id, node]) => [id, asObject(node)]);
+  return Object.entries(body)
+    .filter(([, node]) => wrapped !== undefined || isNode(node))
+    .map(([id, node]) => [id, asObject(node)]);
 }
 
 function zigbeeReport(report: Report, { Time, Device, Name, Endpoint, ...readings }: JsonObject): Report[] {

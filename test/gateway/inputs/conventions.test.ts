@@ -102,7 +102,9 @@ test.each<[string, (fields: object) => object]>([
   ['home/g/BTtoMQTT/a', (fields) => ({ model_id: 'm', ...fields })],
   ['v3/a/devices/d/up', (fields) => ({ uplink_message: { decoded_payload: fields } })],
 ])('stores every number on %s, also where names compete', (topic, wrap) => {
-  const names = 'temperature Temperature tempc tC temperature_C local_temperature Power power apower a a.a 温度'.split(' ');
+  const names = 'temperature Temperature tempc tC temperature_C local_temperature Power power apower a a.a 温度'.split(
+    ' ',
+  );
   fc.assert(
     fc.property(fc.shuffledSubarray(names, { minLength: 1 }), (keys) => {
       const fields = Object.fromEntries(keys.map((key, at) => [key, at + 1]));

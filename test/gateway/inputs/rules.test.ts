@@ -4,7 +4,18 @@ import { decoder, NOW_MS, summary } from './support.ts';
 
 test('picks, renames, scales and converts JSON fields', () => {
   const decode = decoder({
-    rules: [{ topic: 'up/#', device: 'node-{head.id}', time: 'head.at', pick: ['d'], rename: { 'd.t': 'temperature' }, scale: { 'd.t': 0.1, 'd.x': 2 }, offset: { 'd.t': -40 }, units: { 'd.t': '°F' } }],
+    rules: [
+      {
+        topic: 'up/#',
+        device: 'node-{head.id}',
+        time: 'head.at',
+        pick: ['d'],
+        rename: { 'd.t': 'temperature' },
+        scale: { 'd.t': 0.1, 'd.x': 2 },
+        offset: { 'd.t': -40 },
+        units: { 'd.t': '°F' },
+      },
+    ],
   });
   const updates = decode('up', [{ head: { id: 7, at: NOW_MS / 1_000 - 5 }, d: { t: '900', x: 'err', y: 1 }, dx: 2 }]);
   expect(summary(updates)).toEqual([['node-7', { temperature: 10, 'd.y': 1 }]]);
@@ -21,12 +32,17 @@ test('names a value by the remaining captures', () => {
 test('keeps the series of line protocol apart, and reports a bad line', () => {
   const decode = decoder({ rules: [{ topic: 'telegraf', format: 'line-protocol', device: '{host}' }] });
   const updates = decode('telegraf', `cpu,host=a,cpu=0 idle=9i ${NOW_MS - 1}000000\nbad\ncpu,host=a,cpu=1 idle=8`);
-  expect(summary(updates)).toEqual([['a', { 'cpu.0.idle': 9 }], ['a', { 'cpu.1.idle': 8 }]]);
+  expect(summary(updates)).toEqual([
+    ['a', { 'cpu.0.idle': 9 }],
+    ['a', { 'cpu.1.idle': 8 }],
+  ]);
   expect(updates[0]?.reading).toMatchObject({ tsMs: NOW_MS - 1, issues: [{ field: '(line)' }] });
 });
 
 test('selects a prefixed field by its name in the payload too', () => {
-  const decode = decoder({ rules: [{ topic: '{device}/{side}', pick: ['t'], rename: { t: 'temperature' }, scale: { t: 2 } }] });
+  const decode = decoder({
+    rules: [{ topic: '{device}/{side}', pick: ['t'], rename: { t: 'temperature' }, scale: { t: 2 } }],
+  });
   expect(summary(decode('a/left', { t: 2, u: 1 }))).toEqual([['a', { 'left.temperature': 4 }]]);
 });
 
@@ -42,6 +58,9 @@ test('overrides, moves and disables built-in decoders', () => {
   expect(topics.map((topic) => routeOf(topic)?.input ?? '-').join(' ')).toBe('- rule tasmota - zigbee2mqtt -');
 });
 
-test.each(['a/#/{device}', '{device}/{device}', '{device}/{a', '{device}{b}', 'mesh/v1/{device}', 'a/+'])('refuses the pattern %s', (topic) => {
-  expect(inputsSchema.safeParse({ rules: [{ topic, format: 'value' }] }).success).toBe(false);
-});
+test.each(['a/#/{device}', '{device}/{device}', '{device}/{a', '{device}{b}', 'mesh/v1/{device}', 'a/+'])(
+  'refuses the pattern %s',
+  (topic) => {
+    expect(inputsSchema.safeParse({ rules: [{ topic, format: 'value' }] }).success).toBe(false);
+  },
+);

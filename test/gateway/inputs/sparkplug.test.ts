@@ -13,7 +13,10 @@ function node(): (topic: string, name: keyof typeof payloads, afterMs?: number) 
 test('takes names, signs and units from the birth', () => {
   const send = node();
   const birth = send('NBIRTH/n', 'birth');
-  expect(summary(birth)).toEqual([['g.n', 'online'], ['g.n', { 'Tank/temperature': 21.5, Offset: -5, Count: 9, 'Pump/RPM': 900 }]]);
+  expect(summary(birth)).toEqual([
+    ['g.n', 'online'],
+    ['g.n', { 'Tank/temperature': 21.5, Offset: -5, Count: 9, 'Pump/RPM': 900 }],
+  ]);
   expect(birth[1]?.reading?.issues).toMatchObject([{ field: 'Blob' }]);
   expect(send('NDATA/n', 'data').map(({ reading }) => [reading?.tsMs, reading?.metrics])).toEqual([
     [NOW_MS - 60_000, { 'Tank/temperature': 100, Offset: -7, Count: -3, 'Pump/RPM': 950 }],
@@ -45,5 +48,8 @@ test("takes a node's devices offline with the death of its current session", () 
   send('NBIRTH/n', 'birth');
   send('DBIRTH/n/d', 'named');
   expect(send('NDEATH/n', 'earlierDeath')).toEqual([]);
-  expect(summary(send('NDEATH/n', 'death'))).toEqual([['g.n', 'offline'], ['g.n.d', 'offline']]);
+  expect(summary(send('NDEATH/n', 'death'))).toEqual([
+    ['g.n', 'offline'],
+    ['g.n.d', 'offline'],
+  ]);
 });

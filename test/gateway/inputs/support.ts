@@ -11,12 +11,19 @@ export type Decode = (topic: string, payload: unknown, message?: Partial<InputMe
 export function decoder(config: z.input<typeof inputsSchema> = {}): Decode {
   const inputs = createInputs(inputsSchema.parse(config));
   return (topic, body, message) => {
-    const payload = body instanceof Uint8Array ? body : Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
-    return decodeMessage({ topic, payload, receivedMs: NOW_MS, account: '', ...message }, { site: 'home', timeZone: 'America/New_York', inputs });
+    const payload =
+      body instanceof Uint8Array ? body : Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
+    return decodeMessage(
+      { topic, payload, receivedMs: NOW_MS, account: '', ...message },
+      { site: 'home', timeZone: 'America/New_York', inputs },
+    );
   };
 }
 
 /** Each update's device, with its values or else its availability. */
 export function summary(updates: DeviceUpdate[]): [string, unknown][] {
-  return updates.map(({ device, reading, availability, error }) => [device, error ?? (reading ? valuesOf(reading) : availability)]);
+  return updates.map(({ device, reading, availability, error }) => [
+    device,
+    error ?? (reading ? valuesOf(reading) : availability),
+  ]);
 }

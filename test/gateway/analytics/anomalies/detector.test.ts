@@ -42,6 +42,17 @@ describe('the anomaly detector', () => {
     expect(recallOfTime).toBeGreaterThan(0.9);
   });
 
+  it('monitors numbered and nested metrics, but no setpoint', () => {
+    const alerted = new Set<string>();
+    const detector = new Detector({ by: 'g', ...CONFIG, onAlert: (_site, _device, { metric }) => alerted.add(metric) });
+    const names = ['air.temperature', 'temperature_2', 'target.temperature', 'cpu_temperature'];
+    for (let seq = 1; seq < 110; seq++) {
+      const metrics = Object.fromEntries(names.map((name) => [name, seq < 100 ? 20 : 60]));
+      detector.note({ site: 's', device: 'd', boot: 'b', seq, tsMs: seq * 1_000, timeQuality: 'sync', metrics });
+    }
+    expect([...alerted]).toEqual(names.slice(0, 2));
+  });
+
   it('is silent about healthy devices, whatever their interval is', async () => {
     const fleet = (intervalMs: number) => ({ kind: 'simulated', prefix: `s${intervalMs}`, count: 10, intervalMs });
     const { alerts, readings } = await watch({

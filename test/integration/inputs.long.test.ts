@@ -1,0 +1,118 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { connectAsync } from 'mqtt';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import sparkplug from '../gateway/inputs/sparkplug.json' with { type: 'json' };
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { statusOf } from '../support/mesh-faults.ts';
+import { settled } from './delivery.ts';
+
+const LAYOUT = ['--brokers', '1', '--gateways', '1', '--no-demo'];
+let mesh: TestMesh;
+
+beforeAll(async () => {
+  mesh = await TestMesh.prepare();
+  mesh.configure({ inputs: { rules: [{ topic: 'plant/{device}/{metric}', format: 'value', scale: { flow: 0.1 } }] } });
+  await mesh.up(...LAYOUT);
+});
+afterAll(() => mesh.destroy());
+
+const command = (...args: string[]): ReturnType<typeof lattice> => lattice(...args, '--data', mesh.dataDir);
+
+async function publish(
+  messages: Record<string, string | Buffer>,
+  { username, password } = mesh.endpoints,
+): Promise<void> {
+  const { host, port } = mesh.broker(0);
+  const client = await connectAsync({ host, port, username, password, reconnectPeriod: 0 });
+  for (const [topic, payload] of Object.entries(messages)) await client.publishAsync(topic, payload, { qos: 1 });
+  await client.endAsync();
+}
+
+function expectStored(device: string, field: string, value: unknown): Promise<void> {
+  const { store, username: u, password: p } = mesh.endpoints;
+  const query = new URLSearchParams({
+    u,
+    p,
+    db: store.db,
+    q: `SELECT "${field}" FROM reading WHERE device='${device}'`,
+  });
+  return settled(async () => {
+    const { results } = JSON.parse(await (await fetch(`${store.url}/query?${query}`)).text());
+    expect(results[0].series?.[0].values).toContainEqual([expect.any(String), value]);
+  });
+}
+
+test('stores by a rule, and neither stores nor rejects unrelated traffic', async () => {
+  await publish({
+    'zigbee2mqtt/bridge/state': '{"a":1}',
+    'cmnd/a/POWER': '1',
+    'app/status': 'online',
+    'app/events/rpc': '{"a',
+    'plant/pump/flow': '35',
+  });
+  await expectStored('pump', 'flow', 3.5);
+  await settled(async () =>
+    expect(await statusOf(mesh)).toMatchObject({ code: 0, delivery: { counts: { received: 1, stored: 1 } } }),
+  );
+});
+
+test('decode applies the same settings, and explains a message that stores nothing', async () => {
+  expect(JSON.parse((await command('decode', 'plant/pump/flow', '-35', '--json')).stdout)).toMatchObject({
+    outcome: 'accepted',
+    devices: [{ device: 'pump', fields: { flow: -3.5, tq: 'none' } }],
+  });
+  expect(await command('decode', 'cmnd/a/POWER', '1')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('No decoder'),
+  });
+  expect(await command('decode', 'tele/a/SENSOR', '{"a":')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('READING_NOT_JSON'),
+  });
+});
+
+test("a kind grants the firmware's topics", async () => {
+  const plug = JSON.parse((await command('device', 'add', 'plug', '--kind', 'tasmota', '--json')).stdout);
+  expect(plug.settings).toContain(`MqttPassword ${plug.password}; Topic plug`);
+  await publish(
+    {
+      'tele/plug/LWT': 'Online',
+      'cmnd/plug/POWER': '',
+      'tasmota/discovery/AA/config': '{}',
+      'tele/plug/SENSOR': '{"ENERGY":{"Power":61}}',
+    },
+    plug,
+  );
+  await expectStored('plug', 'power', 61);
+  expect((await command('device', 'add', 'mesh', '--kind', 'esphome')).code).toBe(2);
+});
+
+test('stores the dialects of the simulator, which verifies their delivery', async () => {
+  const file = join(mesh.dataDir, 'dialects.yaml');
+  const dialects = ['tasmota', 'zigbee2mqtt'];
+  const fleets = dialects.map((dialect) => ({
+    kind: 'simulated',
+    dialect,
+    prefix: dialect,
+    count: 1,
+    intervalMs: 100,
+  }));
+  writeFileSync(file, JSON.stringify({ fleets }));
+  const { stdout } = await command('sim', file, '--readings', '20', '--json');
+  expect(JSON.parse(stdout)).toMatchObject({ sent: 20, received: { readings: 20, lost: 0, duplicated: 0 } });
+  for (const dialect of dialects) await expectStored(`${dialect}-001`, 'temperature', expect.any(Number));
+});
+
+test('remembers aliases and units across a restart', async () => {
+  await publish({
+    'homie/h/air/temperature/$unit': '°F',
+    'spBv1.0/g/NBIRTH/n': Buffer.from(sparkplug.birth, 'base64'),
+  });
+  await expectStored('g.n', 'Offset', -5);
+  await mesh.interrupt();
+  await mesh.up(...LAYOUT);
+  await publish({ 'homie/h/air/temperature': '50', 'spBv1.0/g/NDATA/n': Buffer.from(sparkplug.data, 'base64') });
+  await expectStored('h', 'air.temperature', 10);
+  await expectStored('g.n', 'Offset', -7);
+});
