@@ -27,7 +27,7 @@ const QUICK: typeof WHOLE = { warmUpMs: 500, measureMs: 2_500, quietMs: 8_000, h
 const COLD = { perSecond: 500, warmUpMs: 0, measureMs: 6_000 };
 /** With --quick, a search starts no trial after this time. */
 const QUICK_SEARCH_MS = 12_000;
-const KINDS = ['numbered', 'plain'];
+const KINDS = ['numbered', 'plain', 'tasmota'];
 
 const HELP = `npm run bench:ingest [-- OPTIONS]
 
@@ -38,11 +38,11 @@ once, and a query shows 99% of them less than ${LATENCY_MS_MAX / 1_000} s after 
 when the store has had nothing new for ${WHOLE.quietMs / 1_000} s (${QUICK.quietMs / 1_000} s with --quick) counts as missing. Ends with code 1 when a goal is missed, with
 2 when it cannot run. A whole run takes some ten minutes, and wants the machine for itself.
 
-Both sides get numbered readings (with ts, boot and seq), then plain ones (metrics only).
+Both sides get numbered readings (with ts, boot and seq), then plain ones (metrics only). Lattice also gets nested Tasmota telemetry.
 The first run installs Node-RED from the registry into ${CACHE}; it is no dependency of Lattice.
 
   --quick          shorter trials: about a minute for each kind of reading
-  --case KIND      only numbered or only plain readings
+  --case KIND      only numbered, plain or tasmota readings
   --without-peer   only Lattice
   --rate N         only this rate, for Lattice alone
   --brokers N      brokers of the mesh (default: 1)
@@ -83,10 +83,10 @@ async function compare(folder: string): Promise<void> {
   for (const kind of options.case ?? KINDS) {
     const ours = await trialsOf(await startLattice(counts, { folder, profileTo: options.profile }), first.ours, kind);
     const peers =
-      nodeRed === undefined
+      nodeRed === undefined || kind === 'tasmota'
         ? undefined
         : await trialsOf(await startPeer(join(folder, kind), nodeRed), first.peer, kind);
-    const prefix = kind === 'plain' ? 'plain: ' : '';
+    const prefix = kind === 'numbered' ? '' : `${kind}: `;
     figures.push(...figuresOf(ours, peers).map((figure) => ({ ...figure, name: prefix + figure.name })));
   }
   say('');
@@ -107,10 +107,10 @@ async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Tr
   const trials: Trial[] = [];
   const devices = Array.from({ length: DEVICES }, (_, index) => `bench-${String(index).padStart(4, '0')}`);
   const { ports, username, password } = side;
-  const isPlain = kind === 'plain';
+  const isPlain = kind !== 'numbered';
   say(`\n${side.name}, ${kind} readings`);
   try {
-    await generator.open({ ports, username, password, site: SITE, devices, connections: CONNECTIONS });
+    await generator.open({ ports, username, password, site: SITE, devices, connections: CONNECTIONS, isTasmota: kind === 'tasmota' });
     await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD, isPlain });
     const quickEndMs = performance.now() + QUICK_SEARCH_MS;
     while (!options.quick || !trials.some(({ isHeld }) => isHeld) || performance.now() < quickEndMs) {

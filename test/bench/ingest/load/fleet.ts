@@ -24,12 +24,14 @@ export class Fleet {
   readonly #clients: Client[];
   readonly #topics: readonly Buffer[];
   readonly #clock: Clock;
+  readonly #isTasmota: boolean;
   #acknowledged = 0;
 
   constructor(spec: FleetSpec, clock: Clock, onClose: (reason: string) => void) {
     const { ports, username, password, site, devices, connections } = spec;
     this.#clock = clock;
-    this.#topics = devices.map((device) => Buffer.from(meshTopic(site, device, 'state')));
+    this.#topics = devices.map((device) => Buffer.from(spec.isTasmota ? `tele/${device}/SENSOR` : meshTopic(site, device, 'state')));
+    this.#isTasmota = spec.isTasmota ?? false;
     this.#clients = Array.from({ length: connections }, (_, index) => {
       const port = ports[index % ports.length] as number;
       const puback = (): void => {
@@ -83,7 +85,7 @@ export class Fleet {
       const seq = Math.floor(nth / this.#topics.length) + 1;
       const tsMs = startMs + Math.floor((nth * 1_000) / perSecond);
       client.packets.push(
-        publishPacket({ topic: this.#topics[device] as Buffer, boot, seq, tsMs, nth }, client.packetId),
+        publishPacket({ topic: this.#topics[device] as Buffer, boot, seq, tsMs, nth, isTasmota: this.#isTasmota }, client.packetId),
       );
     }
     for (const client of this.#clients) {

@@ -8,22 +8,29 @@ export interface DueReading {
   tsMs: number;
   /** How many-th of all: decides its values. */
   nth: number;
+  isTasmota?: boolean;
 }
 
 /** PUBLISH, QoS 1 (MQTT 3.1.1, 3.3.1). */
 const PUBLISH_QOS_1 = 0x32;
 
-/** The PUBLISH packet of a reading as our devices send it. Made by hand: the generator shares the machine with what it measures. */
-export function publishPacket({ topic, boot, seq, tsMs, nth }: DueReading, packetId: number): Buffer {
+function payloadOf({ boot, seq, tsMs, nth, isTasmota }: DueReading): string {
   const metrics = {
     temperature: 15 + (nth % 971) / 100,
     humidity: 40 + (nth % 307) / 10,
     battery: 3 + (nth % 89) / 100,
   };
-  const payload =
-    boot === undefined
-      ? JSON.stringify({ n: seq, due: tsMs, ...metrics })
-      : encodeReading({ tsMs, seq, boot, timeQuality: 'sync', metrics });
+  if (boot !== undefined) return encodeReading({ tsMs, seq, boot, timeQuality: 'sync', metrics });
+  if (!isTasmota) return JSON.stringify({ n: seq, due: tsMs, ...metrics });
+  const BME280 = { Temperature: metrics.temperature, Humidity: metrics.humidity, DewPoint: 9.5, Pressure: 1003.2 };
+  const Time = new Date(tsMs).toISOString().slice(0, -1);
+  return JSON.stringify({ Time, n: seq, due: tsMs, BME280, PressureUnit: 'hPa', TempUnit: 'C' });
+}
+
+/** The PUBLISH packet of a reading. Made by hand: the generator shares the machine with what it measures. */
+export function publishPacket(reading: DueReading, packetId: number): Buffer {
+  const { topic } = reading;
+  const payload = payloadOf(reading);
   // All ASCII, and below 16,384 bytes, so the remaining length takes one or two bytes.
   const length = 2 + topic.length + 2 + payload.length;
   const header = length < 128 ? 2 : 3;

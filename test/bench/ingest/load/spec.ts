@@ -7,6 +7,8 @@ export interface FleetSpec {
   site: string;
   devices: readonly string[];
   connections: number;
+  /** Publish nested Tasmota telemetry on its default topics. */
+  isTasmota?: boolean;
 }
 
 /** What is published in one go: every device in turn, evenly. */
