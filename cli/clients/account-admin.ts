@@ -89,6 +89,19 @@ export class AccountAdmin {
     }
   }
 
+  /** The decoded devices of the account `hub` are named `hub.NAME`, so no device account may have such a name. Throws USAGE. */
+  #assertSeparate(name: string, record: AccountRecord): void {
+    const check = (hub: string, { acl }: AccountRecord, device: string, { role }: AccountRecord): void => {
+      if (role !== 'device' || !acl?.publish?.length || !device.startsWith(`${hub}.`)) return;
+      throw new LatticeError('USAGE', `The account ${hub} could write as the device ${device}. Give one of them another name.`);
+    };
+    for (const [otherName, other] of this.directory.records) {
+      if (other.isRemoved) continue;
+      check(name, record, otherName, other);
+      check(otherName, other, name, record);
+    }
+  }
+
   /** Merges the change into the account's record, and resolves once that is durable at every online broker. */
   async write(
     name: string,
@@ -98,6 +111,7 @@ export class AccountAdmin {
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
     // A later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
+    else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false) this.#assertSeparate(name, record);
     const siteKey = this.#siteKey;
     const { site } = this.endpoints;
     if (siteKey === undefined) await askGateways(this.endpoints, '/v1/admin/accounts', { name, record });

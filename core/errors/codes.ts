@@ -268,7 +268,7 @@ export const ERROR_CODES = {
   },
   READING_SCHEMA: {
     what: 'The payload is JSON but not a valid reading.',
-    remedy: 'See docs/devices.md for the payload format.',
+    remedy: 'See docs/payloads.md for the payload format.',
   },
   READING_NOT_FINITE: {
     what: 'A value is not a finite number.',

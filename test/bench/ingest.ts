@@ -110,7 +110,15 @@ async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Tr
   const isPlain = kind !== 'numbered';
   say(`\n${side.name}, ${kind} readings`);
   try {
-    await generator.open({ ports, username, password, site: SITE, devices, connections: CONNECTIONS, isTasmota: kind === 'tasmota' });
+    await generator.open({
+      ports,
+      username,
+      password,
+      site: SITE,
+      devices,
+      connections: CONNECTIONS,
+      isTasmota: kind === 'tasmota',
+    });
     await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD, isPlain });
     const quickEndMs = performance.now() + QUICK_SEARCH_MS;
     while (!options.quick || !trials.some(({ isHeld }) => isHeld) || performance.now() < quickEndMs) {

@@ -65,7 +65,11 @@ it('shows decoded devices and free-form names in the console, the CLI and fleet 
   await settled(async () => {
     const { rows } = (await consoleJson('devices')) as DeviceList;
     expect(rows.find((row) => row.id === id)).toMatchObject({ name: 'Küche', state: 'offline', values });
-    expect(await json('device', 'show', 'Küche')).toMatchObject({ device: id, availability: 'offline', metrics: values });
+    expect(await json('device', 'show', 'Küche')).toMatchObject({
+      device: id,
+      availability: 'offline',
+      metrics: values,
+    });
     expect(await cli('query', 'max("温度 (a=b,c)")')).toContain('4.25');
   });
   const query = new URLSearchParams({ device: id, metric: '温度 (a=b,c)' });
@@ -74,11 +78,18 @@ it('shows decoded devices and free-form names in the console, the CLI and fleet 
 
 it("keeps an account's decoded devices apart from other devices, and out of Home Assistant's discovery", async () => {
   const { username, password } = await json('device', 'add', 'hub', '--publish', 'zigbee2mqtt/#');
-  await publish(['own-plain', ...ROOMS].map((name) => [`zigbee2mqtt/${name}`, { hops: 11 }]), { username, password });
+  await publish(
+    ['own-plain', ...ROOMS].map((name) => [`zigbee2mqtt/${name}`, { hops: 11 }]),
+    { username, password },
+  );
+  expect((await lattice('device', 'add', 'hub.z', '--data', mesh.dataDir)).stderr).toContain('could write as');
   await publish([[state('native'), { v: 1 }]]);
   expected.add({ stored: ROOMS.length + 2 });
   await expected.expectStatus(mesh);
-  expect(await rowsOf('/own-plain$/')).toMatchObject([{ device: 'own-plain', hops: null }, { device: 'hub.own-plain', hops: 11 }]);
+  expect(await rowsOf('/own-plain$/')).toMatchObject([
+    { device: 'own-plain', hops: null },
+    { device: 'hub.own-plain', hops: 11 },
+  ]);
   await settled(async () => expect(await cli('query', 'sum(hops)')).toMatch(/\b77\b/));
   const client = await connectToBroker(mesh.endpoints, mesh.broker(0));
   const topics: string[] = [];
@@ -101,7 +112,9 @@ it('counts an odd field, and stores values that share a name or a second', async
   expected.add({ stored: 5 });
   await expected.expectStatus(mesh);
   expect(await rowsOf('/odd-2/')).toMatchObject(Array(2).fill({ mode_text: 'eco', timestamp }));
-  await settled(async () => expect(await cli('device', 'show', 'odd-2')).toMatch(/^temperature +2 .* is not a number$/m));
+  await settled(async () =>
+    expect(await cli('device', 'show', 'odd-2')).toMatch(/^temperature +2 .* is not a number$/m),
+  );
   expect((await json('device', 'show', 'odd-3')).metrics).toEqual({ age: 0 });
 });
 
@@ -138,7 +151,9 @@ async function publish(messages: readonly Message[], login: object = {}): Promis
 
 async function rowsOf(devices: string): Promise<Row[]> {
   const series = await queryStore(mesh.endpoints, `SELECT * FROM "reading" WHERE "device" =~ ${devices}`);
-  return series.flatMap(({ columns, values }) => values.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))));
+  return series.flatMap(({ columns, values }) =>
+    values.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))),
+  );
 }
 
 async function consoleJson(path: string): Promise<unknown> {

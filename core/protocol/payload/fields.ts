@@ -11,6 +11,8 @@ const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_tex
 const IDENTIFIER =
   /(?:^|[\W_])(?:id|uid|uuid|serial|serial_?number|sn|mac|imei|iccid|eui|ssid|version|firmware|fw|device|site|name)$/i;
 const CAMEL_CASE_IDENTIFIER = /[a-z](?:Id|ID|Version|Name)$/;
+/** As likely a state, such as `"error":"none"`, as a missing value. */
+const STATE_WORD = /^(?:none|unknown|na|-?)$/i;
 const UNIT_LENGTH_MAX = 32;
 const PATHS_MAX = 8_192;
 const ISSUES_MAX = 32;
@@ -91,7 +93,8 @@ export class Fields {
       addIssue(reading, path.name, `is longer than ${READING_LIMITS.textLengthMax} characters`);
       return;
     }
-    if (path.isIdentifier || path.isReserved) {
+    const isState = !path.isNumeric && (keepsText ? STATE_WORD.test(text) : text === 'none');
+    if (path.isIdentifier || path.isReserved || isState) {
       this.#set(path, path.name, text);
       return;
     }

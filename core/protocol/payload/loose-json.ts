@@ -37,7 +37,8 @@ export class LooseJson {
       throw new LatticeError('READING_TOO_LARGE', `The payload is nested over ${PAYLOAD_LIMITS.depthMax} levels deep.`);
     }
     if (this.#skip('[')) return this.#list(']', () => this.#value(depth + 1));
-    if (this.#skip('{')) return Object.fromEntries(this.#list('}', () => [this.#key(), this.#value(depth + 1)]));
+    if (this.#skip('{'))
+      return objectOf(this.#list<[string, unknown]>('}', () => [this.#key(), this.#value(depth + 1)]));
     const quoted = this.#quoted();
     if (quoted !== undefined) return quoted;
     const word = (this.#match(BARE_VALUE) ?? '').replace(/\p{Cc}/gu, ' ').trim();
@@ -88,4 +89,16 @@ export class LooseJson {
     const hint = this.#at < this.#text.length ? '' : '; the payload is truncated';
     throw new LatticeError('READING_NOT_JSON', `Invalid JSON: expected ${expected} at position ${this.#at}${hint}.`);
   }
+}
+
+/** The last value of a repeated key keeps the name, as with JSON.parse. Earlier, different ones get `~2`, `~3` and so on. */
+function objectOf(entries: [string, unknown][]): Record<string, unknown> {
+  const members = new Map(entries);
+  let copy = 2;
+  for (const [key, value] of entries) {
+    if (members.get(key) === value) continue;
+    while (members.has(`${key}~${copy}`)) copy++;
+    members.set(`${key}~${copy}`, value);
+  }
+  return Object.fromEntries(members);
 }

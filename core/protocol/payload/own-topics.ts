@@ -24,8 +24,11 @@ const HEADER = /^(?:seq|boot|tq)$/;
 /** `mesh/v1/{site}/{device}/state` */
 export function decodeState(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
   const issues: FieldIssue[] = [];
-  const json = parsePayload(payload, issues);
-  const reading = isObject(json) && issues.length === 0 ? canonicalReading(json, context.nowMs) : undefined;
+  let isRepaired = false;
+  const json = parsePayload(payload, issues, () => {
+    isRepaired = true;
+  });
+  const reading = isObject(json) && !isRepaired ? canonicalReading(json, context.nowMs) : undefined;
   if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
   if (isSenml(json)) return decodeSenml(source, json, context);
   if (json === '' || (typeof parseValue(json) === 'string' && !parseQuantity(String(json), false))) {
@@ -84,6 +87,8 @@ function metricPart(metric: string, item: unknown): Part {
 }
 
 function bare(value: unknown): unknown {
+  // From Python.
+  if (value === 'None') return null;
   return typeof value === 'string' && typeof parseValue(value) === 'number' ? parseValue(value) : value;
 }
 

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../errors/index.ts';
 import { assertPayloadSize } from '../reading.ts';
 import { LooseJson } from './loose-json.ts';
-import type { FieldIssue } from './types.ts';
+import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const UTF8_SEQUENCE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}/g;
@@ -18,16 +18,21 @@ export function payloadText(payload: Uint8Array): string {
  * The payload as JSON, or as a string if it is a bare word. Several objects in a row give an array.
  * Ignored text that may have held a number is added to `issues`. Throws READING_TOO_LARGE, READING_NOT_JSON.
  */
-export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = []): unknown {
+export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onRepaired?: () => void): unknown {
   assertPayloadSize(payload);
   const whole = decode(payload);
   try {
     const json: unknown = JSON.parse(whole);
+    if (typeof json === 'object' && json !== null && mayRepeatKey(whole, json)) return parseLoosely(whole, issues);
     // JSON that was encoded twice.
-    if (typeof json === 'string' && json.startsWith('{"')) return JSON.parse(json);
+    if (typeof json === 'string' && json.startsWith('{"')) {
+      onRepaired?.();
+      return JSON.parse(json);
+    }
     // A bare 1234E5 or a 20-digit serial number is for parseValue to judge.
     return typeof json === 'number' && /e|^\d{16}/i.test(whole) ? whole.trim() : json;
   } catch {
+    onRepaired?.();
     const start = payload.findIndex((byte) => byte > 0x20);
     const end = payload.indexOf(0, start);
     if (end >= 0) noteIgnored(decode(payload.subarray(end)), issues);
@@ -39,6 +44,25 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = []): un
     }
     return text;
   }
+}
+
+/** JSON.parse keeps only the last value of a repeated key. */
+function mayRepeatKey(text: string, json: object): boolean {
+  let written = 0;
+  for (let at = text.indexOf('":'); at >= 0; at = text.indexOf('":', at + 2)) written++;
+  return written > keyCount(json, 1);
+}
+
+/** Infinite beyond the depth limit. */
+function keyCount(json: object, depth: number): number {
+  if (depth > PAYLOAD_LIMITS.depthMax) return Number.POSITIVE_INFINITY;
+  const weight = Array.isArray(json) ? 0 : 1;
+  let count = 0;
+  for (const key in json) {
+    const value = (json as Record<string, unknown>)[key];
+    count += typeof value === 'object' && value !== null ? weight + keyCount(value, depth + 1) : weight;
+  }
+  return count;
 }
 
 function parseLoosely(text: string, issues: FieldIssue[]): unknown {

@@ -39,7 +39,7 @@ export function isUnit(text: string): boolean {
 export function convertUnit(metric: string, value: number, unit: string): number | undefined {
   const target = metricOf(metric);
   if (target === undefined) return undefined;
-  if (unit === target.unit || unit === target.symbol) return value;
+  if (unit === target.unit || unit === target.symbol || unit === target.senmlUnit) return value;
   for (const scales of SCALES) {
     const [from, to] = [scales.get(unit), scales.get(target.unit)];
     if (from === undefined || to === undefined) continue;

@@ -193,11 +193,16 @@ export class Decoder {
     if (update.error !== undefined) throw update.error;
     if (parsed === undefined) return;
     const reading = stamped(update, parsed, arrival);
+    const stored = storedMetrics(parsed);
+    // Live state keeps the word: `off` may be one of several modes.
+    for (const name in parsed.texts) {
+      if (typeof parsed.metrics[name] === 'boolean') parsed.metrics[name] = parsed.texts[name] as string;
+    }
     const seenMs = isHistory ? reading.tsMs : arrival.receivedMs;
     const isNewest =
       !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
     if (isNewest && !isHistory && (!parsed.isCanonical || update.input)) registry.noteDecoded?.(site, device, parsed);
-    reading.metrics = storedMetrics(parsed);
+    reading.metrics = stored;
     this.#takeReading(reading, arrival);
   }
 

@@ -23,12 +23,12 @@ import { MESH_ROOT, meshTopic, TOPIC_KINDS, type TopicKind } from '../../../core
 import { code, linkTo, page, requireNone, table } from './page.ts';
 import { fieldsOf, jsonSchemaOf, typeOf } from './schema.ts';
 
-const { metricsMax, textLengthMax, payloadBytesMax } = READING_LIMITS;
+const { textLengthMax, payloadBytesMax } = READING_LIMITS;
 
 const PAYLOADS = {
   Reading: [
     headerSchema,
-    `For example \`{"ts":1763800000000,"boot":"k3f9","seq":17,"temperature":21.5}\`. \`ts\` is Unix time in ms, \`seq\` counts readings within one \`boot\`, and \`tq\` is the timestamp quality. Up to ${metricsMax} other keys are [metrics](#sensor-metrics): a number, a boolean, a string of up to ${textLengthMax} characters, or \`null\` for unavailable. The payload limit is ${payloadBytesMax} bytes.`,
+    `For example \`{"ts":1763800000000,"boot":"k3f9","seq":17,"temperature":21.5}\`. \`ts\` is Unix time in ms, \`seq\` counts readings within one \`boot\`, and \`tq\` is the timestamp quality. Up to ${PAYLOAD_LIMITS.fieldsMax} other keys are [metrics](#sensor-metrics): a number, a boolean, a string of up to ${textLengthMax} characters, or \`null\` for unavailable. The payload limit is ${payloadBytesMax} bytes. [Other forms](../payloads.md) are accepted too.`,
   ],
   Decoded: [decodedSchema, 'At most two per second and device.'],
   'SenML pack': [

@@ -30,7 +30,9 @@ export class Fleet {
   constructor(spec: FleetSpec, clock: Clock, onClose: (reason: string) => void) {
     const { ports, username, password, site, devices, connections } = spec;
     this.#clock = clock;
-    this.#topics = devices.map((device) => Buffer.from(spec.isTasmota ? `tele/${device}/SENSOR` : meshTopic(site, device, 'state')));
+    this.#topics = devices.map((device) =>
+      Buffer.from(spec.isTasmota ? `tele/${device}/SENSOR` : meshTopic(site, device, 'state')),
+    );
     this.#isTasmota = spec.isTasmota ?? false;
     this.#clients = Array.from({ length: connections }, (_, index) => {
       const port = ports[index % ports.length] as number;
@@ -85,7 +87,10 @@ export class Fleet {
       const seq = Math.floor(nth / this.#topics.length) + 1;
       const tsMs = startMs + Math.floor((nth * 1_000) / perSecond);
       client.packets.push(
-        publishPacket({ topic: this.#topics[device] as Buffer, boot, seq, tsMs, nth, isTasmota: this.#isTasmota }, client.packetId),
+        publishPacket(
+          { topic: this.#topics[device] as Buffer, boot, seq, tsMs, nth, isTasmota: this.#isTasmota },
+          client.packetId,
+        ),
       );
     }
     for (const client of this.#clients) {

@@ -18,6 +18,8 @@ describe('values', () => {
     [Buffer.from('{"T °C":1}\xff\xfe', 'latin1'), { 'T °C': 1 }],
     [Buffer.concat([Buffer.from('{"温度":1}'), Buffer.of(0xff)]), { 温度: 1 }],
     [' 21.50\0', { value: 21.5 }],
+    ['{"t":1,"t":2}', { t: 2, 't~2': 1 }],
+    ['{"error":"none","humidity":"none"}', { error_text: 'none', unavailable_text: 'humidity' }],
     ['[1,2]', { 'value.0': 1, 'value.1': 2 }],
     ['{"pm2.5":1,"pm2_5":2,"PM2 5":3,"pm2":{"5":4}}', { 'pm2.5': 1, pm2_5: 2, 'PM2 5': 3, 'pm2.5~2': 4 }],
     ['{"mode_text":1,"device":"x","site":2}', { 'mode_text.value': 1, device_text: 'x', 'site.value': 2 }],

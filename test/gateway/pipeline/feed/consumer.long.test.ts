@@ -2,6 +2,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { DeliveryCounts } from '../../../../core/protocol/index.ts';
+import { deviceId, shardOf } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { SHARD, TestOrigin, type TestPipeline, testSite } from './support.ts';
@@ -156,6 +157,14 @@ describe('readings that give no new point', () => {
     await counted(second, { received: 3, stored: 1, rejected: 2 });
     await eventually(() => expect(points()).toHaveLength(1));
     expect(second.readings.letters.size).toBe(2);
+  });
+
+  it("counts a store's rejection under the shard of the message when the device has another", async () => {
+    const { origin, store, start } = testSite();
+    expect(shardOf('home', deviceId('Küche'))).not.toBe(SHARD);
+    vi.spyOn(store, 'write').mockResolvedValueOnce({ rejected: [{ index: 0, reason: 'type' }] });
+    origin.publish(numbered(3), { device: 'Küche' });
+    await counted(await start(), { received: 3, stored: 2, rejected: 1 });
   });
 
   it('counts what the store rejects until it is replayed', async () => {

@@ -36,12 +36,12 @@ export class TestOrigin {
   losesCommits = false;
   hasLeft = false;
 
-  publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state' } = {}): void {
+  publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state', device = 'd1' } = {}): void {
     for (const payload of payloads) {
       const offset = this.messages.length;
       this.messages.push({
         ...{ shard: SHARD, offset, sequence: offset, receivedMs, isClockSynced: true, account: 'd1' },
-        ...{ topic: `mesh/v1/home/d1/${kind}`, payload: Buffer.from(JSON.stringify(payload)) },
+        ...{ topic: `mesh/v1/home/${device}/${kind}`, payload: Buffer.from(JSON.stringify(payload)) },
       });
     }
   }

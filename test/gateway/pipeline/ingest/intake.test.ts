@@ -209,6 +209,17 @@ describe('Intake', () => {
     expect(refused).toEqual([{ topic: 'mesh/v1/home/d1/linkgap', code: 'READING_SCHEMA' }]);
   });
 
+  it('stores on and off as numbers and text, and shows the text', async () => {
+    const { log, take, registry } = setUp();
+    await take({ mode: 'off' });
+    const [record] = await log.read(0, 1000);
+    expect(recordPoint(decodeRecord(record?.payload as Uint8Array) as Readable).fields).toMatchObject({
+      mode: 0,
+      mode_text: 'off',
+    });
+    expect(registry.get('home', 'd1')?.metrics).toEqual({ mode: 'off' });
+  });
+
   it('keeps what devices say of themselves', async () => {
     const { take, registry } = setUp();
     await take('online', 'mesh/v1/home/d1/availability');
