@@ -59,7 +59,8 @@ export class SharedDevices {
     if (shared === undefined) return own.input === undefined ? own : undefined;
     if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
     const { lastSeenMs = shared.lastSeenMs } = own;
-    return { ...shared, lastSeenMs, metrics: { ...shared.metrics, ...own.metrics } };
+    const { availability = shared.availability, meta = shared.meta } = own.input === undefined ? own : shared;
+    return { ...shared, availability, meta, lastSeenMs, metrics: { ...shared.metrics, ...own.metrics } };
   }
 }
 

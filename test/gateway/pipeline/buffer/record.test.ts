@@ -31,6 +31,15 @@ const GAP: Readable = {
 };
 
 describe('records of the buffer', () => {
+  it("keep the shard of a decoded device's message", () => {
+    fc.assert(
+      fc.property(reading, fc.nat(63), (of, shard) => {
+        const record: Readable = { type: 'reading', reading: { ...of, tsMs: 1, isPlain: true, shard } };
+        expect(decodeRecord(encodeRecord(record))).toEqual(record);
+      }),
+    );
+  });
+
   it('come back as they were, also in the form of earlier versions', () => {
     fc.assert(
       fc.property(reading, (of) => {
