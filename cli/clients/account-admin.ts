@@ -93,7 +93,10 @@ export class AccountAdmin {
   #assertSeparate(name: string, record: AccountRecord): void {
     const check = (hub: string, { acl }: AccountRecord, device: string, { role }: AccountRecord): void => {
       if (role !== 'device' || !acl?.publish?.length || !device.startsWith(`${hub}.`)) return;
-      throw new LatticeError('USAGE', `The account ${hub} could write as the device ${device}. Give one of them another name.`);
+      throw new LatticeError(
+        'USAGE',
+        `The account ${hub} could write as the device ${device}. Give one of them another name.`,
+      );
     };
     for (const [otherName, other] of this.directory.records) {
       if (other.isRemoved) continue;
@@ -111,7 +114,8 @@ export class AccountAdmin {
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
     // A later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
-    else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false) this.#assertSeparate(name, record);
+    else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
+      this.#assertSeparate(name, record);
     const siteKey = this.#siteKey;
     const { site } = this.endpoints;
     if (siteKey === undefined) await askGateways(this.endpoints, '/v1/admin/accounts', { name, record });

@@ -1,6 +1,6 @@
 export { adminRoutes } from './admin.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export type { ShardsApi } from './shards.ts';
-export { fillStatisticsMetrics } from './statistics-metrics.ts';
+export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
 export type { TimeService } from './time.ts';
 export { fillHlcMetrics } from './time-metrics.ts';

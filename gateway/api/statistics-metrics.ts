@@ -11,3 +11,7 @@ export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Reco
   );
   for (const [cause, count] of Object.entries(leftOut)) counter.inc({ cause }, count);
 }
+
+export function fillFieldMetrics(registry: Registry, issues: number): void {
+  addCounter(registry, 'lattice_field_issues_total', 'Fields that were not stored as they were sent').inc(issues);
+}

@@ -1,5 +1,4 @@
 import type { Registry } from 'prom-client';
-import { addCounter } from '../../core/net/http/index.ts';
 import {
   type DeviceMeta,
   isShadowKind,
@@ -12,7 +11,7 @@ import {
 import type { DurableLog } from '../../core/wal/index.ts';
 import { type Answer, answerQuery, parseQuery } from '../analytics/queries/index.ts';
 import { countLeftOver, Gatherer, Statistics } from '../analytics/statistics/index.ts';
-import { fillStatisticsMetrics } from '../api/index.ts';
+import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FleetState, SiteLink } from '../devices/live-state/index.ts';
@@ -163,8 +162,7 @@ export class FleetParts implements DeviceNotes {
   }
 
   fillMetrics(registry: Registry): void {
-    const help = 'Fields that were not stored as they were sent';
-    addCounter(registry, 'lattice_field_issues_total', help).inc(this.#state?.fieldIssues ?? 0);
+    fillFieldMetrics(registry, this.#state?.fieldIssues ?? 0);
     if (this.#gatherer !== undefined) fillStatisticsMetrics(registry, this.#gatherer.leftOut);
   }
 

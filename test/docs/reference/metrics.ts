@@ -4,7 +4,7 @@ import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metri
 import { Alerts } from '../../../gateway/analytics/anomalies/alerts.ts';
 import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/config.ts';
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
-import { fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
+import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
 import { fillHlcMetrics } from '../../../gateway/api/time-metrics.ts';
 import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
 import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
@@ -19,6 +19,7 @@ const SOURCES: Record<string, Fill[]> = {
   gateway: [
     fillGatewayMetrics,
     fillStatisticsMetrics,
+    fillFieldMetrics,
     fillHlcMetrics,
     fillArtifactMetrics,
     fillJobMetrics,

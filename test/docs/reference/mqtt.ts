@@ -15,8 +15,8 @@ import { brokerHealthSchema, gatewayHealthSchema } from '../../../core/protocol/
 import { HOME_ASSISTANT_STATUS_TOPIC } from '../../../core/protocol/home-assistant.ts';
 import { linkGapSchema } from '../../../core/protocol/link-gap.ts';
 import { METRICS } from '../../../core/protocol/metrics.ts';
-import { PAYLOAD_LIMITS } from '../../../core/protocol/payload/types.ts';
 import { packSchema } from '../../../core/protocol/payload/senml-records.ts';
+import { PAYLOAD_LIMITS } from '../../../core/protocol/payload/types.ts';
 import { headerSchema, READING_LIMITS } from '../../../core/protocol/reading.ts';
 import { requestSchema, shadowDeltaSchema, shadowDocumentSchema } from '../../../core/protocol/shadow/document.ts';
 import { SHARD_COUNT } from '../../../core/protocol/shards.ts';
