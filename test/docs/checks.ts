@@ -105,6 +105,7 @@ const store = { url: 'http://127.0.0.1:8086', database: 'lattice' };
 const MINIMAL: Record<string, Config> = {
   broker: { ...common, id: 'broker-1', listen },
   gateway: {
+    admin: { meshDir: 'data' },
     ...common,
     id: 'gateway-1',
     http: listen,
