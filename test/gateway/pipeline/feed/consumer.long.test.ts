@@ -163,7 +163,7 @@ describe('readings that give no new point', () => {
     const { origin, store, start } = testSite();
     expect(shardOf('home', deviceId('Küche'))).not.toBe(SHARD);
     vi.spyOn(store, 'write').mockResolvedValueOnce({ rejected: [{ index: 0, reason: 'type' }] });
-    origin.publish(numbered(3), { device: 'Küche' });
+    origin.publish(numbered(1, 2, 3), { device: 'Küche' });
     await counted(await start(), { received: 3, stored: 2, rejected: 1 });
   });
 
