@@ -5,7 +5,6 @@ import { clockFaultSchema } from './clock/index.ts';
 import { DIALECT_NAMES } from './dialects.ts';
 import { faultsSchema } from './faults/index.ts';
 import { DEFAULT_METRICS, metricsSchema } from './generators/metrics.ts';
-import { MOTE_COUNT } from './replay/motes.ts';
 
 export const nameSchema = z
   .string()
@@ -81,6 +80,9 @@ const csvReplayFleetSchema = z.strictObject({
   ...common,
 });
 export type CsvReplayFleet = z.infer<typeof csvReplayFleetSchema>;
+
+/** Devices in a `mote-replay` fleet. */
+export const MOTE_COUNT = 4;
 
 export const fleetSchema = z.discriminatedUnion('kind', [
   simulatedFleetSchema,

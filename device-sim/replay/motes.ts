@@ -1,4 +1,5 @@
 import type { MetricValue } from '../../core/protocol/index.ts';
+import { MOTE_COUNT } from '../fleet-shape.ts';
 import type { Spell } from '../spells.ts';
 
 /**
@@ -7,7 +8,6 @@ import type { Spell } from '../spells.ts';
  * Leckie and Palaniswami, "Labelled data collection for anomaly detection in wireless sensor networks", ISSNIP 2010.
  * Data ODC-By 1.0, contents CC BY 4.0.
  */
-export const MOTE_COUNT = 4;
 export const MOTE_INTERVAL_MS = 5_000;
 
 /** One mote's recording, a column per value: 18,914 objects would take ten times the memory. */

@@ -8,7 +8,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
     ['bytes', 'errors', 'random'],
     ['command', 'config', 'files', 'protocol', 'time'],
-    ['auth', 'clock-sync', 'inputs', 'process', 'wal'],
+    ['auth', 'clock-sync', 'data-files', 'inputs', 'process', 'wal'],
     ['accounts', 'net'],
     ['gateway-client', 'store-client'],
     ['device', 'line-protocol', 'local-mesh'],

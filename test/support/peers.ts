@@ -22,7 +22,6 @@ const PEERS = {
   sfdisk: 'fdisk',
   xz: 'xz-utils',
   python3: 'python3',
-  '/usr/lib/python3/dist-packages/jinja2': 'python3-jinja2',
   nc: 'netcat-openbsd',
   cc: 'gcc',
   'g++': 'g++',
