@@ -9,6 +9,7 @@ import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
 import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
 import { serial } from './serial.ts';
+import { sharedSettings } from './shared-settings.ts';
 import type { SiteNode } from './site-node.ts';
 import { encodeToken, TokenStore } from './tokens.ts';
 
@@ -54,7 +55,15 @@ export class Admission {
       await node.merge([{ number, revision: 0, ...joining }]);
       const { siteId, nodes } = setup.state;
       const secrets = readSecrets(setup.dataDir) ?? setup.secrets;
-      return { siteId, nodes, own: number, cert, caKey: authority.caKey, secrets };
+      return {
+        siteId,
+        nodes,
+        own: number,
+        cert,
+        caKey: authority.caKey,
+        secrets,
+        settings: sharedSettings(setup.settings),
+      };
     });
   }
 

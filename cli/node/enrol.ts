@@ -1,6 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { stringify } from 'yaml';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { writeFileAtomic } from '../../core/files/index.ts';
 import { loadSecrets, type MeshNetwork, saveSecrets } from '../../core/local-mesh/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
 import { fingerprintOf, generateKeys, issueCertificate } from './certificates.ts';
@@ -34,7 +37,7 @@ export async function joinSite(
   const { address, ca, clientAddress } = await findIssuer(token);
   const host = network.deviceHosts.includes(clientAddress) ? clientAddress : own.host;
   const { publicKey, privateKey: key } = generateKeys();
-  const { cert, caKey, secrets, ...site } = await nodeRequest(`https://${address}/v1/join`, {
+  const { cert, caKey, secrets, settings, ...site } = await nodeRequest(`https://${address}/v1/join`, {
     ca,
     servername: token.node,
     body: { secret: token.secret, publicKey, node: { ...own, host } },
@@ -43,6 +46,9 @@ export async function joinSite(
   });
   const state = { ...site, joinedWith: hashOf(token.secret) };
   await saveCredentials(dataDir, { ca, caKey, cert, key });
+  const settingsFile = join(dataDir, 'settings.yaml');
+  if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
+    await writeFileAtomic(settingsFile, stringify(settings));
   // In this order, a crash cannot leave a folder that would start a second site with the same key.
   await saveState(dataDir, state);
   await saveSecrets(dataDir, secrets);

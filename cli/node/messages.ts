@@ -19,6 +19,7 @@ export const joinResponseSchema = z.object({
   cert: z.string(),
   caKey: z.string(),
   secrets: secretsSchema,
+  settings: z.record(z.string(), z.unknown()),
 });
 export type JoinResponse = z.infer<typeof joinResponseSchema>;
 
@@ -27,6 +28,7 @@ export const syncSchema = z.object({
   siteId: z.string(),
   nodes: z.array(nodeSchema),
   version: z.string(),
+  settingsHash: z.string(),
   /** The store set that its running parts use, and the one for which its store has copied the history. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
@@ -50,6 +52,8 @@ const nodeViewSchema = z.object({
   roles: z.array(z.string()),
   online: z.boolean(),
   version: z.string().optional(),
+  /** Equal on nodes with the same shared settings. */
+  settingsHash: z.string().optional(),
   raft: z.enum(['leader', 'voter', 'learner']).optional(),
   history: z.enum(['complete', 'copying']).optional(),
 });

@@ -48,7 +48,7 @@ export async function prepareNode(dataDir: string, choice: NodeChoice): Promise<
   else if (state !== saved) await saveState(dataDir, state);
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
   await saveNetwork(dataDir, network);
-  return { dataDir, network, settings, state, secrets: await loadSecrets(dataDir) };
+  return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
 }
 
 /** A new site of one node. */

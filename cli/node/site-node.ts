@@ -23,6 +23,8 @@ import {
   storeSetOf,
 } from './roster.ts';
 import { serial } from './serial.ts';
+import { sharedSettings } from './shared-settings.ts';
+import { hashOf } from './tokens.ts';
 
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 3_000;
@@ -106,7 +108,15 @@ export class SiteNode {
 
   status(): Sync {
     const { siteId, nodes, seededFor } = this.setup.state;
-    return { siteId, nodes, seededFor, version: VERSION, runsWith: this.#applied && storeSetOf(this.#applied) };
+    const settingsHash = hashOf(siteId + JSON.stringify(sharedSettings(this.setup.settings))).slice(0, 8);
+    return {
+      siteId,
+      nodes,
+      seededFor,
+      settingsHash,
+      version: VERSION,
+      runsWith: this.#applied && storeSetOf(this.#applied),
+    };
   }
 
   endpoints(): Endpoints {
@@ -138,6 +148,7 @@ export class SiteNode {
         roles: node.roles,
         online: status !== undefined,
         version: status?.version,
+        settingsHash: status?.settingsHash,
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
         history: status && node.roles.includes('store') ? history : undefined,
       };

@@ -40,8 +40,8 @@ export class NamespaceProcess {
     }
   }
 
-  stop(): Promise<this> {
-    this.#child.kill('SIGTERM');
+  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<this> {
+    this.#child.kill(signal);
     return this.ended;
   }
 }

@@ -43,6 +43,9 @@ export async function listNodes({ data, json }: Options): Promise<number> {
     version,
     roles.join(),
   ]);
+  if (new Set(nodes.flatMap(({ settingsHash }) => settingsHash ?? [])).size > 1) {
+    process.stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
+  }
   if (json) printJson({ nodes });
   else
     process.stdout.write(

@@ -7,9 +7,9 @@ import type { Side } from './side.ts';
 
 const PROFILE_MS_MAX = 60_000;
 
-/** A mesh as `lattice up` makes it, without devices. `profileTo`: a folder for the CPU profiles of its processes. */
+/** A mesh as `lattice up` or `lattice serve` makes it, without devices. `profileTo`: a folder for the CPU profiles of its processes. */
 export async function startLattice(
-  counts: { brokers: number; gateways: number },
+  counts: { brokers: number; gateways: number } | 'serve',
   { folder, profileTo, settings }: { folder: string; profileTo?: string | undefined; settings?: object },
 ): Promise<Side> {
   const mesh = await TestMesh.prepare(folder);
@@ -19,7 +19,11 @@ export async function startLattice(
     mkdirSync(directory, { recursive: true });
     mesh.env = { NODE_OPTIONS: `--cpu-prof --cpu-prof-dir=${directory}` };
   }
-  await mesh.up('--no-demo', '--brokers', String(counts.brokers), '--gateways', String(counts.gateways));
+  if (counts === 'serve') {
+    // As an installation runs it: from the build, if there is one.
+    Object.assign(mesh, { command: 'serve', entry: resolve(import.meta.dirname, '../../../bin/lattice.js') });
+    await mesh.up();
+  } else await mesh.up('--no-demo', '--brokers', String(counts.brokers), '--gateways', String(counts.gateways));
   const forget = endWithParent(mesh.pid);
   const { endpoints } = mesh;
   return {

@@ -78,6 +78,18 @@ describe('what a gateway does by the map of shards', () => {
     );
   });
 
+  it("covers an unreachable owner's shards without changing the saved map", async () => {
+    const { service, lost, stop } = await start(standBy, first);
+    const owned = service.roles.with('owner');
+    service.cover([owner]);
+    expect(service.wanted).toContain(SHARD);
+    await stop();
+    expect(await loadMap(join(directory, 'shards.json'))).toEqual(first);
+    service.cover([]);
+    expect(service.roles.with('owner')).toEqual(owned);
+    expect(lost).toContain(SHARD);
+  });
+
   it('leaves its shards to others while it is out of the group, and has those of the same map when it is back', async () => {
     const { group, service, lost, stop } = await start(owner);
     await group.put(SHARDS_KEY, encodeShardMap(first));

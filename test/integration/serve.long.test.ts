@@ -1,0 +1,168 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { connectToBroker } from '../../cli/clients/mqtt.ts';
+import { askNodes, nodeRequest } from '../../cli/clients/node-api.ts';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { fullStatus } from '../../cli/commands/status/status.ts';
+import { tokenResponseSchema } from '../../cli/node/messages.ts';
+import { decodeToken, encodeToken } from '../../cli/node/tokens.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
+import { readSettings } from '../../core/local-mesh/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { freePortBase } from '../support/free-port.ts';
+import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
+
+/** Enough to reach the shards of both gateways. */
+const DEVICES = 20;
+
+describe('lattice serve, from an `up` folder to two nodes and back to one', () => {
+  let first: TestMesh;
+  let second: TestMesh;
+  let token: string;
+  let rounds = 0;
+  beforeAll(async () => {
+    first = await TestMesh.start('--no-demo', '--brokers', '2', '--gateways', '2');
+    second = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+  });
+  afterAll(() => Promise.all([first?.destroy(), second?.destroy()]));
+
+  async function command(node: TestMesh, ...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await lattice(...args, '--data', node.dataDir);
+    expect(code, stderr).toBe(0);
+    return stdout.trim();
+  }
+  const count = async (node: TestMesh, measurement: string) =>
+    (await queryStore(node.endpoints, `SELECT count(level) FROM ${measurement}`))[0]?.values[0]?.[1];
+  const balanced = (node: TestMesh) =>
+    eventually(
+      async () => {
+        const counts = { stored: rounds * DEVICES, queued: 0, dropped: 0 };
+        const status = await fullStatus(node.dataDir);
+        expect(status, JSON.stringify(status.account)).toMatchObject({ closed: true, delivery: { counts } });
+      },
+      60_000,
+      500,
+    );
+
+  /** Publishes plain and numbered readings, and waits until the node's store has all so far. */
+  async function storesReadings(node: TestMesh): Promise<void> {
+    const client = await connectToBroker(node.endpoints, node.broker(0));
+    for (let device = 0; device < DEVICES; device++) {
+      const reading = { level: rounds, ...(device % 2 === 0 && { boot: 'a', seq: rounds }) };
+      await client.publishAsync(`mesh/v1/home/tank-${device}/state`, JSON.stringify(reading), { qos: 1 });
+    }
+    rounds++;
+    await client.endAsync();
+    await expect.poll(() => count(node, 'reading'), { interval: 250 }).toBe(rounds * DEVICES);
+  }
+
+  async function kill(node: TestMesh): Promise<void> {
+    process.kill(node.pid, 'SIGKILL');
+    await node.interrupt();
+  }
+
+  it('takes over the readings and the KV store of `up`, in one process', async () => {
+    await storesReadings(first);
+    await command(first, 'kv', 'put', 'plan', 'summer');
+    await first.interrupt();
+    first.command = 'serve';
+    first.configure({ gateway: { anomalies: {} }, broker: { bridges: [] }, 'broker-1': { wear: 'normal' } });
+    await expect(first.up()).rejects.toThrow(/code 4.*--force-layout/);
+    await first.up('--force-layout');
+    const { brokers, gateways, store } = first.endpoints;
+    expect([...brokers, ...gateways, store].map(({ pid }) => pid)).toEqual([first.pid, first.pid, first.pid]);
+    expect(await command(first, 'kv', 'get', 'plan')).toContain('summer');
+    await storesReadings(first);
+    await command(first, 'gap', 'ack', '--all');
+    await balanced(first);
+  });
+
+  it('joins a node without disconnecting devices', async () => {
+    const { store, username, password } = first.endpoints;
+    // No gateway's buffer has this point.
+    const headers = { authorization: basicAuthHeader(username, password) };
+    await fetch(`${store.url}/write?db=lattice&precision=s`, {
+      method: 'POST',
+      headers,
+      body: 'old level=1 1600000000',
+    });
+    const device = await connectToBroker(first.endpoints, first.broker(0));
+    ({ token } = JSON.parse(await command(first, 'token', 'create', '--json')));
+    await second.up('--join', token);
+    expect(device.connected).toBe(true);
+    await device.endAsync();
+    expect(readSettings(second.dataDir)).toEqual({ gateway: { anomalies: {} } });
+    await eventually(async () =>
+      expect(JSON.parse(await command(second, 'node', 'list', '--json')).nodes).toMatchObject([
+        { name: 'node-1', online: true, raft: 'leader', history: 'complete' },
+        { name: 'node-3', online: true, raft: 'learner', history: 'complete' },
+      ]),
+    );
+    await storesReadings(second);
+  });
+
+  it('refuses a used, expired or wrong token, and changes nothing', async () => {
+    const create = async (ttlMs: number) =>
+      (await askNodes(first.endpoints, '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema })).token;
+    const valid = await create(3_600_000);
+    const cases = {
+      'TOKEN_USED: .* by node-3': token,
+      'TOKEN_EXPIRED: .* expired at': await create(1),
+      'TOKEN_INVALID: .* mistyped': valid.slice(0, -1),
+      'TOKEN_INVALID: .* does not know': encodeToken({ ...decodeToken(valid), secret: 'wrong' }),
+      'TOKEN_INVALID: .* another site': encodeToken({ ...decodeToken(valid), ca: 'wrong' }),
+    };
+    const files = () =>
+      ['node.json', 'tokens.json'].map((name) => readFileSync(join(first.dataDir, 'node', name), 'utf8'));
+    const before = files();
+    const folder = join(second.dataDir, 'refused');
+    for (const [reason, text] of Object.entries(cases)) {
+      const result = await lattice('serve', '--join', text, '--data', folder, '--port-base', `${await freePortBase()}`);
+      expect(result).toMatchObject({ code: 3, stderr: expect.stringMatching(reason) });
+      expect(existsSync(folder)).toBe(false);
+    }
+    expect(files()).toEqual(before);
+  });
+
+  it('needs an operator for tokens, and a node certificate for the roster', async () => {
+    const { endpoints } = first;
+    const request = { body: { ttlMs: 1 }, schema: z.unknown(), ca: endpoints.ca, servername: 'node-1' };
+    const url = endpoints.nodes?.[0]?.url;
+    await expect(askNodes({ ...endpoints, ...endpoints.reader }, '/v1/tokens', request)).rejects.toThrow('operator');
+    await expect(nodeRequest(`${url}/v1/tokens`, request)).rejects.toMatchObject({ code: 'AUTH_REQUIRED' });
+    await expect(nodeRequest(`${url}/v1/sync`, request)).rejects.toThrow('node certificate');
+  });
+
+  it('stores and serves all readings with either node down', async () => {
+    await kill(second);
+    await storesReadings(first);
+    await second.up('--join', token);
+    await balanced(first);
+    await eventually(async () => {
+      const { gateways } = await fullStatus(first.dataDir);
+      expect(gateways.flatMap(({ stores = [] }) => stores.map(({ behind }) => behind))).toEqual([0, 0, 0, 0]);
+    });
+    await kill(first);
+    await storesReadings(second);
+    expect(await count(second, 'old')).toBe(1);
+    await second.interrupt();
+    await second.up();
+    await storesReadings(second);
+    await first.up();
+    await storesReadings(first);
+    await balanced(second);
+  });
+
+  it('continues from the learner when the voter is removed, and shuts that node out', async () => {
+    await command(second, 'node', 'remove', 'node-1', '--force');
+    await expect.poll(() => isRunning(first.pid)).toBe(false);
+    await expect(first.up()).rejects.toThrow(/code 4.*NODE_REMOVED/);
+    expect(await command(second, 'kv', 'get', 'plan')).toContain('summer');
+    await storesReadings(second);
+    expect((await fullStatus(second.dataDir)).closed).toBe(false);
+    await command(second, 'gap', 'ack', '--all');
+    await balanced(second);
+  });
+});
