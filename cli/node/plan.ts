@@ -10,6 +10,7 @@ import {
   withSettings,
 } from '../../core/local-mesh/index.ts';
 import { hostPort } from '../../core/net/index.ts';
+import { isTimeZone } from '../../core/protocol/index.ts';
 import { ROLES, type Role } from '../arguments/roles.ts';
 import { type NodeState, ownRecord } from './folder.ts';
 import { activeNodes, type NodeRecord, partId, portsOf, raftMember, removedParts } from './roster.ts';
@@ -89,6 +90,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
   const listen = { host: setup.network.bindAddress };
   const others = activeNodes(nodes, 'gateway').filter((node) => node !== own);
   const layout = siteLayout(setup);
+  const timeZone = nodes[0]?.timeZone ?? 'UTC';
   const timeServer = hostPort(layout.host, portsOf(own).gateway.port);
   return {
     // With the local time server, a change of nodes affects only the links, which needs no restart.
@@ -98,6 +100,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       // A gateway that does not list itself never bootstraps a cluster of its own.
       agreement: { listen, members: (others.length > 0 ? others : [own]).map(raftMember) },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
+      timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
       log: { level: LOG_LEVEL },
     },
   };

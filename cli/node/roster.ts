@@ -13,6 +13,8 @@ export const nodeSchema = z.looseObject({
   /** Only the node itself changes its record, and counts the changes here. */
   revision: z.int().min(0),
   hostname: z.string().max(255),
+  /** The machine's. The first node's is the site's default, so that every gateway reads a local time alike. */
+  timeZone: z.string().optional(),
   /** Where the other nodes reach it. */
   host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),
   portBase: z.int().min(1).max(65_000).optional(),

@@ -39,6 +39,7 @@ export class SiteNode {
   readonly #peers: Peers;
   readonly #onFatal: (error: unknown) => void;
   readonly #stopped = new AbortController();
+  readonly #machine = { hostname: hostname(), timeZone: new Intl.DateTimeFormat().resolvedOptions().timeZone };
   readonly #saving = serial();
   readonly #applying = serial();
   /** The roster that the parts run with. */
@@ -184,8 +185,8 @@ export class SiteNode {
     const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
     const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
     setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
-    if (host === own.host && hostname() === own.hostname) return;
-    await this.merge([{ ...own, host, hostname: hostname(), revision: own.revision + 1 }]);
+    const current = { ...own, host, ...this.#machine };
+    if (!isDeepStrictEqual(current, own)) await this.merge([{ ...current, revision: own.revision + 1 }]);
   }
 
   async #reconcileRaft(): Promise<void> {

@@ -23,10 +23,18 @@ interface Case {
   /** Target for disk writes, as a share of the peer's. */
   writeShareMax?: number;
   cpuPercentMax?: number;
+  /** Target for CPU, as a share of the peer's. */
+  cpuShareMax?: number;
+  pssMbMax?: number;
+  /** For the first start, in an empty folder. */
+  readyMsMax?: number;
 }
 
+const SERVE = { start: (folder: string) => startLattice('serve', { folder }), pssMbMax: 180 };
 const CASES: Record<string, Case> = {
   peer: { start: async (folder) => startPeer(join(folder, 'peer'), await nodeRedFolder(say)), devices: DEVICES },
+  serve: { ...SERVE, devices: DEVICES, writeShareMax: 1, cpuShareMax: 1, readyMsMax: 2_000 },
+  'serve-10x': { ...SERVE, devices: 10 * DEVICES },
   small: { start: (folder) => startLattice(SMALL, { folder }), devices: DEVICES, writeShareMax: 1 },
   'low-wear': {
     start: (folder) => startLattice(SMALL, { folder, settings: LOW_WEAR }),
@@ -44,6 +52,8 @@ server process, but not the devices. Writes are those of the whole disk, so run 
 Exits with 1 if a target is missed, and with 2 if it cannot run.
 
   peer       Mosquitto, Node-RED and InfluxDB, as in bench:ingest
+  serve      lattice serve; run npm run build first
+  serve-10x  the same with ten times the devices
   small      lattice up with one broker and one gateway
   low-wear   the same with wear: low
   demo       lattice up with two brokers and three gateways
@@ -71,7 +81,11 @@ await runIn(options.data, 'bench-footprint', async (folder) => {
   for (const [name, spec] of Object.entries(CASES)) {
     if (!chosen.includes(name)) continue;
     say(`Measuring ${name} …`);
+    const startMs = performance.now();
     const side = await spec.start(folder);
+    const readyMs = Math.round(performance.now() - startMs);
+    const { readyMsMax } = spec;
+    if (readyMsMax) figures.push(figureOf(`${name}: ready`, readyMs, 'ms', `<= ${readyMsMax}`, readyMs <= readyMsMax));
     const load = { folder, devices: spec.devices, ...(options.quick ? QUICK : FULL) };
     const footprint = await measureFootprint(side, load).finally(() => side.stop());
     if (name === 'peer') peer = footprint;
@@ -84,9 +98,10 @@ function figuresOf(name: string, spec: Case, own: Footprint, peer: Footprint | u
   const figure = (what: string, value: number, unit: string, max?: number): OwnFigure =>
     figureOf(`${name}: ${what}`, value, unit, max === undefined ? '' : `<= ${max}`, value <= (max ?? value));
   const writtenMax = peer && spec.writeShareMax && Math.round(peer.writtenKbPerS * spec.writeShareMax);
+  const cpuMax = peer && spec.cpuShareMax && peer.cpuPercent * spec.cpuShareMax;
   return [
-    figure('memory (PSS)', own.pssMb, 'MB'),
-    figure('CPU', own.cpuPercent, '% of a core', spec.cpuPercentMax),
+    figure('memory (PSS)', own.pssMb, 'MB', spec.pssMbMax),
+    figure('CPU', own.cpuPercent, '% of a core', spec.cpuPercentMax ?? cpuMax),
     figure('disk writes', own.writtenKbPerS, 'KB/s', writtenMax),
   ];
 }

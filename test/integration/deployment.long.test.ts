@@ -51,8 +51,10 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
       .map(([, , level]) => Number(level));
   }
 
-  async function stored({ address }: Machine): Promise<number[]> {
-    const { results } = JSON.parse(await get(`http://${address}:8086/query?db=lattice&q=SELECT+level+FROM+reading`));
+  async function stored({ address }: Machine, parameters = ''): Promise<number[]> {
+    const { results } = JSON.parse(
+      await get(`http://${address}:8086/query?db=lattice&q=SELECT+level+FROM+reading${parameters}`),
+    );
     return results[0].series[0].values.map(([, level]: [string, number]) => level);
   }
 
@@ -119,11 +121,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
 
   it('replaces the first node after it is wiped', SLOW, async () => {
     const earlier = acknowledged(a, b, c);
-    await soon(async () => {
-      const { gateways }: MeshStatus = await lattice(laptop, 'status');
-      expect(gateways.flatMap(({ stores = [] }) => stores.filter(({ isUp }) => !isUp))).toEqual([]);
-    });
-    await flowing(a, b, c);
+    await soon(async () => expect(missingFrom(await stored(b, '&own=true'), earlier)).toEqual([]));
     await a.wipe();
     await flowing(b, c);
     atRisk = new Set(missingFrom(earlier, acknowledged(a)));
@@ -156,7 +154,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
       // The wiped journal's counts are the last known; those of the others are exact.
       const uncounted = (storePoints ?? 0) - (delivery?.counts.stored ?? 0);
       expect(uncounted).toBeGreaterThanOrEqual(0);
-      expect(uncounted).toBeLessThanOrEqual(atRisk.size);
+      expect(uncounted).toBeLessThanOrEqual((storePoints ?? 0) - required.length);
     });
     await lattice(laptop, 'backup', 'site.backup');
   });

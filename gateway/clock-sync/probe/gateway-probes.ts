@@ -23,8 +23,11 @@ export class GatewayProbes {
   readonly #socket: ProbeSocket;
   readonly #carried: (TransportProbes | MqttProbes)[];
   readonly #paths: ProbePaths;
+  readonly #log: Logger;
+  #isSocketDeferred = false;
 
   constructor(end: CarriedProbesOptions & { random: Random; log: Logger }, { listen, transport, topics }: ProbeWays) {
+    this.#log = end.log;
     this.#socket = new ProbeSocket({ ...end, listen });
     const tcp = new TransportProbes({ ...end, transport });
     const mqtt = new MqttProbes({
@@ -41,9 +44,10 @@ export class GatewayProbes {
     this.#paths = new ProbePaths({ sources, clock: end.clock });
   }
 
-  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. */
-  async start(): Promise<void> {
-    await this.#socket.start();
+  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. A lone gateway saves the socket's thread until it has a peer. */
+  async start(isAlone = false): Promise<void> {
+    this.#isSocketDeferred = isAlone;
+    if (!isAlone) await this.#socket.start();
     for (const probes of this.#carried) probes.start();
   }
 
@@ -59,6 +63,9 @@ export class GatewayProbes {
 
   setPeers(peers: readonly ProbePeer[]): void {
     this.#paths.setPeers(peers);
+    if (!this.#isSocketDeferred || peers.length === 0) return;
+    this.#isSocketDeferred = false;
+    this.#socket.start().catch((err: unknown) => this.#log.error({ err }, 'cannot probe clocks over UDP'));
   }
 
   probe(peer: string, count: number, spacingMs: number): void {

@@ -1,0 +1,16 @@
+const MARKER = '--heap-growing-percent=30';
+/** glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). */
+const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576' };
+
+/**
+ * Replaces this process with one whose V8 and malloc favour low memory; both read their options only at startup. The pid stays.
+ * Returns if that has been done or is impossible: on Windows, on an old Node.js, or with an IPC channel, which it would close.
+ * @returns {void}
+ */
+export function execWithSmallMemory() {
+  const { execPath, execArgv, argv, env, platform } = process;
+  if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
+  const young = env['NODE_OPTIONS']?.includes('semi-space') ? [] : ['--max-semi-space-size=2'];
+  const flags = [MARKER, ...young, '--disable-warning=ExperimentalWarning', ...execArgv];
+  process.execve?.(execPath, [execPath, ...flags, ...argv.slice(1)], { ...MALLOC, ...env });
+}
