@@ -133,7 +133,8 @@ export class RaftTransport {
   }
 
   #nameOf(id: NodeId): string | undefined {
-    return this.#members.find((member) => member.id === id)?.name ?? this.#heard.get(id);
+    // Until its first snapshot, a new member numbers the others by its configuration, which is wrong after a removal.
+    return this.#heard.get(id) ?? this.#members.find((member) => member.id === id)?.name;
   }
 }
 
