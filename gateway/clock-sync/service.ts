@@ -95,7 +95,7 @@ export class ClockService {
     const { clock } = this.#options;
     const saved = await readSavedClock(this.#path);
     this.#node = this.#newNode(saved);
-    await this.#probes.start(this.#options.gateways?.length === 1);
+    await this.#probes.start(this.#options.gateways.length === 1);
     this.#stops = [
       this.#probes.onExchange(({ peer, boot, path, ...exchange }) =>
         this.#do({ type: 'exchange', peer, boot, path, exchange }),
