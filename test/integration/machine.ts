@@ -1,8 +1,9 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ENTRY } from '../support/mesh.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
+
+const ENTRY = join(import.meta.dirname, '../../bin/lattice.js');
 
 /** A machine on a switch, with its own home directory. Commands run there, with the default data folder and ports. */
 export class Machine {
