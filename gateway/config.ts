@@ -74,6 +74,12 @@ export const gatewayConfigSchema = z.strictObject({
   replication: z
     .strictObject({
       consistency: z.enum(['one', 'majority', 'all']).default('majority').describe('Write quorum among the stores.'),
+      awaitOnline: z
+        .boolean()
+        .optional()
+        .describe(
+          'Keep readings queued at the brokers until every online store of the group has them. Default: false.',
+        ),
       batchBytesMax: z
         .int()
         .min(1024)

@@ -101,6 +101,8 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       agreement: { listen, members: (others.length > 0 ? others : [own]).map(raftMember) },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
+      // Otherwise this node's disk could be the only one with a reading from another node's broker.
+      replication: { awaitOnline: true, backoffMsMax: 2_000 },
       log: { level: LOG_LEVEL },
     },
   };

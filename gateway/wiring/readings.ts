@@ -206,7 +206,7 @@ export class Readings {
       ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
-      settledPosition: () => this.replicator.position,
+      settledPosition: () => this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
       save: () => this.#progress.save(),
     });
   }

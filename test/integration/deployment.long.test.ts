@@ -65,7 +65,10 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     await expect.poll(() => fresh().length).toBe(16 * nodes.length);
     for (const node of nodes) await soon(async () => expect(missingFrom(await stored(node), fresh())).toEqual([]));
   }
-  const missingFrom = (found: number[], wanted: number[]) => [...new Set(wanted).difference(new Set(found))];
+  const missingFrom = (found: number[], wanted: number[]) => {
+    const present = new Set(found);
+    return wanted.filter((level) => !present.has(level));
+  };
 
   const healthy = (asked: Machine, ...nodes: Machine[]) =>
     soon(async () => {

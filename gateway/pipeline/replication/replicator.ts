@@ -92,6 +92,12 @@ export class Replicator {
     return this.#settled.floor;
   }
 
+  /** Every record below this position is settled, and also in each of the first `count` stores that is online. */
+  positionInOnline(count: number): number {
+    const online = this.#targets.slice(0, count).filter(({ isUp }) => isUp);
+    return Math.min(this.position, ...online.map(({ coverage }) => coverage.floor));
+  }
+
   isSettled(position: number): boolean {
     return this.#settled.has(position);
   }

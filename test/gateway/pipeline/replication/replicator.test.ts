@@ -285,6 +285,21 @@ describe('a replicator with several stores', () => {
     await replicator.stop();
   });
 
+  it('holds positionInOnline back for a slow store, but not for an offline one', async () => {
+    const [fast, slow, offline] = [new FakeStore('a'), new FakeStore('b'), new FakeStore('c')];
+    const gate = Promise.withResolvers<void>();
+    slow.gate = gate.promise;
+    offline.failures = Number.POSITIVE_INFINITY;
+    const { log, replicator } = setUp({ stores: [fast, slow, offline], consistency: 'one' });
+    await fill(log, 1, 20);
+    replicator.start();
+    await eventually(() => expect(replicator.position).toBe(20));
+    expect(replicator.positionInOnline(3)).toBe(0);
+    gate.resolve();
+    await eventually(() => expect(replicator.positionInOnline(3)).toBe(20));
+    await replicator.stop();
+  });
+
   it('is rejected when every store that decided refused it, and stored when one has it', async () => {
     const stores = three();
     for (const store of stores) store.reject = ({ fields }) => (fields['seq'] === 3n ? 'no' : undefined);
