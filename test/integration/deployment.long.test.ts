@@ -125,6 +125,16 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   it('replaces the first node after it is wiped', SLOW, async () => {
     const earlier = acknowledged(a, b, c);
     await soon(async () => expect(missingFrom(await stored(b, '&own=true'), earlier)).toEqual([]));
+    // A lost journal keeps the counts that the surviving gateways saw last.
+    await flowing(a);
+    const countAtA = acknowledged(a).length;
+    for (const { address } of [b, c]) {
+      await soon(async () => {
+        const { delivery }: MeshStatus['gateways'][number] = JSON.parse(await get(`http://${address}:8181/status`));
+        const journal = delivery?.origins.find(({ broker }) => broker === 'broker-1');
+        expect(journal?.counts.stored).toBeGreaterThanOrEqual(countAtA);
+      });
+    }
     await a.wipe();
     await flowing(b, c);
     atRisk = new Set(missingFrom(earlier, acknowledged(a)));

@@ -10,6 +10,7 @@ import { tokenResponseSchema } from '../../cli/node/messages.ts';
 import { decodeToken, encodeToken } from '../../cli/node/tokens.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { readSettings } from '../../core/local-mesh/index.ts';
+import { meshDelivery } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
@@ -156,6 +157,11 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
   });
 
   it('continues from the learner when the voter is removed, and shuts that node out', async () => {
+    // A removed journal keeps the counts that the surviving gateway saw last.
+    await eventually(async () => {
+      const survivor = (await fullStatus(second.dataDir)).gateways.filter(({ id }) => id === 'gateway-3');
+      expect(meshDelivery(survivor)?.counts.stored).toBe(rounds * DEVICES);
+    });
     await command(second, 'node', 'remove', 'node-1', '--force');
     await expect.poll(() => isRunning(first.pid)).toBe(false);
     await expect(first.up()).rejects.toThrow(/code 4.*NODE_REMOVED/);
