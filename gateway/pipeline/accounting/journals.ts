@@ -18,7 +18,7 @@ export interface Journal {
   readonly broker: string;
   readonly epoch: string;
   state: OriginDelivery['state'];
-  /** When this gateway last read to the end. If the journal is lost, the gap starts here. */
+  /** When this gateway last read to the end, or else first saw it. If the journal is lost, the gap starts here. */
   caughtUpMs: number | undefined;
   readonly partitions: readonly Partition[];
 }

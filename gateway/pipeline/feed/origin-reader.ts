@@ -107,6 +107,7 @@ export class OriginReader {
   #open(epoch: string, lost: Journal | undefined): Journal {
     const { delivery, clock, log, save } = this.#options;
     const journal = delivery.journals.open(this.#origin, epoch);
+    journal.caughtUpMs ??= Math.round(clock.wallMs());
     if (lost !== undefined) {
       const cause = 'FEED_JOURNAL_LOST';
       delivery.noteJournalLost(lost, Math.round(clock.wallMs()));
