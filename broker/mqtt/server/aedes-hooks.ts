@@ -99,7 +99,9 @@ export function listenToClients(hooks: AedesHooks): void {
     if (error instanceof LatticeError) return;
     const connection = connections.of(client);
     const { id: clientId } = client as { id: string };
-    const fields = { code: codeOf(error), clientId, address: connection?.address, error: messageOf(error) };
+    // Socket errors and keep-alive timeouts are no fault of the broker.
+    const code = 'syscall' in error || error.message === 'keep alive timeout' ? 'UNREACHABLE' : codeOf(error);
+    const fields = { code, clientId, address: connection?.address, error: messageOf(error) };
     log.info(fields, 'connection closed with an error');
   };
   aedes.on('clientError', logError);
