@@ -23,6 +23,8 @@ export function toMetricUnit(value: number, [, unit]: Quantity): number {
 }
 
 export interface SensorModel {
+  /** A pin that the overlay claims besides the bus. */
+  interruptGpio?: number;
   subsystem: 'iio' | 'hwmon' | 'w1' | 'power_supply';
   /** The kernel module. */
   driver: string;
@@ -100,18 +102,23 @@ export const SENSOR_MODELS: Readonly<Record<string, SensorModel>> = {
     note: 'Probes may share a pin. A failed conversion (power-on 85 °C, 127.9 °C, an all-zero scratchpad) is unavailable.',
   },
   hdc100x: iio('hdc100x', range(0x40, 0x43), IIO_HYGROMETER),
-  hts221: iio('hts221', [0x5f], { in_temp: ['temperature', '°C'], in_humidityrelative: ['humidity', '%'] }),
+  hts221: iio(
+    'hts221',
+    [0x5f],
+    { in_temp: ['temperature', '°C'], in_humidityrelative: ['humidity', '%'] },
+    { interruptGpio: 4, note: 'The overlay also uses GPIO 4, for the interrupt line.' },
+  ),
   htu21: iio('htu21', [0x40], IIO_HYGROMETER),
   htu31: hwmon('htu31', [0x40, 0x41], HYGROMETER),
   ina219: hwmon('ina2xx', range(0x40, 0x4f), POWER_MONITOR, {
     overlay: null,
     aliases: ['ina220', 'ina226', 'ina230', 'ina231', 'ina260'],
-    note: 'Bind it on the Pi at every boot with `echo ina219 0x40 >/sys/bus/i2c/devices/i2c-1/new_device`, and write the shunt in µΩ to its hwmon attribute `shunt_resistor`.',
+    note: 'Add `dtparam=i2c_arm=on` to config.txt, bind it on the Pi at every boot with `echo ina219 0x40 >/sys/bus/i2c/devices/i2c-1/new_device`, and write the shunt in µΩ to its hwmon attribute `shunt_resistor`.',
   }),
   ina238: {
     ...hwmon('ina238', range(0x40, 0x4f), { ...POWER_MONITOR, temp1: ['board_temperature', 'm°C'] }),
     aliases: ['ina237'],
-    note: "`current` and `power` assume the overlay's shunt resistance; for another shunt, scale them with `calibration` in the shadow.",
+    note: '`current` and `power` assume a 1 mΩ shunt. For another, use `--overlay` with the parameters `shunt_resistor` and `gain` of `i2c-sensor,ina238`.',
   },
   jc42: hwmon('jc42', range(0x18, 0x1f), THERMOMETER),
   lm75: hwmon('lm75', [0x4f, ...range(0x48, 0x4e)], THERMOMETER),

@@ -127,7 +127,8 @@ export async function reprovision(
       const target = await confirmed(targetPath, limits, options.yes, prompter);
       await writeIdentity({ target, partition: boot.partition, identity, files });
       await lockOutBefore(identity, options);
-      note(`${identity.node} has a new identity, and the old one is locked out.`);
+      note(`${identity.node} has a new password, and its earlier ones are revoked.`);
+      note('If the card had another name, that one still has access until you run `lattice device remove OLD_NAME`.');
     }
     await report(plans, { ...options, target: targetPath });
     return EXIT.ok;
@@ -185,7 +186,7 @@ async function lockOutBefore(
     await lockOut({ data, site, device: node }, issuedSince);
   } catch (cause) {
     const again = `lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
-    const detail = `The card for ${node} is ready, but the old identity still has access (${messageOf(cause)}). Lock it out with: ${again}`;
+    const detail = `The card for ${node} is ready, but the old identity still has access (${messageOf(cause)}). Lock it out with: ${again}\n`;
     throw new LatticeError(codeOf(cause), detail, { cause });
   }
 }

@@ -68,7 +68,10 @@ function checkConflicts(placements: readonly Placement[]): void {
  */
 export function overlaysOf(sensors: readonly string[]): string[] {
   const placements = sensors.filter((sensor) => sensor !== 'none').map(placementOf);
-  checkConflicts(placements);
+  const interrupts = placements
+    .filter(({ model }) => model.interruptGpio !== undefined)
+    .map((each) => ({ ...each, resource: `GPIO ${each.model.interruptGpio}`, choices: [] }));
+  checkConflicts([...placements, ...interrupts]);
   // 1-Wire probes on the same pin share one overlay.
   const lines = new Map(placements.map(({ resource, line }) => [resource, line]));
   return lines.size === 0 ? [] : [ENABLE_I2C, ...lines.values()];

@@ -18,7 +18,7 @@ export function sensorsPage(): string {
   ]);
   return page(
     'Sensors',
-    'The sensors of [`lattice flash --sensors`](../raspberry-pi.md#sensors). The first address is the default. Units are taken from the ' +
+    'The sensors of [`lattice flash --sensors`](../raspberry-pi.md#sensors). The first address is the default. A repeated metric is numbered, as in voltage_2. Units are taken from the ' +
       'kernel drivers, after offset and scale; no physical sensor was tested. Other IIO and hwmon chips are read in the units of the kernel ABI.',
     table(['Sensor', 'Address or pin', 'Overlay', 'Kernel driver', 'sysfs channel → metric'], rows),
     '## Notes',

@@ -113,6 +113,7 @@ it.each([
   [['ads1115', 'lm75@0x48'], /both use I2C address 0x48/],
   [['aht20', 'veml6070'], /Neither has a free alternative/],
   [['sgp30@0x59'], /takes the address 0x58/],
+  [['hts221', 'ds18b20'], /both use GPIO 4.*ds18b20@5/],
   [['dht22@2'], /GPIO number from 4 to 27/],
   [['ina219'], /no known overlay.*new_device/],
   [['constructor'], /unknown sensor/],
