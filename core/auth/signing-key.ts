@@ -1,7 +1,8 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
+import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, randomUUID, sign, verify } from 'node:crypto';
+import { link, readFile, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { writeFileAtomic } from '../files/index.ts';
+import { removeIfThere, syncDirectory, writeFileAtomic } from '../files/index.ts';
 
 /** An Ed25519 key (RFC 8032). */
 export interface SigningKey {
@@ -18,7 +19,7 @@ export function createSigningKey(): SigningKey {
 /**
  * The key in the file (PKCS #8, PEM), made there when there is none, readable by the owner alone. Rejects with
  * REFUSED_FOR_SAFETY when others can read the file, with CONFIG_UNREADABLE when it holds no Ed25519 key; it is never
- * replaced then, since what the old key has signed would have no author. For one process at a time.
+ * replaced then, since what the old key has signed would have no author. Concurrent callers get the same key.
  */
 export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> {
   try {
@@ -37,7 +38,18 @@ export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> 
     }
   }
   const { privateKey } = generateKeyPairSync('ed25519');
-  await writeFileAtomic(file, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+  const draft = `${file}.${randomUUID()}`;
+  await writeFileAtomic(draft, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+  try {
+    // Unlike a rename, a link fails if another process was first.
+    await link(draft, file);
+  } catch (error) {
+    if (errnoOf(error) !== 'EEXIST') throw error;
+    return signingKey(createPrivateKey(await readFile(file, 'utf8')));
+  } finally {
+    await removeIfThere(draft);
+  }
+  await syncDirectory(dirname(file));
   return signingKey(privateKey);
 }
 

@@ -34,3 +34,8 @@ it('refuses a key that others can read, and never replaces a damaged one', async
   await expect(loadOrCreateSigningKey(file)).rejects.toMatchObject({ code: 'CONFIG_UNREADABLE' });
   expect(await readFile(file, 'utf8')).toBe('damaged');
 });
+
+it('gives concurrent first callers the same key', async () => {
+  const keys = await Promise.all(Array.from({ length: 6 }, () => loadOrCreateSigningKey(file)));
+  expect(new Set(keys.map(({ publicKey }) => publicKey)).size).toBe(1);
+});
