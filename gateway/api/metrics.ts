@@ -27,8 +27,8 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   gauge('store_up', '1 when the last write to the store succeeded', ({ storeUp }) => Number(storeUp));
   gauge('devices', 'Known devices', ({ devices }) => devices);
   gauge('shards', 'Shards owned', ({ shards }) => shards.length);
-  gauge('stored_latency_p50_ms', 'Latency from device timestamp to storage, p50', ({ latencyMs }) => latencyMs.p50);
-  gauge('stored_latency_p99_ms', 'Latency from device timestamp to storage, p99', ({ latencyMs }) => latencyMs.p99);
+  gauge('stored_latency_p50_ms', 'Latency from reading timestamp to storage, p50', ({ latencyMs }) => latencyMs.p50);
+  gauge('stored_latency_p99_ms', 'Latency from reading timestamp to storage, p99', ({ latencyMs }) => latencyMs.p99);
   const { agreement, time, sharding, membership, state, stores } = status;
   if (status.delivery !== undefined) fillDeliveryMetrics(gauge, status.delivery);
   if (stores !== undefined) fillStoreMetrics(registry, stores);

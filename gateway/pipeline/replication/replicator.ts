@@ -208,10 +208,7 @@ export class Replicator {
   #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {
     const { clock, latency, onSettled } = this.#options;
     onSettled(record, fate, position);
-    // A stamp made on receipt says nothing of the way from the device.
-    if (fate === 'stored' && isCounted(record) && record.reading.timeQuality !== 'none') {
-      latency.record(clock.wallMs() - record.reading.tsMs);
-    }
+    if (fate === 'stored' && isCounted(record)) latency.record(clock.wallMs() - record.reading.tsMs);
   }
 }
 
