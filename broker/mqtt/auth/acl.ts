@@ -26,6 +26,8 @@ const DEVICE_KINDS: readonly TopicKind[] = [
 const CONTROL_KINDS = TOPIC_KINDS.filter((kind) => !DEVICE_KINDS.includes(kind));
 /** Mesh topics that brokers, gateways and operators publish. */
 const CONTROL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(${CONTROL_KINDS.join('|')})$`);
+/** The discovery messages and entity states that gateways publish. */
+const ENTITY_TOPIC = /^homeassistant\/(?:lattice\/|[^/]+\/lattice_[^/_]*_)/;
 
 /** Whether a topic or filter lies in the space of account records, which no grant reaches. */
 export function isReserved(topic: string): boolean {
@@ -69,6 +71,8 @@ export function buildAcl(sources: AclSources): Acl {
   const custom = (access: Access): AccessList => (isSystem ? { allow: [], deny: [] } : customList(sources, access));
   const [publish, subscribe] = [custom('publish'), custom('subscribe')];
   const bridgeState = isSystem ? [] : expand(BRIDGE_STATE, sources, false).map(exact);
+  // Hubs need `homeassistant/#` to announce their own devices.
+  if (role === 'device') publish.deny.push({ filter: 'homeassistant/#', matches: (topic) => ENTITY_TOPIC.test(topic) });
   const readable = [...base.subscribe, ...subscribe.allow];
   return {
     publish: { allow: [...base.publish, ...publish.allow, ...bridgeState], deny: publish.deny },

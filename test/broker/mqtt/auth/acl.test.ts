@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { mayPublish, maySubscribe } from '../../../../broker/mqtt/auth/index.ts';
+import { Permissions } from '../../../../broker/mqtt/auth/permissions.ts';
 import type { Identity, Role } from '../../../../core/auth/index.ts';
+import { discoveryFilters } from '../../../../core/protocol/index.ts';
 
 const who = (role: Role, username = 'd1'): Identity => ({ role, username });
 
@@ -73,4 +75,17 @@ describe('rights by role', () => {
       expect(maySubscribe(who('device', name), 'home', 'mesh/v1/home/d2/state')).toBe(false);
     }
   });
+});
+
+it.each(['#', 'homeassistant/#'])("excludes Lattice's Home Assistant topics from a device's grant of %s", (allow) => {
+  const policy = {
+    site: 'home',
+    acl: [{ allow, access: 'both' as const }],
+    directory: { records: new Map(), version: 0 },
+  };
+  const [hub, user] = [new Permissions(policy, who('device'), 'id'), new Permissions(policy, who('reader'), 'id')];
+  for (const topic of discoveryFilters('home', 'd2').map((filter) => filter.replaceAll('+', 'sensor'))) {
+    expect([hub.mayPublish(topic), hub.mayClear(topic), user.mayClear(topic)], topic).toEqual([false, false, true]);
+  }
+  expect(hub.mayPublish('homeassistant/sensor/0x01/battery/config')).toBe(true);
 });
