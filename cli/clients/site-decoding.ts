@@ -1,16 +1,23 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { inputsSchema } from '../../core/inputs/index.ts';
+import { join } from 'node:path';
+import { loadConfig, parseConfig } from '../../core/config/index.ts';
+import type { InputsConfig } from '../../core/inputs/index.ts';
 import { readSettings, SITE } from '../../core/local-mesh/index.ts';
-import { type DecodeOptions, isTimeZone } from '../../core/protocol/index.ts';
+import type { DecodeOptions } from '../../core/protocol/index.ts';
+import { gatewayConfigSchema } from '../../gateway/config.ts';
 import { createInputs } from '../../gateway/inputs/index.ts';
+import { decodeOptionsOf } from '../../gateway/wiring/device-notes.ts';
 
-/** How the gateways of a data folder decode messages; the defaults if it has no settings. Throws CONFIG_INVALID. */
-export function siteDecoding(dataDir: string): DecodeOptions {
-  const settings = readSettings(dataDir);
-  const timeZone = String(
-    settings['gateway']?.['timeZone'] ?? Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC',
-  );
-  if (!isTimeZone(timeZone))
-    throw new LatticeError('CONFIG_INVALID', `gateway.timeZone: unknown time zone "${timeZone}".`);
-  return { site: SITE, timeZone, inputs: createInputs(settings.inputs ?? inputsSchema.parse({})) };
+const schema = gatewayConfigSchema
+  .pick({ site: true, accounts: true, inputs: true, timeZone: true, trustedAccounts: true })
+  .loose();
+
+/** How gateways decode messages, by their configuration file or else the data folder's settings. Throws CONFIG_INVALID. */
+export function siteDecoding(dataDir: string, configFile?: string): DecodeOptions & { inputsConfig: InputsConfig } {
+  const config = configFile === undefined ? configOf(dataDir) : loadConfig(configFile, schema);
+  return { ...decodeOptionsOf(config), inputs: createInputs(config.inputs), inputsConfig: config.inputs };
+}
+
+function configOf(dataDir: string): ReturnType<typeof schema.parse> {
+  const { inputs, gateway } = readSettings(dataDir);
+  return parseConfig(JSON.stringify({ site: SITE, ...gateway, inputs }), schema, join(dataDir, 'settings.yaml'));
 }

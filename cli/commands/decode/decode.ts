@@ -1,10 +1,7 @@
-import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { oneLine, table } from '../../../core/command/output.ts';
-import { loadConfig, parseConfig } from '../../../core/config/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { createInputRouter, type InputRoute } from '../../../core/inputs/index.ts';
-import { readSettings, SITE } from '../../../core/local-mesh/index.ts';
 import {
   type DeviceUpdate,
   decodeMessage,
@@ -14,9 +11,7 @@ import {
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { gatewayConfigSchema } from '../../../gateway/config.ts';
-import { createInputs } from '../../../gateway/inputs/index.ts';
-import { decodeOptionsOf } from '../../../gateway/wiring/device-notes.ts';
+import { siteDecoding } from '../../clients/site-decoding.ts';
 
 export interface DecodeCommandOptions {
   data: string;
@@ -43,10 +38,6 @@ interface Result {
   devices: DeviceResult[];
 }
 
-const schema = gatewayConfigSchema
-  .pick({ site: true, accounts: true, inputs: true, timeZone: true, trustedAccounts: true })
-  .loose();
-
 export async function decode(topic: string, text: string, options: DecodeCommandOptions): Promise<number> {
   if (topic === '' || /[+#]/.test(topic)) throw new LatticeError('USAGE', 'Give a topic without wildcards.');
   const result = resultOf(topic, text === '-' ? await buffer(process.stdin) : Buffer.from(text), options);
@@ -54,15 +45,9 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }
 
-function configOf({ config, data }: DecodeCommandOptions): ReturnType<typeof schema.parse> {
-  if (config !== undefined) return loadConfig(config, schema);
-  const { inputs, gateway } = readSettings(data);
-  return parseConfig(JSON.stringify({ site: SITE, ...gateway, inputs }), schema, join(data, 'settings.yaml'));
-}
-
 function resultOf(topic: string, payload: Uint8Array, options: DecodeCommandOptions): Result {
-  const config = configOf(options);
-  const input = topic.startsWith(`${MESH_ROOT}/`) ? 'lattice' : nameOf(createInputRouter(config.inputs)(topic));
+  const decoding = siteDecoding(options.data, options.config);
+  const input = topic.startsWith(`${MESH_ROOT}/`) ? 'lattice' : nameOf(createInputRouter(decoding.inputsConfig)(topic));
   const ignored = (reason: string): Result => ({ outcome: 'ignored', input, reason, devices: [] });
   if (input === undefined) {
     return ignored('No decoder or rule reads this topic. To store it, add a rule to settings.yaml (docs/devices.md).');
@@ -71,10 +56,7 @@ function resultOf(topic: string, payload: Uint8Array, options: DecodeCommandOpti
   const account = options.account === 'operator' ? '' : (options.account ?? '');
   const receivedMs = Math.round(systemClock.wallMs());
   try {
-    const updates = decodeMessage(
-      { topic, payload, receivedMs, account },
-      { ...decodeOptionsOf(config), inputs: createInputs(config.inputs) },
-    );
+    const updates = decodeMessage({ topic, payload, receivedMs, account }, decoding);
     if (updates.length === 0) return ignored(`The input "${input}" finds no reading in this message.`);
     const devices = updates.map((update) => deviceResult(update, receivedMs));
     return { outcome: devices.some(({ error }) => error) ? 'rejected' : 'accepted', input, devices };
