@@ -108,10 +108,12 @@ export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
+export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
+export { readStatedUnits } from './payload/stated-units.ts';
 export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
 export {
   type DeviceUpdate,

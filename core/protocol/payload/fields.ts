@@ -1,10 +1,11 @@
 import { isMetricName, isNumericMetric, metricOf } from '../metrics.ts';
 import { type MetricValue, READING_LIMITS } from '../reading.ts';
 import { fieldName } from './names.ts';
+import { UNIT_SUFFIX } from './stated-units.ts';
 import { timeKeyRank } from './timestamps.ts';
 import { type NormalReading, PAYLOAD_LIMITS } from './types.ts';
 import { convertUnit } from './units.ts';
-import { parseQuantity, parseValue } from './values.ts';
+import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 /** A store gives these fields another type or meaning. */
 const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_text$/;
@@ -43,7 +44,7 @@ export function pathOf(key: string, parent?: Path): Path {
   const name = fieldName(raw);
   const isReserved = RESERVED.test(name);
   const isIdentifier = IDENTIFIER.test(name) || CAMEL_CASE_IDENTIFIER.test(name);
-  const isOrdinary = isMetricName(name) && !isReserved && timeKeyRank(name) < 0;
+  const isOrdinary = isMetricName(name) && !isReserved && timeKeyRank(name) < 0 && !UNIT_SUFFIX.test(name);
   const path = { raw, name, isReserved, isIdentifier, isNumeric: isNumericMetric(name), isOrdinary };
   if (++pathCount % PATHS_MAX === 0) roots.clear();
   if (name === raw) siblings.set(key, path);
@@ -53,6 +54,11 @@ export function pathOf(key: string, parent?: Path): Path {
 export function addIssue(reading: NormalReading, field: string, reason: string): void {
   reading.issues ??= [];
   if (reading.issues.length < ISSUES_MAX) reading.issues.push({ field, reason });
+}
+
+function reportText(reading: NormalReading, { name, isNumeric }: Path, text: string): void {
+  if (mayHaveThousands(text)) addIssue(reading, name, 'may have a thousands separator, so it is stored as text');
+  else if (isNumeric) addIssue(reading, name, 'is not a number');
 }
 
 /** Flattens raw values into the fields of a reading. */
@@ -101,8 +107,8 @@ export class Fields {
     const value = parseValue(text);
     const quantity = typeof value === 'string' ? parseQuantity(text, path.isNumeric) : undefined;
     const isText = typeof value === 'string' && quantity === undefined;
-    if (isText && path.isNumeric) addIssue(reading, path.name, 'is not a number');
-    else this.#addValue(path, quantity?.value ?? value, quantity?.unit);
+    if (isText) reportText(reading, path, text);
+    if (!isText || !path.isNumeric) this.#addValue(path, quantity?.value ?? value, quantity?.unit);
     const isKept = isText ? path.isNumeric : keepsText && !path.isNumeric && isMetricName(path.name);
     if (!isKept || this.#isFull) return;
     reading.texts ??= {};

@@ -5,7 +5,7 @@ import { deviceId } from './names.ts';
 import { parseTimestamp, timeKeysOf } from './timestamps.ts';
 import { type NormalReading, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
 import { inTableUnits } from './units.ts';
-import { parseQuantity, parseValue } from './values.ts';
+import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 type Json = Record<string, unknown>;
 
@@ -53,7 +53,12 @@ export function canonicalReading(json: Json, nowMs: number): NormalReading | und
 
 function isFlagOrText(value: unknown): boolean {
   if (typeof value !== 'string') return typeof value === 'boolean';
-  return value.length <= READING_LIMITS.textLengthMax && parseValue(value) === value && !parseQuantity(value, false);
+  return (
+    value.length <= READING_LIMITS.textLengthMax &&
+    parseValue(value) === value &&
+    !parseQuantity(value, false) &&
+    !mayHaveThousands(value)
+  );
 }
 
 function isUnixMs(ts: unknown): ts is number {
@@ -87,13 +92,14 @@ export function normaliseObject(json: Json, context: TimeContext, { units, issue
 
 /** An input decoder's sample; undefined if it has no values. Throws READING_SCHEMA if it has only invalid ones. */
 export function normaliseSample(
-  { time, values = {}, units, issues }: Sample,
+  { time, values = {}, units, labels, issues }: Sample,
   context: TimeContext,
 ): NormalReading | undefined {
   const reading = emptyReading();
   for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
   const fields = new Fields(reading, units);
   fields.addAll(values, false);
+  if (labels !== undefined) reading.labels = { ...reading.labels, ...labels };
   if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
   return fields.count === 0 ? undefined : reading;
@@ -117,8 +123,8 @@ function noMetrics({ issues }: NormalReading): LatticeError {
 function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQuality | undefined {
   const counter = { seq: typeof seq === 'string' ? Number(seq) : (seq ?? undefined) };
   if (hasHeader(counter)) reading.seq = counter.seq;
-  // Sequence numbers start at 1, so the first reading of a counter from 0 is stored without one.
-  else if (counter.seq !== 0) addIssue(reading, 'seq', 'is not an integer from 0 to 10^12');
+  else if (counter.seq === 0) addIssue(reading, 'seq', 'is 0 but must start at 1, so the reading is stored without it');
+  else addIssue(reading, 'seq', 'is not an integer from 1 to 10^12');
   if (typeof boot === 'string' || typeof boot === 'number') {
     const text = String(boot);
     // The added space makes the id end in a hash of the whole text.

@@ -1,9 +1,11 @@
 import { LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
+import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePayload } from './parse.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, senmlSamples } from './senml-records.ts';
+import { readStatedUnits } from './stated-units.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
 import { isObject, parseQuantity, parseValue } from './values.ts';
@@ -37,7 +39,9 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
       `The payload is ${json === '' ? 'empty' : 'neither JSON nor a number'}.`,
     );
   }
-  const parts = listOf(json).map((item) => ({ json: isObject(item) ? item : { value: bare(item) } }));
+  const items = listOf(json);
+  issues.push(...mergeIssues(items));
+  const parts = items.map((item) => ({ json: isObject(item) ? item : { value: bare(item) } }));
   return decodeParts(source, parts, context, issues);
 }
 
@@ -94,13 +98,13 @@ function bare(value: unknown): unknown {
 
 /** The readings of a payload: an array of objects, a wrapped array of timestamped objects, or the payload itself. */
 function listOf(json: unknown): unknown[] {
-  if (Array.isArray(json) && json.some(isObject)) return json;
+  if (Array.isArray(json) && json.some(isObject)) return foldNamedValues(json);
   if (!isObject(json)) return [json];
   const isTimed = (item: unknown): boolean => isObject(item) && timeOf(item) !== undefined;
   const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
   if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX) return [json];
   const { [key]: list, ...rest } = json;
-  const items = (list as Json[]).map((item) => ({ boot: rest['boot'], ...item }));
+  const items = foldNamedValues((list as Json[]).map((item) => ({ boot: rest['boot'], ...item })));
   const hasValues = Object.keys(rest).some((name) => !HEADER.test(name) && timeKeyRank(name) < 0);
   return hasValues ? [...items, rest] : items;
 }
@@ -131,7 +135,8 @@ function decodeParts(
   return parts.map((part) => {
     const toPayload = (): string => statePayload(part.json, part.units);
     try {
-      const reading = normaliseObject(part.json, context, part);
+      const stated = (part.units ?? part.issues) ? undefined : readStatedUnits(part.json);
+      const reading = normaliseObject(stated?.values ?? part.json, context, stated ?? part);
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;
       times.add(reading.tsMs);

@@ -24,6 +24,8 @@ export interface Sample {
   values?: Record<string, unknown> | undefined;
   /** The units that the values were sent in, by flattened name. */
   units?: Record<string, string> | undefined;
+  /** The device's own names, by stored name. */
+  labels?: Record<string, string> | undefined;
   issues?: FieldIssue[] | undefined;
 }
 

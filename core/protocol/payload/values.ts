@@ -8,6 +8,9 @@ const IDENTIFIER = /^(?:0\d+|\d{16,}|\+\d{9,}|\d{2,}e\d+|\de\d{2,})$/i;
 const UNAVAILABLE =
   /^(?:[+-]?(?:nan(?:\(\w*\))?|inf(?:inity)?|ovf|1\.#(?:inf|ind|qnan)0*)|null|nil|none|undefined|unavailable|unknown|#?n\/a|na|\?|-*)$/i;
 const BOOLEAN = /^(?:(on|true)|off|false)$/i;
+const DECIMAL_COMMA = /^[+-]?\d+,\d+$/;
+/** `1,013`, `1,013.25` and `1.013,25`. */
+const GROUPED = /^\s*[+-]?[1-9]\d{0,2}(?:,\d{3}|(?:,\d{3})+\.\d+|(?:\.\d{3})+,\d+)(?:\s*$|\s?[%°]|\s[A-Za-z]{1,4}$)/;
 /** Three digits after a comma may be thousands, so they do not match. */
 const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?)([^\d\s.,]\S*)?$/;
 
@@ -18,19 +21,24 @@ export function parseValue(raw: unknown): MetricValue | null {
   if (typeof raw !== 'string') return null;
   const text = raw.replaceAll('\0', ' ').replace('−', '-').trim();
   if (DECIMAL.test(text)) return IDENTIFIER.test(text) ? raw : parseValue(Number(text));
+  if (DECIMAL_COMMA.test(text) && !mayHaveThousands(text)) return parseValue(Number(text.replace(',', '.')));
   const flag = BOOLEAN.exec(text);
   if (flag !== null) return flag[1] !== undefined;
   return UNAVAILABLE.test(text) ? null : raw;
 }
 
-/** Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `21,5`, `007` and `12V`. */
+export function mayHaveThousands(text: string): boolean {
+  return GROUPED.test(text);
+}
+
+/** Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `007` and `12V`. */
 export function parseQuantity(
   text: string,
   isNumeric: boolean,
 ): { value: number; unit: string | undefined } | undefined {
   const [, digits, space, unit] = QUANTITY.exec(text.trim()) ?? [];
   if (digits === undefined || (unit !== undefined && !isUnit(unit))) return undefined;
-  const isClear = unit !== undefined && (space !== '' || digits.includes('.') || /^[%°]/.test(unit));
+  const isClear = unit !== undefined && (space !== '' || /[.,]/.test(digits) || /^[%°]/.test(unit));
   const value = Number(digits.replace(',', '.'));
   return (isNumeric || isClear) && Number.isFinite(value) ? { value, unit } : undefined;
 }

@@ -1,11 +1,20 @@
-import { convertUnit, isObject, metricOf, parseValue } from '../../../core/protocol/index.ts';
+import { convertUnit, fieldName, isObject, metricOf, parseValue } from '../../../core/protocol/index.ts';
 import { availabilityIfDevice, confirmDevice } from '../availability.ts';
+import type { Declarations } from '../declarations.ts';
 import { asObject, asText, type Report, type RoutedMessage, tryParse } from '../decoder.ts';
 import { type Field, leavesOf, reportOf } from '../fields.ts';
 
 /* https://esphome.io/components/mqtt.html */
 
 type Declared = [unit: string, deviceClass: string];
+
+const METRIC_OF_CLASS = new Map([
+  ['atmospheric_pressure', 'pressure'],
+  ['carbon_dioxide', 'co2'],
+]);
+/** These share a device class with the node's main measurement. */
+const SECONDARY =
+  /(?:^|[_-])(?:internal|cpu|chip|dew_?point|heat_index|target|set_?point|min|max|daily|today)(?:$|[_-])/;
 
 export function decodeEsphome(message: RoutedMessage): Report[] {
   const { key: device, path, payload, declared } = message;
@@ -20,8 +29,12 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   // Ids are unique only within a component type.
   const source = path.replace(/^sensor\//, '').replaceAll('/', '.');
   const unit = declared.get<Declared>(path);
-  const fields = unit === undefined ? leavesOf(value, source) : [converted(source, value, unit)];
-  return reportOf({ device, ...confirmDevice(message) }, fields);
+  const report = { device, ...confirmDevice(message) };
+  if (typeof value === 'object' && value !== null) return reportOf(report, leavesOf(value, source));
+  const quantity = unit && quantityOf(unit);
+  const name = path.startsWith('sensor/') ? sensorName(source, quantity, declared) : source;
+  const labels = name === source ? undefined : { [fieldName(name)]: fieldName(source) };
+  return reportOf({ ...report, labels }, [{ source, name, ...converted(value, unit?.[0], quantity) }]);
 }
 
 function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {
@@ -33,11 +46,32 @@ function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {
   declared.set(path, unit && [unit, asText(config['dev_cla'] ?? config['device_class']) ?? '']);
 }
 
-/** The device class names the quantity where the id does not. */
-function converted(source: string, raw: unknown, [unit, deviceClass]: Declared): Field {
+/** The known metric that the device class names, if the unit fits it. */
+function quantityOf([unit, deviceClass]: Declared): string | undefined {
+  const quantity = METRIC_OF_CLASS.get(deviceClass) ?? deviceClass;
+  return convertUnit(quantity, 1, unit) === undefined ? undefined : quantity;
+}
+
+function sensorName(id: string, quantity: string | undefined, declared: Declarations): string {
+  if (metricOf(id) !== undefined) return (ownerOf(id, id, declared) ?? id) === id ? id : `sensor.${id}`;
+  if (quantity === undefined) return id;
+  return !SECONDARY.test(id) && ownerOf(quantity, id, declared) === id ? quantity : `${id}.${quantity}`;
+}
+
+/** The first sensor to claim a metric keeps it, so that two series never merge. */
+function ownerOf(metric: string, claimant: string, declared: Declarations): string | undefined {
+  const key = `owner/${metric}`;
+  try {
+    if (declared.get(key) === undefined) declared.set(key, claimant);
+  } catch {
+    // A full store must not cost the reading; the metric then has no owner.
+  }
+  return declared.get<string>(key);
+}
+
+function converted(raw: unknown, unit?: string, quantity?: string): Pick<Field, 'value' | 'unit'> {
   const number = parseValue(raw);
-  const quantity = deviceClass === 'atmospheric_pressure' ? 'pressure' : deviceClass;
-  const metric = metricOf(quantity);
-  const value = metric && typeof number === 'number' ? convertUnit(quantity, number, unit) : undefined;
-  return value === undefined ? { source, value: raw, unit } : { source, value, unit: metric?.symbol };
+  if (unit === undefined || quantity === undefined || typeof number !== 'number') return { value: raw, unit };
+  const value = convertUnit(quantity, number, unit);
+  return value === undefined ? { value: raw, unit } : { value, unit: metricOf(quantity)?.symbol };
 }

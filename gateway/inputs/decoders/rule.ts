@@ -5,10 +5,14 @@ import { parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts
 import {
   assertPayloadSize,
   type FieldIssue,
+  foldNamedValues,
+  isHeaderKey,
   isObject,
+  isValueKey,
   PAYLOAD_LIMITS,
   parsePayload,
   parseValue,
+  readStatedUnits,
   senmlSamples,
   timeKeysOf,
 } from '../../../core/protocol/index.ts';
@@ -32,7 +36,7 @@ export function decodeByRule(rule: InputRule, message: RoutedMessage): Report[] 
   return rows.flatMap((row) => applyRule(rule, row, message));
 }
 
-function rowsOf(rule: InputRule, { key, payload, receivedMs }: RoutedMessage): Row[] {
+function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage): Row[] {
   if (rule.format === 'line-protocol') return lineRows(payload);
   const issues: FieldIssue[] = [];
   const json = parsePayload(payload, issues);
@@ -50,14 +54,28 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs }: RoutedMessage): R
       `The rule for ${rule.topic} expects JSON; text needs \`format: value\`.`,
     );
   }
-  const items: unknown[] = Array.isArray(json) && json.some(isObject) ? json : [json];
+  const placeholders = placeholdersOf(rule.device + (rule.metric ?? '')).filter((name) => !(name in captures));
+  const rowKeys = placeholders.concat(rule.time ?? []);
+  const isLiteral = readsLiterally(rule);
+  const list: unknown[] | undefined = Array.isArray(json) && json.some(isObject) ? json : undefined;
+  // Folding would move the fields that identify a row.
+  const isFolded = list !== undefined && !isLiteral && rowKeys.every(isHeaderKey);
+  const items = isFolded ? foldNamedValues(list) : (list ?? [json]);
   return items.map((item) => {
-    const leaves = leavesOf(item);
+    const stated = isObject(item) && !isLiteral ? readStatedUnits(item) : undefined;
+    const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
+    issues.push(...(stated?.issues ?? []));
     const timeKey = rule.time ?? (isObject(item) ? timeKeysOf(item)[0] : undefined);
     const time = leaves.find(({ source }) => source === timeKey);
     if (rule.time !== undefined && time === undefined) issues.push({ field: rule.time, reason: 'is missing' });
     return { time: time?.value, fields: leaves.filter((leaf) => leaf !== time), issues: issues.splice(0) };
   });
+}
+
+/** Whether the rule converts or addresses values itself, so that the payload's own names and units must not apply. */
+function readsLiterally({ pick = [], rename, units, scale, offset }: InputRule): boolean {
+  const names = [...pick, ...Object.keys({ ...rename, ...units })];
+  return Object.keys({ ...scale, ...offset }).length > 0 || names.some((name) => name.split('.').some(isValueKey));
 }
 
 function lineRows(payload: Uint8Array): Row[] {

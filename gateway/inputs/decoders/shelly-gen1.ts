@@ -68,6 +68,11 @@ export function decodeShellyGen1({ key: device, path, payload, declared }: Route
     const hasScale = /^sensor\.temperature$|\.(tmp|target_t)\.value$/.test(field.source);
     if (hasScale && declared.get('scale') === 'F') field.unit = '°F';
   }
+  // The relay has switched itself off.
+  if (value === 'overpower' && /^relay\/\d+$/.test(path)) {
+    const relay = channelName('relay', Number(path.slice('relay/'.length)));
+    return [{ device, values: { [relay]: false, [`${relay}.error`]: value } }];
+  }
   return reportOf({ device }, fields);
 }
 

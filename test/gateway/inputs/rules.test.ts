@@ -64,3 +64,20 @@ test.each(['a/#/{device}', '{device}/{device}', '{device}/{a', '{device}{b}', 'm
     expect(inputsSchema.safeParse({ rules: [{ topic, format: 'value' }] }).success).toBe(false);
   },
 );
+
+test.each([
+  [
+    {},
+    [
+      { name: 'temperature', value: 50, unit: 'F' },
+      { name: 'h', value: 2 },
+    ],
+    { temperature: 10, h: 2 },
+  ],
+  [{ device: '{name}' }, [{ name: 'a', value: 1 }], { value: 1 }],
+  [{ scale: { power: 1_000 } }, { power: 2, unit: 'kW' }, { power: 2_000, unit: 'kW' }],
+  [{ pick: ['t.value'] }, { t: { value: 1, unit: 'm' } }, { 't.value': 1 }],
+])("combines a payload's names and units with the options %j", (options, payload, values) => {
+  const decode = decoder({ rules: [{ topic: 'lab', format: 'json', device: 'a', ...options }] });
+  expect(summary(decode('lab', payload))).toEqual([['a', values]]);
+});

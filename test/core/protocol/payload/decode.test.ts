@@ -9,7 +9,7 @@ describe('values', () => {
     ['{"code":"00123","id":"42","chip":"12E456"}', { code_text: '00123', id_text: '42', chip_text: '12E456' }],
     ['{"a":nan,"b":-Infinity,"c":ovf,"d":,"e":?,"f":1e999,"v":1}', { v: 1, unavailable_text: 'a b c d e f' }],
     ['{"temperature":"70.7 °F","humidity":"40,5%"}', { temperature: 21.5, humidity: 40.5 }],
-    ['{"room":"3A","n":"1,013"}', { room_text: '3A', n_text: '1,013' }],
+    ['{"room":"3A","rgb":"255,128,100"}', { room_text: '3A', rgb_text: '255,128,100' }],
     ['{"in":{"t":1},"p":[2,{"x":3}]}', { 'in.t': 1, 'p.0': 2, 'p.1.x': 3 }],
     ["{'t': 21.5, 'ok': True, 'h': None}", { t: 21.5, ok: 1, unavailable_text: 'h' }],
     ['{t:+021.50,h:.5,p:5.,}', { t: 21.5, h: 0.5, p: 5 }],
@@ -25,7 +25,21 @@ describe('values', () => {
     ['{"mode_text":1,"device":"x","site":2}', { 'mode_text.value': 1, device_text: 'x', 'site.value': 2 }],
     ['{"timestamp":1799999940,"v":1}', { timestamp: 1_799_999_940, v: 1 }],
     ['{"seq":"2","boot":12,"v":1}', { seq: 2n, boot: '12', v: 1 }],
-    ['{"seq":0,"v":1}', { v: 1 }],
+    ['{"soil":"33,5","current":"0,125"}', { soil: 33.5, soil_text: '33,5', current: 0.125 }],
+    ['21,5', { value: 21.5 }],
+    ['{"temperature":70.7,"humidity":40,"unit":"F"}', { temperature: 21.5, humidity: 40, unit_text: 'F' }],
+    ['{"temperature":70.7,"TempUnit":"F"}', { temperature: 21.5, TempUnit_text: 'F' }],
+    ['{"pressure":101325,"units":{"pressure":"Pa"}}', { pressure: 1013.25, 'units.pressure_text': 'Pa' }],
+    ['{"humidity":40,"co2":400,"unit":"%"}', { humidity: 40, co2: 400, unit_text: '%' }],
+    ['{"temperature":{"value":70.7,"unit":"°F","age":2}}', { temperature: 21.5, 'temperature.age': 2 }],
+    ['{"in":{"power":"2","power_unit":"kW"}}', { 'in.power': 2000, 'in.power_unit_text': 'kW' }],
+    ['[{"name":"t","value":1},{"name":"h","value":2}]', { t: 1, h: 2 }],
+    [
+      '[{"sensor":"a","type":"temperature","value":50,"unit":"F"},{"key":"seq","val":2}]',
+      { 'a.temperature': 10, 'seq.value': 2 },
+    ],
+    ['{"s":[{"name":"t","value":1},{"name":"h","value":2}]}', { 's.t': 1, 's.h': 2 }],
+    ['{"name":"t","value":1}', { name_text: 't', value: 1 }],
   ])('stores %j', (payload, fields) => {
     expect(fieldsOf(payload)).toEqual([fields]);
     expect(readingOf(payload).issues).toBeUndefined();
@@ -33,6 +47,8 @@ describe('values', () => {
 
   it.each([
     ['temperature', '21.5', { temperature: 21.5 }],
+    ['soil', '33,5', { soil: 33.5 }],
+    ['air', '{"temperature":50,"unit":"F"}', { 'air.temperature': 10, 'air.unit_text': 'F' }],
     ['mode', 'eco', { mode_text: 'eco' }],
     ['tank/fill level', '+7', { 'tank.fill level': 7 }],
     ['pressure', '{"value":101325,"unit":"Pa","rssi":-3}', { pressure: 1013.25, 'pressure.rssi': -3 }],
@@ -44,6 +60,7 @@ describe('values', () => {
     '[{"ts":1799999940,"v":1},{"ts":1799999950,"v":2}]',
     '{"ts":1799999940,"v":1}\n{"ts":1799999950,"v":2}',
     '{"readings":[{"ts":1799999940,"v":1},{"ts":1799999950,"v":2}]}',
+    '[{"ts":1799999940,"name":"v","value":1},{"ts":1799999950,"name":"v","value":2}]',
   ])('splits %j', (payload) => {
     expect(decode(payload).map(({ reading }) => [reading?.tsMs, reading?.metrics])).toEqual([
       [NOW_MS - 60_000, { v: 1 }],
@@ -55,6 +72,10 @@ describe('values', () => {
     ['temperature', '{"v":1,"temperature":"warm"}'],
     ['log', `{"v":1,"log":"${'x'.repeat(257)}"}`],
     ['seq', '{"v":1,"seq":-1}'],
+    ['seq', '{"v":1,"seq":0,"boot":5}'],
+    ['n', '{"v":1,"n":"1,013"}'],
+    ['battery', '{"v":1,"battery":3.1,"battery_unit":"V"}'],
+    ['id', '[{"id":1,"v":1,"value":3},{"id":2,"v":2,"value":4}]'],
     ['tq', '{"v":1,"tq":5}'],
     ['time', '{"v":1,"time":"2027-01-15T11:00:00"}'],
     ['ts', '{"v":1,"ts":"01/02/2027 10:00"}'],
@@ -74,6 +95,11 @@ describe('values', () => {
   ])('rejects %s', (_, payload, code) => {
     expect(() => decode(payload)).toThrow(expect.objectContaining({ code }));
   });
+});
+
+it('converts a stated unit once when a dead letter is replayed', () => {
+  const [update] = decode([{ temperature: 50, unit: 'F' }]);
+  expect(readingOf(update!.toPayload!()).metrics['temperature']).toBe(10);
 });
 
 describe('timestamps', () => {

@@ -11,7 +11,7 @@ const text = fc.oneof(fc.string({ unit: 'binary' }), fc.string({ maxLength: 120,
 const key = fc.oneof(text, {
   weight: 3,
   arbitrary: fc.constantFrom(
-    ...'a b a.b a~2 0 a_text a_text.value time device value unit unavailable power data __proto__ constructor'.split(
+    ...'a b a.b a~2 0 a_text a_text.value time device name value unit unavailable power data __proto__ constructor'.split(
       ' ',
     ),
   ),

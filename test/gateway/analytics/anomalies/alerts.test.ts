@@ -2,6 +2,7 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { alertSchema } from '../../../../core/protocol/index.ts';
 import { Alerts, anomaliesConfigSchema } from '../../../../gateway/analytics/anomalies/index.ts';
+import { decoder } from '../../inputs/support.ts';
 
 /** A jump after a hundred quiet readings. */
 function watch(alerts: Alerts): void {
@@ -39,4 +40,20 @@ it('a gateway that is told not to look says nothing', () => {
   const config = anomaliesConfigSchema.parse({ enabled: false });
   watch(new Alerts({ gatewayId: 'g', config, publish: async (topic) => void published.push(topic) }));
   expect(published).toEqual([]);
+});
+
+it.each<[string, (value: number) => unknown]>([
+  ['den/sensor/living_room_temperature/state', (value) => value],
+  ['tele/den/SENSOR', (Temperature) => ({ BME280: { Temperature }, TempUnit: 'F' })],
+])('raises an alert for a device decoded from %s', (topic, payloadOf) => {
+  const published: unknown[] = [];
+  const publish = async (to: string, text: string): Promise<void> => void published.push([to, JSON.parse(text)]);
+  const alerts = new Alerts({ gatewayId: 'g', config: anomaliesConfigSchema.parse({}), publish });
+  const decode = decoder();
+  decode('homeassistant/sensor/den/a/config', { dev_cla: 'temperature', unit_of_meas: '°F', stat_t: topic });
+  for (let second = 0; second <= 100; second++) {
+    const { site, device, reading } = decode(topic, payloadOf(second === 100 ? 140 : 68))[0]!;
+    alerts.note({ ...reading!, site, device, tsMs: second * 1_000 });
+  }
+  expect(published).toMatchObject([['mesh/v1/home/den/alert', { metric: 'temperature', value: 60, expected: 20 }]]);
 });

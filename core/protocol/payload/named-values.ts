@@ -1,0 +1,82 @@
+import { metricOf } from '../metrics.ts';
+import { timeKeyRank, timeOf } from './timestamps.ts';
+import type { FieldIssue } from './types.ts';
+import { isObject } from './values.ts';
+
+type Json = Record<string, unknown>;
+
+const withCapitals = (keys: string): string[] =>
+  keys.split(' ').flatMap((key) => [key, key.charAt(0).toUpperCase() + key.slice(1)]);
+/** In order of preference. */
+const NAME_KEYS = withCapitals('name metric key variable parameter measurement value_type type label tag sensor id');
+const VALUE_KEYS = withCapitals('value val');
+const UNIT_KEYS = withCapitals('unit units uom unit_of_measurement');
+
+export function isValueKey(key: string): boolean {
+  return VALUE_KEYS.includes(key);
+}
+
+export function isHeaderKey(key: string): boolean {
+  return key === 'seq' || key === 'boot' || key === 'tq' || timeKeyRank(key) >= 0;
+}
+
+export function valueKeyOf(json: Json): string | undefined {
+  return VALUE_KEYS.find((key) => json[key] === null || (key in json && typeof json[key] !== 'object'));
+}
+
+export function unitKeyOf(json: Json): string | undefined {
+  return UNIT_KEYS.find((key) => typeof json[key] === 'string');
+}
+
+export function putUnique(json: Json, wanted: string, value: unknown): void {
+  let key = wanted;
+  for (let copy = 2; Object.hasOwn(json, key); copy++) key = `${wanted}~${copy}`;
+  json[key] = value;
+}
+
+/** Turns `{name, value}` items into ordinary objects. Neighbours with the same header share one, until a name repeats. */
+export function foldNamedValues(items: readonly unknown[]): unknown[] {
+  const folded: unknown[] = [];
+  let open: { header: [string, unknown][]; json: Json } | undefined;
+  for (const item of items) {
+    const named = isObject(item) ? namedFields(item) : undefined;
+    if (named === undefined) {
+      folded.push(item);
+      continue;
+    }
+    const header = Object.entries(item as Json).filter(([key]) => isHeaderKey(key));
+    const fits = (json: Json): boolean =>
+      header.every(([key, value]) => json[key] === value) && named.every(([key]) => !(key in json));
+    if (open?.header.length !== header.length || !fits(open.json)) {
+      open = { header, json: Object.assign(Object.create(null), Object.fromEntries(header)) };
+      folded.push(open.json);
+    }
+    for (const [key, value] of named) open.json[key] = value;
+  }
+  return folded;
+}
+
+/** Reports a list whose first objects seem to be different sensors with the same fields. */
+export function mergeIssues([first, second]: readonly unknown[]): FieldIssue[] {
+  if (!isObject(first) || !isObject(second) || timeOf(first) !== timeOf(second)) return [];
+  const field = [...NAME_KEYS, 'channel'].find((key) => key in first && key in second && first[key] !== second[key]);
+  const isMerged = Object.keys(first).some((key) => key !== field && !isHeaderKey(key) && key in second);
+  return field && isMerged
+    ? [{ field, reason: 'differs within the list, but its objects are stored in the same fields' }]
+    : [];
+}
+
+function namedFields(item: Json): [string, unknown][] | undefined {
+  const isText = (key: string): boolean => typeof item[key] === 'string' && item[key] !== '';
+  const [nameKey, valueKey, unitKey] = [NAME_KEYS.find(isText), valueKeyOf(item), unitKeyOf(item)];
+  if (nameKey === undefined || valueKey === undefined) return undefined;
+  // A `type` is either a quantity or a data type.
+  const quantity = isText('type') && metricOf(item['type'] as string) ? ['type'] : [];
+  const nameKeys = ['location', 'room', 'sensor', nameKey, ...quantity].filter(isText);
+  const path = [...new Set(nameKeys.map((key) => item[key]))].join('.');
+  const name = isHeaderKey(path) ? `${path}.value` : path;
+  return Object.entries(item).flatMap(([key, value]): [string, unknown][] => {
+    if (key === valueKey) return [[name, unitKey === undefined ? value : { value, unit: item[unitKey] }]];
+    return key === unitKey || nameKeys.includes(key) || isHeaderKey(key) ? [] : [[`${name}.${key}`, value]];
+  });
+}

@@ -1,0 +1,81 @@
+import { metricOf } from '../metrics.ts';
+import { foldNamedValues, isHeaderKey, putUnique, unitKeyOf, valueKeyOf } from './named-values.ts';
+import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
+import { convertUnit } from './units.ts';
+import { isObject, parseValue } from './values.ts';
+
+type Json = Record<string, unknown>;
+
+interface Stated {
+  /** By flattened name. */
+  units: Record<string, string>;
+  issues: FieldIssue[];
+}
+
+/** Ends a key that states a unit. The rest of the key names the metric: `temperature_unit`, `TempUnit`. */
+export const UNIT_SUFFIX = /(?:^|[_. -])(?:[Uu]nits?|UNITS?|uom|unit_of_measurement)$|(?<=[a-z])Units?$/;
+/** Among several numbers, these are unlikely to mean `co2` or `uptime`. */
+const GENERIC_UNIT = /^(?:%|\/|ms|min|h|d)$/;
+
+/** Collects the units that a payload states, and replaces each `{value, unit}` by its value. */
+export function readStatedUnits(json: Json): Stated & { values: Json } {
+  const stated: Stated = { units: Object.create(null), issues: [] };
+  return { values: readObject(json, '', 1, stated), ...stated };
+}
+
+function readObject(json: Json, prefix: string, depth: number, stated: Stated): Json {
+  const keys = Object.keys(json);
+  if (depth >= PAYLOAD_LIMITS.depthMax || prefix.length > PAYLOAD_LIMITS.nameLengthMax) return json;
+  const values = { ...json };
+  const stored = keys.slice(0, PAYLOAD_LIMITS.fieldsMax).filter((key) => depth > 1 || !isHeaderKey(key));
+  for (const key of stored) {
+    const child = Array.isArray(json[key]) ? keyed(json[key]) : json[key];
+    if (isObject(child) && !unwrap(values, key, child, prefix, stated)) {
+      values[key] = readObject(child, `${prefix}${key}.`, depth + 1, stated);
+    }
+  }
+  const unitKeys = stored.filter((key) => UNIT_SUFFIX.test(key));
+  if (unitKeys.length === 0) return values;
+  const numbers = stored.filter((key) => typeof parseValue(values[key]) === 'number');
+  // The longer key is the more specific one.
+  for (const key of unitKeys.sort((a, b) => b.length - a.length)) {
+    applyUnit(key.replace(UNIT_SUFFIX, '').toLowerCase(), json[key], numbers, prefix, stated);
+  }
+  return values;
+}
+
+/** A list of objects by name, or else by index. */
+function keyed(list: unknown[]): unknown {
+  if (!list.some(isObject)) return list;
+  const folded = foldNamedValues(list);
+  return folded.length === 1 && folded[0] !== list[0] ? folded[0] : { ...list };
+}
+
+/** Returns whether `child` is one value with its attributes. */
+function unwrap(values: Json, key: string, child: Json, prefix: string, { units }: Stated): boolean {
+  const [valueKey, unitKey] = [valueKeyOf(child), unitKeyOf(child)];
+  if (valueKey === undefined || (unitKey === undefined && metricOf(key) === undefined)) return false;
+  for (const [name, value] of Object.entries(child)) {
+    if (name === valueKey) values[key] = value;
+    else if (name === unitKey) units[prefix + key] = String(value).trim();
+    else putUnique(values, `${key}.${name}`, value);
+  }
+  return true;
+}
+
+/** `given` is a unit for the numbers whose names start with `subject`, or a table of units by name. */
+function applyUnit(subject: string, given: unknown, numbers: string[], prefix: string, stated: Stated): void {
+  const exact = isObject(given) ? [] : numbers.filter((key) => key.toLowerCase() === (subject || 'value'));
+  const targets = exact.length > 0 ? exact : numbers.filter((key) => key.toLowerCase().startsWith(subject));
+  const isSpecific = isObject(given) || targets.length === 1;
+  for (const key of targets) {
+    const [field, text] = [prefix + key, isObject(given) ? given[key] : given];
+    const unit = typeof text === 'string' ? text.trim() : '';
+    if (unit === '' || field in stated.units || metricOf(field) === undefined) continue;
+    const fits = convertUnit(field, 1, unit) !== undefined;
+    if (fits && (isSpecific || !GENERIC_UNIT.test(unit))) stated.units[field] = unit;
+    else if (isSpecific || unit === 'imperial') {
+      stated.issues.push({ field, reason: `cannot be converted from "${unit.slice(0, 32)}", so it is stored as sent` });
+    }
+  }
+}
