@@ -30,6 +30,12 @@ const EXIT_CODES = [
   ['DEVICE_OFFLINE', 3],
   ['DEVICE_CALL_LATE', 3],
   ['LOCK_LOST', 5],
+  ['FILE_INVALID', 2],
+  ['TOKEN_INVALID', 3],
+  ['TOKEN_EXPIRED', 3],
+  ['TOKEN_USED', 3],
+  ['NODE_UNREACHABLE', 3],
+  ['NODE_REMOVED', 4],
   ['FLASH_UNFINISHED', 5],
 ] as const;
 const NAMED = new Set<string>(EXIT_CODES.map(([code]) => code));
