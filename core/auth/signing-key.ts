@@ -1,4 +1,12 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, randomUUID, sign, verify } from 'node:crypto';
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomUUID,
+  sign,
+  verify,
+} from 'node:crypto';
 import { link, readFile, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
