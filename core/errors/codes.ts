@@ -18,7 +18,8 @@ export const ERROR_CODES = {
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
-    remedy: 'Start the mesh (`lattice up`), or check the address and the --data folder.',
+    remedy:
+      'Check the address and the --data folder. Start a local mesh with `lattice up` or `lattice serve`; reach a remote one with `lattice login`.',
   },
   PORT_TAKEN: {
     what: 'A required port is already in use.',
@@ -121,14 +122,6 @@ export const ERROR_CODES = {
 
   // broker
   AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
-  BACKUP_DAMAGED: {
-    what: 'The backup file is truncated, corrupt, or not a backup.',
-    remedy: 'Use another copy; `lattice restore FILE --dry-run` verifies one.',
-  },
-  BACKUP_FAILED: {
-    what: 'A backup or restore did not finish.',
-    remedy: 'Check the disk space, the permissions and the connection, then repeat it.',
-  },
   AUTH_FAILED: {
     what: 'The username or password is incorrect.',
     remedy: "Check the credentials; `lattice up` prints the operator's.",
@@ -485,6 +478,14 @@ export const ERROR_CODES = {
   RAFT_PROPOSAL_DROPPED: {
     what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',
     remedy: 'Retry shortly.',
+  },
+  BACKUP_DAMAGED: {
+    what: 'The backup file is truncated, corrupt, or not a backup.',
+    remedy: 'Use another copy; `lattice restore FILE --dry-run` verifies one.',
+  },
+  BACKUP_FAILED: {
+    what: 'A backup or restore did not finish.',
+    remedy: 'Check the disk space, the permissions and the connection, then repeat it.',
   },
   TOKEN_INVALID: {
     what: 'The join token is malformed, unknown, or for another site.',

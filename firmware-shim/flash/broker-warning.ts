@@ -17,7 +17,7 @@ export async function brokerWarning(
   const open = mesh.brokers
     .map((broker) => ({ ...broker, listen: broker.listen ?? broker.host }))
     .filter(({ listen }) => !isLoopback(listen));
-  if (open.length === 0) return warning('it listens on loopback only. Restart it with `lattice up --listen 0.0.0.0`');
+  if (open.length === 0) return warning('it listens on loopback only. Restart it with --listen 0.0.0.0');
 
   const { protocol, port } = new URL(url);
   const broker = open.find((each) =>

@@ -116,7 +116,7 @@ function ownBrokers(dataDir: string): string[] {
   const why = mesh === undefined ? `No mesh has run in ${dataDir}` : 'The mesh has no address that a device can reach';
   throw new LatticeError(
     'USAGE',
-    `${why}; run \`lattice up --listen 0.0.0.0\`, or pass broker URLs that the device can reach: --broker mqtt://HOST:1883.`,
+    `${why}; start the mesh with --listen 0.0.0.0, or pass broker URLs that the device can reach: --broker mqtt://HOST:1883.`,
   );
 }
 

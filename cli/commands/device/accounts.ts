@@ -103,7 +103,7 @@ async function credentials(
   const [host, port] = [hostOf(url), Number(new URL(url).port)];
   const topic = meshTopic(site, device, 'state');
   const hint = isLoopback(host)
-    ? '\n\nOnly this machine can connect. For devices on the LAN, restart with: lattice up --listen 0.0.0.0'
+    ? '\n\nOnly this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.'
     : '';
   const json = { site, device, username: device, password, url, urls, host, port, topic };
   const login = `${headline}
