@@ -116,7 +116,8 @@ export class Delivery {
   noteJournalLost(journal: Journal, atMs: number): void {
     journal.state = 'lost';
     const id = `${journalId(journal)}/lost`;
-    this.addLoss({ id, node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] }, atMs);
+    const loss = { id, node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] };
+    this.addLoss(loss, atMs, journal.caughtUpMs);
   }
 
   lostJournals(): LostJournal[] {
