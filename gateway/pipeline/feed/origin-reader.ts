@@ -33,6 +33,8 @@ const WAIT_MS = 5_000;
 /** Doubles with each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
+/** A round this large has paid for its syncs, so the next follows sooner. Long pauses would turn a steady load into bursts. */
+const BUSY = { messages: 200, speedUp: 8 };
 /** A message older than this comes from a backlog. */
 const LIVE_MS = 1_000;
 
@@ -122,6 +124,7 @@ export class OriginReader {
     const { client, clock, owns, intervalMs } = this.#options;
     const owned = journal.partitions.filter(({ shard }) => owns(shard));
     for (const partition of owned) this.#attach(partition);
+    let fetched = 0;
     while (!signal.aborted) {
       for (const partition of owned) partition.catchUp();
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
@@ -134,11 +137,14 @@ export class OriginReader {
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;
+      fetched += batch.messages.length;
       if (batch.hasMore) continue;
       journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
+      const pauseMs = fetched < BUSY.messages ? intervalMs : intervalMs / BUSY.speedUp;
+      fetched = 0;
       // All readers of all gateways wake together, so that their batches share syncs.
-      await delay(clock, intervalMs - (clock.wallMs() % intervalMs), signal);
+      await delay(clock, pauseMs - (clock.wallMs() % pauseMs), signal);
     }
   }
 
