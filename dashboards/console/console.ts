@@ -8,6 +8,7 @@ import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
+import { Conflator } from './feed/conflator.ts';
 import { Poller } from './feed/poller.ts';
 import { StoreReader } from './feed/store.ts';
 import { Login } from './http/login.ts';
@@ -38,6 +39,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     username: config.store.username ?? 'console',
     password: config.store.password ?? password,
   });
+  const conflator = new Conflator(clock, (topic, payload, count) => apply({ type: 'message', topic, payload, count }));
   const feed = new BrokerFeed({
     site,
     brokers: config.brokers,
@@ -49,7 +51,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
         apply({ type: 'brokerConnection', id, up });
       },
       listeningTo: (id) => apply({ type: 'listeningTo', id }),
-      message: (topic, payload) => apply({ type: 'message', topic, payload }),
+      message: (topic, payload) => conflator.add(topic, payload),
       fault: (id, reason) => log.debug({ broker: id, reason }, 'broker error'),
     },
   });

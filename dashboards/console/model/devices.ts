@@ -61,8 +61,8 @@ export class DeviceTable {
     return this.#revision;
   }
 
-  reading(id: string, reading: Reading, now: Instant): void {
-    this.decoded(id, { readings: 1, ts: reading.tsMs, values: valuesOf(reading) }, now);
+  reading(id: string, reading: Reading, now: Instant, count = 1): void {
+    this.decoded(id, { readings: count, ts: reading.tsMs, values: valuesOf(reading) }, now);
   }
 
   decoded(id: string, { readings, ts, values, units, availability, meta }: Decoded, now: Instant): void {

@@ -25,7 +25,7 @@ import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
 
 /** Everything that can happen to the model. */
 export type MeshEvent =
-  | { type: 'message'; topic: string; payload: Uint8Array }
+  | { type: 'message'; topic: string; payload: Uint8Array; count?: number }
   | { type: 'brokerConnection'; id: string; up: boolean }
   | { type: 'listeningTo'; id: string | null }
   | { type: 'gatewayStatus'; id: string; status: GatewayStatus | undefined }
@@ -87,7 +87,7 @@ export class MeshModel {
   apply(event: MeshEvent, now: Instant): void {
     switch (event.type) {
       case 'message':
-        this.#message(event.topic, event.payload, now);
+        this.#message(event.topic, event.payload, now, event.count);
         return;
       case 'brokerConnection': {
         const broker = this.#brokers.get(event.id);
@@ -126,7 +126,7 @@ export class MeshModel {
     return { ...parts, ...stateInWords(parts) };
   }
 
-  #message(topic: string, payload: Uint8Array, now: Instant): void {
+  #message(topic: string, payload: Uint8Array, now: Instant, count = 1): void {
     const parsed = parseMeshTopic(topic);
     if (parsed === undefined || parsed.site !== this.#site || isProbe(parsed.device)) return;
     // An empty payload only clears a retained message.
@@ -134,7 +134,7 @@ export class MeshModel {
     try {
       switch (parsed.kind) {
         case 'state':
-          this.#state(topic, payload, now);
+          this.#state(topic, payload, now, count);
           return;
         case 'decoded':
           this.devices.decoded(parsed.device, decodedSchema.parse(decodeJson(payload)), now);
@@ -170,10 +170,10 @@ export class MeshModel {
   }
 
   /** Payloads that are not canonical arrive again under `decoded`, from the gateway that knows the site's settings. */
-  #state(topic: string, payload: Uint8Array, now: Instant): void {
+  #state(topic: string, payload: Uint8Array, now: Instant, count: number): void {
     const message = { topic, payload, receivedMs: now.wallMs, account: '' };
     const [update] = decodeMessage(message, { site: this.#site, timeZone: 'UTC' });
-    if (update?.reading?.isCanonical) this.devices.reading(update.device, update.reading, now);
+    if (update?.reading?.isCanonical) this.devices.reading(update.device, update.reading, now, count);
   }
 
   #availability(id: string, text: string, now: Instant): void {
