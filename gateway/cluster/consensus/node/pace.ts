@@ -8,8 +8,8 @@ const HALF_LIFE_MS = 5_000;
 /** By these a leader and its followers hear of each other. */
 const SIGNS_OF_LIFE = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
 
-/** A gateway's tick while a leader is known. It gives the election timeout of etcd's defaults. */
-export const STEADY_TICK_MS = 100;
+/** A gateway's tick while a leader is known. The 2 s election timeout outlasts a full garbage collection on a saturated machine. */
+export const STEADY_TICK_MS = 200;
 
 export interface Tick {
   lengthMs: number;
