@@ -90,8 +90,9 @@ it('removes a device from everything but the history', async () => {
     console: (await (await get(consoleUrl('/api/devices'))).json()).matched,
     history: (await (await get(queryUrl('SELECT power FROM reading'))).json()).results[0].series[0].values[0][1],
   });
+  // Retained: its availability, and Home Assistant's discovery and state messages.
   await soon(async () =>
-    expect(await traces()).toEqual({ retained: 2, gateways: [200, 200], console: 1, history: 42 }),
+    expect(await traces()).toEqual({ retained: 3, gateways: [200, 200], console: 1, history: 42 }),
   );
   expect(await json('device show plug')).toMatchObject({
     account: 'registered',

@@ -47,6 +47,13 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
       500,
     );
 
+  /** A removed journal keeps the counts that the surviving gateway saw last, and what was queued then counts as dropped. */
+  const settledAt = (node: TestMesh, gateway: string) =>
+    eventually(async () => {
+      const survivor = (await fullStatus(node.dataDir)).gateways.filter(({ id }) => id === gateway);
+      expect(meshDelivery(survivor)?.counts).toMatchObject({ stored: rounds * DEVICES, queued: 0 });
+    });
+
   /** Publishes plain and numbered readings, and waits until the node's store has all so far. */
   async function storesReadings(node: TestMesh): Promise<void> {
     const client = await connectToBroker(node.endpoints, node.broker(0));
@@ -67,6 +74,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
   it('takes over the readings and the KV store of `up`, in one process', async () => {
     await storesReadings(first);
     await command(first, 'kv', 'put', 'plan', 'summer');
+    await settledAt(first, 'gateway-1');
     await first.interrupt();
     first.command = 'serve';
     first.configure({ gateway: { anomalies: {} }, broker: { bridges: [] }, 'broker-1': { wear: 'normal' } });
@@ -157,11 +165,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
   });
 
   it('continues from the learner when the voter is removed, and shuts that node out', async () => {
-    // A removed journal keeps the counts that the surviving gateway saw last.
-    await eventually(async () => {
-      const survivor = (await fullStatus(second.dataDir)).gateways.filter(({ id }) => id === 'gateway-3');
-      expect(meshDelivery(survivor)?.counts.stored).toBe(rounds * DEVICES);
-    });
+    await settledAt(second, 'gateway-3');
     await command(second, 'node', 'remove', 'node-1', '--force');
     await expect.poll(() => isRunning(first.pid)).toBe(false);
     await expect(first.up()).rejects.toThrow(/code 4.*NODE_REMOVED/);
