@@ -113,6 +113,16 @@ it('removes a device from everything but the history', async () => {
   await expectDevice(plug, false);
 });
 
+it('reads back a retained message while its copy from the other broker replaces it', async () => {
+  const both = [await connect(mesh.endpoints, 0), await connect(mesh.endpoints, 1)];
+  for (let round = 0; round < 40; round++) {
+    const topic = `replaced/${round}`;
+    await Promise.all(both.map((client) => client.publishAsync(topic, 'x', { qos: 1, retain: true })));
+    const read = await Promise.all(both.map((client) => readRetained(client, [topic])));
+    expect(read.map((messages) => `${messages.get(topic)}`)).toEqual(['x', 'x']);
+  }
+});
+
 it('keeps a rotated password revoked when a lock-out is undone', async () => {
   const first = await json('device add cellar');
   const [, second] = await Promise.all([closed(await connect(first)), json('device rotate cellar')]);

@@ -7,7 +7,6 @@ import {
   type Message,
   type Qos,
   type Receiver,
-  type Retained,
   retainedMessage,
   type Session,
   type ShareTarget,
@@ -165,10 +164,10 @@ export class MessageRouter {
   sendRetained(
     sender: SessionConsumer,
     { topic: filter, qos, nl }: StoredSubscription,
-    only?: ReadonlySet<Retained>,
+    onlyTopics?: ReadonlySet<string>,
   ): void {
     for (const { retained, topic } of this.#store.state.retainedFor(sender.session.indexedFilter(filter))) {
-      if (only?.has(retained) === false) continue;
+      if (onlyTopics?.has(retained.topic) === false) continue;
       const sentQos = lesserQos(retained.qos, qos);
       if ((sender.isKept && sentQos > 0) || (nl ? retained.publisher : retained.via) === sender.session.clientId)
         continue;

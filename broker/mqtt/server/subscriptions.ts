@@ -3,12 +3,7 @@ import { parseShareFilter } from '../../../core/protocol/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import {
-  type Retained,
-  type StoredSubscription,
-  volatileMessage,
-  wantsRetained,
-} from '../../persistence/state/index.ts';
+import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
@@ -82,12 +77,12 @@ export class Subscriptions {
     this.#report(connection, refusals);
     // The journal queues a persistent session's retained messages, and clients expect SUBACK first.
     const resume = sender.isKept ? sender.pause() : undefined;
-    // A message that is retained while SUBACK waits is delivered live, and must not be sent twice.
-    const existing = new Set<Retained>();
+    // A topic that is first retained while SUBACK waits is only delivered live. One that is replaced meanwhile is still owed.
+    const existing = new Set<string>();
     const settle = (): Promise<unknown> => {
       for (const filter of withRetained.keys()) {
         for (const { retained } of store.state.retainedFor(sender.session.indexedFilter(filter)))
-          existing.add(retained);
+          existing.add(retained.topic);
       }
       // SUBACK waits for the links, so that a message published anywhere after it arrives.
       return interestSettled();
