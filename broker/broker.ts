@@ -47,6 +47,7 @@ export interface BrokerAddresses {
   host: string;
   port: number;
   wsPort: number | undefined;
+  tlsPort?: number;
   linkPort: number | undefined;
   metricsPort: number | undefined;
 }
@@ -258,7 +259,7 @@ class RunningBroker implements Broker {
       rssBytes: () => process.memoryUsage.rss(),
       loopBusy: loopBusyMeter(),
       isDraining: () => this.#balancer.isDraining,
-      urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise }),
+      urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise, isTls: config.tls?.required }),
       limits: config.limits,
     };
     const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
@@ -282,6 +283,8 @@ class RunningBroker implements Broker {
       // A page asks at moments of its own, so it has a meter of its own.
       const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
       this.#metrics = new MetricsServer({
+        tls: config.tls,
+        log: deps.log,
         config: config.metrics,
         authenticator,
         health: () => measureHealth(sources),
@@ -299,6 +302,7 @@ class RunningBroker implements Broker {
       host: listen.host,
       port: this.#listeners?.port ?? listen.port,
       wsPort: this.#listeners?.wsPort,
+      ...(this.#listeners?.tlsPort && { tlsPort: this.#listeners.tlsPort }),
       linkPort: this.#federation.listening()?.port,
       metricsPort: this.#metrics?.port,
     };

@@ -4,6 +4,7 @@ import { addArtifactCommands } from './commands/artifact/command.ts';
 import { addAuditCommands } from './commands/audit/command.ts';
 import { addBackupCommands } from './commands/backup/command.ts';
 import { addBrokerCommand } from './commands/broker.ts';
+import { addCaCommands } from './commands/ca.ts';
 import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
@@ -97,6 +98,7 @@ export function createProgram(entry: string): Command {
   addLoginCommands(program);
   addBackupCommands(program);
   addUserCommands(program, entered);
+  addCaCommands(program);
   addAuditCommands(program);
   addJobsCommands(program);
   addTimeCommands(program);

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { accountSchema, derivedPassword } from '../core/auth/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
+import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
@@ -54,6 +55,7 @@ export const gatewayConfigSchema = z.strictObject({
   admin: adminConfigSchema.optional().describe('Remote administration with `lattice login`. Default: disabled.'),
   store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
+  tls: tlsSchema,
   inputs: inputsSchema,
   buffer: bufferConfigSchema.prefault({}).describe('Disk buffer for readings that are not stored yet.'),
   standBy: z

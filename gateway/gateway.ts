@@ -20,6 +20,7 @@ import {
   sumAccounts,
 } from '../core/protocol/index.ts';
 import { delay, repeat, type Timer } from '../core/time/index.ts';
+import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { adminRoutes, createApi } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
@@ -55,6 +56,7 @@ export interface GatewayService extends Service {
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
 export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
   const config = withStoreAccount(given);
+  trustConfigured(config.tls);
   await makePrivateDirectory(config.dataDir);
   await checkGatewayFormats(config);
   const buffer = await openLog(
@@ -151,6 +153,7 @@ class Gateway {
     this.#client = new MeshClient({
       ...{ clock, log, random: random.fork('brokers') },
       brokers: brokersOf(config.broker),
+      tls: config.tls,
       gatewayId: config.id,
       password: derivedPassword(config.siteKey, 'gateway', config.id),
       shards: this.#fixedShards,
@@ -176,7 +179,7 @@ class Gateway {
     const { api, url } = await this.#listen();
     // For a wildcard, Fastify's URL names the first interface, which is loopback.
     const { address, port } = api.server.address() as AddressInfo;
-    this.#site.listens(`http://${hostPort(address, port)}`);
+    this.#site.listens(`${this.#config.tls?.required ? 'https' : 'http'}://${hostPort(address, port)}`);
     this.#accounts.start();
     this.#client.start();
     this.#readings.start();
@@ -230,7 +233,7 @@ class Gateway {
   }
 
   async #listen(): Promise<{ api: FastifyInstance; url: string }> {
-    const { http } = this.#config;
+    const { http, tls } = this.#config;
     const { registry, replicator } = this.#readings;
     const api = createApi({
       authenticator: this.#authenticator,
@@ -275,8 +278,10 @@ class Gateway {
       clock: this.#deps.clock,
     };
     void api.register(adminRoutes(admin), { prefix: '/v1/admin' });
+    secureApp(api, tls, this.#deps.log);
     try {
-      return { api, url: await api.listen(http) };
+      const url = await api.listen(http);
+      return { api, url: tls?.required ? tlsUrl(url) : url };
     } catch (error) {
       throw listenError(error, http.host, http.port);
     }

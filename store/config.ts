@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { accountSchema } from '../core/auth/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
 import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
+import { tlsSchema } from '../core/tls/index.ts';
 
 const MIB = 1024 * 1024;
 
@@ -53,6 +54,7 @@ export const storeConfigSchema = z.strictObject({
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   brokers: z.array(brokerUrlSchema).default([]).describe('Brokers from which the store receives account changes.'),
+  tls: tlsSchema,
   limits: storeLimitsSchema.prefault({}).describe('Resource limits.'),
   group: storeGroupSchema
     .extend({

@@ -5,6 +5,7 @@ import { Authenticator } from '../core/auth/index.ts';
 import { messageOf } from '../core/errors/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import { type Clock, repeat } from '../core/time/index.ts';
+import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
@@ -26,6 +27,7 @@ export async function startStore(
   const { clock, log } = deps;
   const { host, port } = config.listen;
   const { durationHours, checkIntervalMs } = config.retention;
+  trustConfigured(config.tls);
   const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
   const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
   const engine = await openEngine({
@@ -50,6 +52,7 @@ export async function startStore(
         await engine.alterPolicy(config.database, policy.name, { durationNs });
       }
     }
+    secureApp(app, config.tls, log);
     await app.listen({ host, port });
   } catch (error) {
     shared?.group.close();
@@ -69,7 +72,7 @@ export async function startStore(
   accounts.start();
   const bound = (app.server.address() as AddressInfo).port;
   let stopped: Promise<void> | undefined;
-  const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;
+  const url = `${config.tls?.required ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${bound}`;
   log.info({ url, db: config.database }, 'store listening');
   return {
     detail: { url, db: config.database },

@@ -4,6 +4,7 @@ import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
+import { tlsSchema } from '../../core/tls/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { aclRuleSchema } from './acl.ts';
 import { bridgesSchema } from './bridge.ts';
@@ -157,6 +158,7 @@ export const brokerConfigSchema = z.strictObject({
       host: z.string().default('127.0.0.1').describe('Address to bind.'),
       port: port.describe('TCP port; 0 picks a free one.'),
       wsPort: port.optional().describe('Port for MQTT over WebSocket. Default: disabled.'),
+      tlsPort: port.optional().describe('A further MQTT port that accepts only TLS, usually 8883. Default: disabled.'),
       advertise: z
         .array(brokerUrlSchema)
         .min(1)
@@ -183,6 +185,7 @@ export const brokerConfigSchema = z.strictObject({
     .optional()
     .describe('HTTP listener for Prometheus /metrics and /health. Default: disabled.'),
   bridges: bridgesSchema.describe('Bridges to other MQTT brokers. Run each on one broker only, or messages repeat.'),
+  tls: tlsSchema,
   inputs: inputsSchema,
   ingest: ingestSchema.prefault({}).describe('Messages that the broker keeps for the gateways.'),
   wear: z

@@ -1,16 +1,19 @@
 import { hostPort, isWildcard } from '../../core/net/index.ts';
 import { BROKER_URLS_MAX } from '../../core/protocol/index.ts';
+import { tlsUrl } from '../../core/tls/index.ts';
 
 export interface Listening {
   host: string;
   port: number;
   wsPort?: number | undefined;
   advertise?: readonly string[] | undefined;
+  isTls?: boolean | undefined;
 }
 
 /** Where clients reach a broker: as configured, else where it listens; nothing when that is every interface. */
-export function clientUrls({ host, port, wsPort, advertise }: Listening): string[] {
+export function clientUrls({ host, port, wsPort, advertise, isTls }: Listening): string[] {
   if (advertise !== undefined) return advertise.slice(0, BROKER_URLS_MAX);
   if (host === '' || isWildcard(host)) return [];
-  return [`mqtt://${hostPort(host, port)}`, ...(wsPort === undefined ? [] : [`ws://${hostPort(host, wsPort)}`])];
+  const urls = [`mqtt://${hostPort(host, port)}`, ...(wsPort === undefined ? [] : [`ws://${hostPort(host, wsPort)}`])];
+  return isTls ? urls.map(tlsUrl) : urls;
 }

@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
 import mqtt, { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
-import { hostOf, hostPort } from '../../core/net/index.ts';
+import { commandBrokerUrl, type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { hostOf } from '../../core/net/index.ts';
+import { trustCa } from '../../core/tls/index.ts';
 import { isContext } from './contexts.ts';
 
 /** How a client command finds its broker: the mesh of a data folder, or an address and an account given outright. */
@@ -15,27 +16,25 @@ export interface ConnectionOptions {
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const DEFAULT_PORT = 1_883;
+const DEFAULT_TLS_PORT = 8_883;
 
 /** Connects as the options say. Throws UNREACHABLE, AUTH_FAILED. */
 export function connectClient(options: ConnectionOptions): Promise<MqttClient> {
   let connection = connectTo(addressOf(options));
   if (options.broker !== undefined || !isContext(options.data)) return connection;
-  for (const { host, port } of loadEndpoints(options.data).brokers.slice(1)) {
+  for (const broker of loadEndpoints(options.data).brokers.slice(1)) {
     connection = connection.catch((error: unknown) => {
       if (codeOf(error) !== 'UNREACHABLE') throw error;
-      return connectTo(addressOf({ ...options, broker: `mqtt://${hostPort(host, port)}` }));
+      return connectTo(addressOf({ ...options, broker: commandBrokerUrl(broker) }));
     });
   }
   return connection;
 }
 
 /** Connects to one of a mesh's brokers as its operator. Throws UNREACHABLE, AUTH_FAILED. */
-export function connectToBroker(
-  endpoints: Endpoints,
-  { host, port, http }: Endpoints['brokers'][number],
-): Promise<MqttClient> {
+export function connectToBroker(endpoints: Endpoints, broker: Endpoints['brokers'][number]): Promise<MqttClient> {
   const { username, password } = endpoints;
-  return connectTo({ url: `mqtt://${hostPort(host, port)}`, http, username, password });
+  return connectTo({ url: commandBrokerUrl(broker), http: broker.http, username, password });
 }
 
 /** One try: a command says at once what is wrong instead of trying for ever. */
@@ -111,7 +110,7 @@ const THIS_MACHINE = ['localhost', '127.0.0.1', '::1'];
 /** The data folder's mesh, if the broker at that address is one of it. Any other must not be told the operator's password. */
 export function meshOf(url: string, data: string): Endpoints | undefined {
   if (!URL.canParse(url)) return undefined;
-  const { port } = new URL(url);
+  const { port, protocol } = new URL(url);
   const hostname = hostOf(url);
   const hosts = THIS_MACHINE.includes(hostname) ? THIS_MACHINE : [hostname];
   try {
@@ -119,7 +118,9 @@ export function meshOf(url: string, data: string): Endpoints | undefined {
     const isDeviceHost = mesh.deviceHosts?.includes(hostname) === true;
     const isIt = (broker: Endpoints['brokers'][number]): boolean =>
       (isDeviceHost || hosts.includes(broker.host)) &&
-      [broker.port, broker.wsPort].includes(Number(port || DEFAULT_PORT));
+      [broker.port, broker.tlsPort, broker.wsPort].includes(
+        Number(port || (protocol === 'mqtts:' ? DEFAULT_TLS_PORT : DEFAULT_PORT)),
+      );
     return mesh.brokers.some(isIt) ? mesh : undefined;
   } catch (error) {
     if (codeOf(error) === 'UNREACHABLE') return undefined;
@@ -137,14 +138,17 @@ interface Address {
 
 function addressOf({ data, broker, username, password }: ConnectionOptions): Address {
   if (broker !== undefined) {
-    const operator = username === undefined ? meshOf(broker, data) : undefined;
+    const isTls = /^(mqtts|wss):/.test(broker);
+    const mesh = isTls || username === undefined ? meshOf(broker, data) : undefined;
+    if (isTls) trustCa(mesh?.ca ?? '');
+    const operator = username === undefined ? mesh : undefined;
     return { url: broker, username: username ?? operator?.username, password: password ?? operator?.password };
   }
   const endpoints = loadEndpoints(resolve(data));
-  const { host, port, http } = endpoints.brokers[0] as Endpoints['brokers'][number];
+  const first = endpoints.brokers[0] as Endpoints['brokers'][number];
   return {
-    url: `mqtt://${hostPort(host, port)}`,
-    http,
+    url: commandBrokerUrl(first),
+    http: first.http,
     username: username ?? endpoints.username,
     password: password ?? endpoints.password,
   };

@@ -2,7 +2,7 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { readSecrets } from '../../core/local-mesh/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { fingerprintOf, issueCertificate } from './certificates.ts';
+import { fingerprintOf, issueCertificate } from '../../core/tls/index.ts';
 import { nodeFile, readAuthority } from './folder.ts';
 import type { JoinRequest, JoinResponse } from './messages.ts';
 import { refuse } from './refuse.ts';

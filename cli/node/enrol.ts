@@ -5,8 +5,8 @@ import { stringify } from 'yaml';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { loadSecrets, type MeshNetwork, saveSecrets } from '../../core/local-mesh/index.ts';
+import { fingerprintOf, generateKeys, issueCertificate } from '../../core/tls/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
-import { fingerprintOf, generateKeys, issueCertificate } from './certificates.ts';
 import { type NodeState, nodeFile, readAuthority, saveCredentials, saveState } from './folder.ts';
 import { caSchema, joinResponseSchema } from './messages.ts';
 import { type NodeRecord, nodeName } from './roster.ts';
@@ -17,7 +17,7 @@ const JOIN_TIMEOUT_MS = 90_000;
 /** Makes the folder the first node of a site. It keeps the secrets and the CA of an `up` or restored folder. */
 export async function createSite(dataDir: string, state: NodeState): Promise<NodeState> {
   const { publicKey, privateKey: key } = generateKeys();
-  const authority = existsSync(nodeFile(dataDir, 'ca.key'))
+  const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
     ? readAuthority(dataDir)
     : { caKey: generateKeys().privateKey };
   const name = nodeName({ number: state.own });

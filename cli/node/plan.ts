@@ -7,6 +7,7 @@ import {
   meshConfigs,
   planMesh,
   type SettingsFile,
+  tlsSettingsOf,
   withSettings,
 } from '../../core/local-mesh/index.ts';
 import { hostPort } from '../../core/net/index.ts';
@@ -30,6 +31,7 @@ const MANAGED_SETTINGS = [
   'group',
   'listen.port',
   'listen.wsPort',
+  'listen.tlsPort',
   'http.port',
   'links.listen',
   'links.peers',
@@ -48,7 +50,7 @@ export interface NodeSetup {
 export type PartConfigs = Partial<Record<Role, Record<string, unknown>>>;
 
 /** The whole site as this node sees it, with its own parts first. */
-export function siteLayout({ state, network }: Pick<NodeSetup, 'state' | 'network'>): MeshLayout {
+export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup, 'secrets'>): MeshLayout {
   const own = ownRecord(state);
   const alone = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: false, portBase: own.portBase, network });
   const nodes = [own, ...state.nodes.filter((node) => node !== own)];
@@ -62,6 +64,7 @@ export function siteLayout({ state, network }: Pick<NodeSetup, 'state' | 'networ
   const [store = alone.stores[0], ...stores] = parts('store');
   return {
     ...alone,
+    tls: tlsSettingsOf(dataDir, settings),
     brokers: parts('broker'),
     gateways: parts('gateway'),
     stores: [store, ...stores],

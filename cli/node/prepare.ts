@@ -42,7 +42,7 @@ export async function prepareNode(dataDir: string, choice: NodeChoice): Promise<
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
   const settings = loadSettings(dataDir);
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
-  await checkPorts(siteLayout({ state, network }), tcpPorts(ownRecord(state)));
+  await checkPorts(siteLayout({ dataDir, state, network, settings }), tcpPorts(ownRecord(state)));
   if (token !== undefined) state = await joinSite(dataDir, token, ownRecord(state), network);
   else if (saved === undefined) await createSite(dataDir, state);
   else if (state !== saved) await saveState(dataDir, state);
@@ -129,7 +129,13 @@ function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeCho
 function tcpPorts(own: NodeRecord): { port: number; purpose: string }[] {
   const { broker, gateway, store, console, api } = portsOf(own);
   const byRole = {
-    broker: [broker.port, broker.wsPort, broker.linkPort, broker.metricsPort],
+    broker: [
+      broker.port,
+      ...(broker.tlsPort ? [broker.tlsPort] : []),
+      broker.wsPort,
+      broker.linkPort,
+      broker.metricsPort,
+    ],
     gateway: [gateway.port, gateway.peerPort],
     store: [store.port],
     console: [console.port],

@@ -2,7 +2,13 @@ import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type Endpoints, endpointsOf, readSecrets, saveEndpoints } from '../../core/local-mesh/index.ts';
+import {
+  certificateRenewer,
+  type Endpoints,
+  endpointsOf,
+  readSecrets,
+  saveEndpoints,
+} from '../../core/local-mesh/index.ts';
 import { interfaceAddresses, reachableHosts } from '../../core/net/index.ts';
 import { systemClock as clock, delay, waitAtMost } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
@@ -40,6 +46,7 @@ export class SiteNode {
   readonly #onFatal: (error: unknown) => void;
   readonly #stopped = new AbortController();
   readonly #machine = { hostname: hostname(), timeZone: new Intl.DateTimeFormat().resolvedOptions().timeZone };
+  readonly #renewCertificate: ReturnType<typeof certificateRenewer>;
   readonly #saving = serial();
   readonly #applying = serial();
   /** The roster that the parts run with. */
@@ -51,6 +58,7 @@ export class SiteNode {
     this.log = log;
     this.#onFatal = onFatal;
     this.tls = { ca: read('ca'), cert: read('cert'), key: read('key') };
+    this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
     this.#peers = new Peers({
       tls: this.tls,
@@ -129,7 +137,6 @@ export class SiteNode {
     return {
       ...endpointsOf(layout, { dataDir, secrets, pidOf: () => process.pid }),
       nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}` })),
-      ca: this.tls.ca,
     };
   }
 
@@ -185,6 +192,10 @@ export class SiteNode {
     const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
     const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
     setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
+    // Before the other nodes learn of the address. A full disk must not stop the roster exchange.
+    await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>
+      this.log.warn({ reason: messageOf(error) }, 'failed to renew the server certificate'),
+    );
     const current = { ...own, host, ...this.#machine };
     if (!isDeepStrictEqual(current, own)) await this.merge([{ ...current, revision: own.revision + 1 }]);
   }

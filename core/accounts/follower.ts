@@ -7,6 +7,7 @@ import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
 import { jsonFields, makePrivateDirectory, unknownVersion, writeFileAtomic } from '../files/index.ts';
 import { meshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
+import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 
@@ -20,6 +21,7 @@ const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.strin
 export interface FollowerOptions extends AccountScope {
   /** Broker URLs, tried in turn, and read again for each attempt. */
   brokers: readonly string[];
+  tls?: TlsConfig | undefined;
   /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
   dataDir: string | undefined;
   clock: Clock;
@@ -55,7 +57,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     const { brokers } = options;
     const url = brokers[attempt % brokers.length];
     if (url === undefined) return;
-    const current = mqtt.connect(url, {
+    const current = mqtt.connect(brokerUrlFor(options.tls, url), {
       ...{ username: 'console', password: derivedPassword(siteKey, 'console', 'console'), clientId: '' },
       ...{ reconnectPeriod: 0, keepalive: KEEPALIVE_S, connectTimeout: CONNECT_TIMEOUT_MS },
     });

@@ -227,6 +227,18 @@ export const ERROR_CODES = {
     what: 'The peer broker violated the federation protocol.',
     remedy: 'Check that both brokers run the same version.',
   },
+  CERTIFICATE_INVALID: {
+    what: 'A certificate, key or CA file is unreadable or invalid, or a server has another CA than expected.',
+    remedy: 'Use PEM files with an unencrypted key that matches the certificate. `lattice ca export` prints the CA.',
+  },
+  TLS_FAILED: {
+    what: 'A TLS handshake failed, usually because the client does not trust the certificate.',
+    remedy: 'Give the client the CA from `lattice ca export`, and connect by a name or address in the certificate.',
+  },
+  TLS_REQUIRED: {
+    what: 'The connection is unencrypted, and `tls.required` is set.',
+    remedy: 'Use mqtts://, wss:// or https:// with the CA from `lattice ca export`.',
+  },
   LINK_CERTIFICATE: {
     what: "A link's TLS certificate is invalid or was rejected by the peer.",
     remedy: 'Check certFile, keyFile and caFile on both brokers, the expiry dates, and the hostname in the address.',

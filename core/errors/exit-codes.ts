@@ -11,6 +11,7 @@ export function exitCodeOf(error: unknown): number {
     case 'USAGE':
     case 'CONFIG_INVALID':
     case 'CONFIG_UNREADABLE':
+    case 'CERTIFICATE_INVALID':
     case 'FILE_INVALID':
     case 'SCENARIO_INVALID':
     case 'DEVICE_METHOD_UNKNOWN':

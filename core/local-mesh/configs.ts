@@ -4,7 +4,9 @@ import { type Account, derivedPassword } from '../auth/index.ts';
 import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
-import { addressOf, type MeshLayout, networkOf } from './layout.ts';
+import { siteCaFile, type TlsConfig, tlsUrl } from '../tls/index.ts';
+import { siteDirOf } from './certificates.ts';
+import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
@@ -28,8 +30,9 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   const isOpen = !isLoopback(bindAddress);
   const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
   const { siteKey } = secrets;
-  const common = { site, siteKey, accounts: accountsOf(secrets) };
-  const storeUrl = `http://${addressOf(layout, layout.stores[0])}`;
+  const common = { site, siteKey, accounts: accountsOf(secrets), ...(layout.tls && { tls: tlsOf(layout, dataDir) }) };
+  const offered = (url: string): string => (layout.tls?.required ? tlsUrl(url) : url);
+  const storeUrl = httpUrlOf(layout, layout.stores[0]);
   const { database, keepDays } = layout.store;
   const brokerUrls = brokerUrlsOf(layout);
   const members = layout.gateways.map(({ id }) => id);
@@ -52,7 +55,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
     }),
   );
   const brokers = layout.brokers.map(
-    ({ id, port, wsPort, linkPort, metricsPort }): ProcessConfig => ({
+    ({ id, port, tlsPort, wsPort, linkPort, metricsPort }): ProcessConfig => ({
       name: id,
       kind: 'broker',
       config: {
@@ -63,7 +66,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           host: bindAddress,
           port,
           wsPort,
-          ...(isOpen && { advertise: advertisedUrls(deviceHosts, port, wsPort) }),
+          ...(layout.tls && tlsPort && { tlsPort }),
+          ...(isOpen && { advertise: advertisedUrls(deviceHosts, port, wsPort).map(offered) }),
         },
         metrics: { host: LOOPBACK, port: metricsPort },
         links: {
@@ -85,7 +89,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         id,
         dataDir: join(dataDir, id),
         http: { host: bindAddress, port },
-        ...(advertise === undefined ? {} : { artifacts: { url: `http://${hostPort(advertise, port)}` } }),
+        ...(advertise === undefined ? {} : { artifacts: { url: offered(`http://${hostPort(advertise, port)}`) } }),
         members,
         admin: { meshDir: dataDir },
         broker: { url: brokerUrls[index % brokerUrls.length], urls: brokerUrls },
@@ -119,15 +123,28 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       dataDir: join(dataDir, 'console'),
       accessToken: secrets.consoleToken,
       brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
-      gateways: layout.gateways.map((part) => ({ id: part.id, http: `http://${addressOf(layout, part)}` })),
+      gateways: layout.gateways.map((part) => ({ id: part.id, http: httpUrlOf(layout, part) })),
       store: {
         url: storeUrl,
-        others: layout.stores.slice(1).map((part) => `http://${addressOf(layout, part)}`),
+        others: layout.stores.slice(1).map((part) => httpUrlOf(layout, part)),
         database,
       },
     },
   };
   return [...stores, ...brokers, ...gateways, console];
+}
+
+function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
+  const { required = false, ...files } = layout.tls ?? {};
+  const hasRemoteParts = [...layout.brokers, ...layout.gateways, ...layout.stores].some((part) =>
+    usesTls(layout, part),
+  );
+  return {
+    ...files,
+    required,
+    siteDir: siteDirOf(dataDir),
+    ...(!required && hasRemoteParts && { toBrokers: 'remote' }),
+  };
 }
 
 /** The built-in users, as the `accounts` of a configuration. */
@@ -156,7 +173,7 @@ function groupOf(layout: MeshLayout): Record<string, unknown> | undefined {
   const { stores, store } = layout;
   if (stores.length === 1) return undefined;
   return {
-    members: stores.map((part) => ({ name: part.id, url: `http://${addressOf(layout, part)}` })),
+    members: stores.map((part) => ({ name: part.id, url: httpUrlOf(layout, part) })),
     copies: store.copies ?? 2,
   };
 }
@@ -171,6 +188,7 @@ export function shimConfig(layout: MeshLayout, secrets: MeshSecrets, dataDir: st
       device,
       site: layout.site,
       brokers: brokerUrlsOf(layout),
+      ...(layout.tls?.required && { caFile: siteCaFile(siteDirOf(dataDir)) }),
       username: device,
       password: derivedPassword(secrets.siteKey, 'device', device),
       dataDir: join(dataDir, 'shim'),
@@ -180,7 +198,7 @@ export function shimConfig(layout: MeshLayout, secrets: MeshSecrets, dataDir: st
 }
 
 export function brokerUrlsOf(layout: MeshLayout): string[] {
-  return layout.brokers.map((part) => `mqtt://${addressOf(layout, part)}`);
+  return layout.brokers.map((part) => `${layout.tls?.required ? 'mqtts' : 'mqtt'}://${addressOf(layout, part)}`);
 }
 
 const WRITTEN_ANEW = `# Regenerated at every start of the mesh. Put overrides in ../settings.yaml,

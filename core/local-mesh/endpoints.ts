@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { writeFileAtomic } from '../files/index.ts';
 import { hostPort } from '../net/index.ts';
+import { trustCa } from '../tls/index.ts';
 
 /** Where a running mesh can be reached, and with which account: what `lattice up --json` prints when it is ready. */
 export const endpointsSchema = z.object({
@@ -19,6 +20,10 @@ export const endpointsSchema = z.object({
       isRemote: z.boolean().optional(),
       port: z.int(),
       wsPort: z.int(),
+      /** For MQTT over TLS; the same as `port` under --port-base. */
+      tlsPort: z.int().optional(),
+      /** Commands connect to it with TLS. */
+      usesTls: z.boolean().optional(),
       /** /metrics and /health; a folder of an older version does not have it. */
       http: z.string().optional(),
       pid: z.int(),
@@ -38,20 +43,43 @@ export const endpointsSchema = z.object({
   password: z.string(),
   /** The account that may only read. */
   reader: z.object({ username: z.string(), password: z.string() }).optional(),
-  /** Under `lattice serve`: the API of each node, and the site's CA certificate as PEM. */
+  /** Under `lattice serve`: the API of each node. */
   nodes: z.array(z.object({ name: z.string(), url: z.string() })).optional(),
+  /** As PEM: the site's CA certificate, then those of `tls.caFile`. */
   ca: z.string().optional(),
+  /** The listeners refuse unencrypted connections. */
+  tlsRequired: z.boolean().optional(),
   site: z.string(),
   dataDir: z.string(),
 });
 
 export type Endpoints = z.infer<typeof endpointsSchema>;
 
-/** The mqtt:// URL of each broker as a device should use it; loopback URLs while the mesh is closed to the network. */
-export function deviceBrokerUrls({ brokers, deviceHosts }: Pick<Endpoints, 'brokers' | 'deviceHosts'>): string[] {
+/** The URL of each broker as a device should use it; loopback URLs while the mesh is closed to the network. */
+export function deviceBrokerUrls({
+  brokers,
+  deviceHosts,
+  tlsRequired,
+}: Pick<Endpoints, 'brokers' | 'deviceHosts' | 'tlsRequired'>): string[] {
+  const scheme = tlsRequired ? 'mqtts' : 'mqtt';
   return brokers.map(
-    ({ host, port, isRemote }) => `mqtt://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
+    ({ host, port, isRemote }) => `${scheme}://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
   );
+}
+
+/** The URL at which commands connect to a broker. */
+export function commandBrokerUrl({
+  host,
+  port,
+  usesTls,
+}: Pick<Endpoints['brokers'][number], 'host' | 'port' | 'usesTls'>): string {
+  return `${usesTls ? 'mqtts' : 'mqtt'}://${hostPort(host, port)}`;
+}
+
+/** Trusts the site's CA if commands reach any of its parts with TLS. */
+export function trustEndpoints({ ca, brokers, gateways, store, stores = [] }: Endpoints): void {
+  const urls = [...gateways.map(({ http }) => http), ...[store, ...stores].map(({ url }) => url)];
+  if (brokers.some(({ usesTls }) => usesTls) || urls.some((url) => url.startsWith('https:'))) trustCa(ca ?? '');
 }
 
 function endpointsPath(dataDir: string): string {
@@ -63,11 +91,14 @@ export async function saveEndpoints(dataDir: string, endpoints: Endpoints): Prom
   await writeFileAtomic(endpointsPath(dataDir), `${JSON.stringify(endpoints, null, 2)}\n`);
 }
 
-/** The endpoints of the mesh in a data folder. Throws UNREACHABLE when no mesh has run there, CONFIG_UNREADABLE. */
+/** The endpoints of the mesh in a data folder, ready to connect to. Throws UNREACHABLE when no mesh has run there, CONFIG_UNREADABLE. */
 export function loadEndpoints(dataDir: string): Endpoints {
   try {
-    return endpointsSchema.parse(JSON.parse(readFileSync(endpointsPath(dataDir), 'utf8')));
+    const endpoints = endpointsSchema.parse(JSON.parse(readFileSync(endpointsPath(dataDir), 'utf8')));
+    trustEndpoints(endpoints);
+    return endpoints;
   } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
     if (errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR') {
       throw new LatticeError('UNREACHABLE', `No mesh has run in ${dataDir}.`, { cause });
     }

@@ -1,4 +1,5 @@
 export { credentialsOf, updateBuiltInUser } from './built-in-users.ts';
+export { certificateRenewer, siteDirOf } from './certificates.ts';
 export {
   accountsOf,
   brokerUrlsOf,
@@ -8,12 +9,20 @@ export {
   shimConfig,
   writeConfig,
 } from './configs.ts';
-export { deviceBrokerUrls, type Endpoints, endpointsSchema, loadEndpoints, saveEndpoints } from './endpoints.ts';
+export {
+  commandBrokerUrl,
+  deviceBrokerUrls,
+  type Endpoints,
+  endpointsSchema,
+  loadEndpoints,
+  saveEndpoints,
+  trustEndpoints,
+} from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
 export { type MeshChoice, type MeshLayout, networkOf, planMesh, portsOf, SITE } from './layout.ts';
 export { endpointsOf } from './layout-endpoints.ts';
 export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachine } from './network.ts';
-export { checkPorts } from './ports.ts';
+export { checkPorts, isPortFree } from './ports.ts';
 export {
   DEFAULT_COUNTS,
   type MeshCounts,
@@ -24,5 +33,13 @@ export {
 } from './saved-counts.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
 export { loadSecrets, type MeshSecrets, RESTORE_FOLDER, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
-export { listenHostOf, loadSettings, merged, readSettings, type SettingsFile, withSettings } from './settings.ts';
+export {
+  listenHostOf,
+  loadSettings,
+  merged,
+  readSettings,
+  type SettingsFile,
+  tlsSettingsOf,
+  withSettings,
+} from './settings.ts';
 export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';

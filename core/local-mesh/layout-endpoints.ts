@@ -1,6 +1,8 @@
+import { readCas } from '../tls/index.ts';
 import { credentialsOf } from './built-in-users.ts';
+import { siteDirOf } from './certificates.ts';
 import type { Endpoints } from './endpoints.ts';
-import { addressOf, type MeshLayout, type MeshPart, networkOf } from './layout.ts';
+import { httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
@@ -16,14 +18,16 @@ interface RunningMesh {
 export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, listenHosts }: RunningMesh): Endpoints {
   const { site, host, brokers, gateways, store, stores } = layout;
   const { bindAddress, advertise, deviceHosts } = networkOf(layout);
-  const url = (part: Omit<MeshPart, 'id'>): string => `http://${addressOf(layout, part)}`;
+  const url = (part: Omit<MeshPart, 'id'>): string => httpUrlOf(layout, part);
   const pid = ({ id, remoteHost }: MeshPart): number => (remoteHost === undefined ? pidOf(id) : 0);
   return {
     ready: true,
-    brokers: brokers.map(({ id, port, wsPort, metricsPort, remoteHost }) => {
-      if (remoteHost !== undefined) return { id, host: remoteHost, isRemote: true, port, wsPort, pid: 0 };
+    brokers: brokers.map((broker) => {
+      const { id, port, tlsPort = port, wsPort, metricsPort, remoteHost } = broker;
+      const ports = { port, wsPort, ...(layout.tls && { tlsPort }), ...(usesTls(layout, broker) && { usesTls: true }) };
+      if (remoteHost !== undefined) return { id, host: remoteHost, isRemote: true, ...ports, pid: 0 };
       const listen = listenHosts?.get(id) ?? bindAddress;
-      return { id, host, listen, port, wsPort, http: `http://${LOOPBACK}:${metricsPort}`, pid: pidOf(id) };
+      return { id, host, listen, ...ports, http: url({ remoteHost: LOOPBACK, port: metricsPort }), pid: pidOf(id) };
     }),
     gateways: gateways.map((part) => ({ id: part.id, http: url(part), pid: pid(part) })),
     store: { url: url(stores[0]), db: store.database, pid: pid(stores[0]) },
@@ -32,6 +36,10 @@ export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, liste
     listen: bindAddress,
     ...(advertise === undefined ? {} : { advertise }),
     deviceHosts,
+    ...(layout.tls && {
+      ca: readCas({ ...layout.tls, siteDir: siteDirOf(dataDir) }),
+      tlsRequired: layout.tls.required,
+    }),
     ...credentialsOf(secrets),
     site,
     dataDir,

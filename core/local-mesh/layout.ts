@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
-import { hostPort, isWildcard } from '../net/index.ts';
+import { hostPort, isLoopback, isWildcard } from '../net/index.ts';
+import type { TlsSettings } from '../tls/index.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 /** What a person chooses when starting a mesh on one machine. */
@@ -17,6 +18,7 @@ export interface MeshChoice {
   keepDays?: number | undefined;
   /** Default: loopback. */
   network?: MeshNetwork | undefined;
+  tls?: TlsSettings | undefined;
 }
 
 export interface MeshPart {
@@ -32,7 +34,10 @@ export interface MeshLayout {
   host: string;
   /** Default: `host` alone. */
   network?: MeshNetwork | undefined;
-  brokers: (MeshPart & { wsPort: number; linkPort: number; metricsPort: number })[];
+  /** Undefined for a mesh without certificates. */
+  tls?: TlsSettings | undefined;
+  /** `tlsPort` accepts only TLS; `port` accepts it too. */
+  brokers: (MeshPart & { tlsPort?: number | undefined; wsPort: number; linkPort: number; metricsPort: number })[];
   gateways: (MeshPart & { peerPort: number })[];
   /** Each answers for all; the first is the one that people are told of. */
   stores: [MeshPart, ...MeshPart[]];
@@ -45,6 +50,7 @@ const BROKERS_MAX = 8;
 const GATEWAYS_MAX = 16;
 const STORES_MAX = 8;
 
+const MQTTS_PORT = 8883;
 /** The ports that clients expect: MQTT's own, InfluxDB's for the store, a web server's for the console. */
 const DEFAULT_PORTS = {
   mqtt: 1883,
@@ -72,9 +78,11 @@ export function planMesh(choice: MeshChoice): MeshLayout {
     site: SITE,
     host: network === undefined || isWildcard(network.bindAddress) ? LOOPBACK : network.bindAddress,
     network,
+    tls: choice.tls,
     brokers: range(choice.brokers).map((index) => ({
       id: `broker-${index + 1}`,
       port: ports.mqtt + index,
+      ...(choice.portBase === undefined && { tlsPort: MQTTS_PORT + index }),
       wsPort: ports.webSocket + index,
       linkPort: ports.link + index,
       metricsPort: ports.metrics + index,
@@ -102,6 +110,16 @@ export function networkOf({ host, network }: MeshLayout): MeshNetwork {
 /** The host:port at which this machine reaches a part. */
 export function addressOf({ host }: MeshLayout, { remoteHost, port }: Omit<MeshPart, 'id'>): string {
   return hostPort(remoteHost ?? host, port);
+}
+
+/** Whether this machine's own programs use TLS to a part. */
+export function usesTls({ tls }: MeshLayout, { remoteHost }: Omit<MeshPart, 'id'>): boolean {
+  return tls !== undefined && (tls.required || (remoteHost !== undefined && !isLoopback(remoteHost)));
+}
+
+/** The URL at which this machine reaches a part's HTTP API. */
+export function httpUrlOf(layout: MeshLayout, part: Omit<MeshPart, 'id'>): string {
+  return `${usesTls(layout, part) ? 'https' : 'http'}://${addressOf(layout, part)}`;
 }
 
 /** Every port that a mesh listens on, with what it is for. Internal ports always stay on loopback. */

@@ -25,6 +25,10 @@ export async function checkPorts(layout: MeshLayout, ports = portsOf(layout)): P
   throw new LatticeError(taken.length > 0 ? 'PORT_TAKEN' : 'PORT_UNUSABLE', parts.join(' '));
 }
 
+export async function isPortFree(host: string, port: number): Promise<boolean> {
+  return (await listenFault(host, port)) === undefined;
+}
+
 /** Why a port cannot be listened on, when nobody else has it. */
 export function faultText(error: unknown): string {
   return errnoOf(error) === 'EACCES' ? 'permission denied (EACCES)' : messageOf(error);

@@ -1,19 +1,21 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { inputsSchema } from '../inputs/index.ts';
+import { type TlsSettings, tlsSettingsSchema } from '../tls/index.ts';
 import type { ProcessConfig } from './configs.ts';
 
 type Settings = Record<string, unknown>;
 
 const settingsSchema = z
-  .object({ inputs: inputsSchema.unwrap().optional() })
+  .object({ inputs: inputsSchema.unwrap().optional(), tls: tlsSettingsSchema.optional() })
   .catchall(
     z
       .record(z.string(), z.unknown())
-      .refine((section) => !('inputs' in section), 'move inputs to the top level; brokers and gateways share it'),
+      .refine((section) => !('inputs' in section), 'move inputs to the top level; brokers and gateways share it')
+      .refine((section) => !('tls' in section), 'move tls to the top level; all parts share it'),
   );
 
 export interface SettingsFile {
@@ -38,7 +40,7 @@ export function withSettings(
   { file, sections } = loadSettings(dataDir),
 ): ProcessConfig[] {
   const { inputs } = sections;
-  const known = new Set([...configs.flatMap(({ kind, name }) => [kind, name]), 'inputs']);
+  const known = new Set([...configs.flatMap(({ kind, name }) => [kind, name]), 'inputs', 'tls']);
   const unknown = Object.keys(sections).find((section) => !known.has(section));
   if (unknown !== undefined) {
     throw new LatticeError(
@@ -60,6 +62,15 @@ export function withSettings(
 export function readSettings(dataDir: string): z.output<typeof settingsSchema> {
   const file = join(dataDir, 'settings.yaml');
   return existsSync(file) ? loadConfig(file, settingsSchema) : {};
+}
+
+/** The `tls` section, with its paths relative to the data folder. */
+export function tlsSettingsOf(dataDir: string, { sections }: SettingsFile): TlsSettings {
+  const { required = false, ...files } = sections.tls ?? {};
+  return {
+    required,
+    ...Object.fromEntries(Object.entries(files).map(([key, file = '']) => [key, resolve(dataDir, file)])),
+  };
 }
 
 /** The address on which a process accepts clients; undefined if it accepts none. */

@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import { bracketed, hostOf, isLoopback, isWildcard } from '../net/index.ts';
+import { tlsUrl } from '../tls/index.ts';
 import { type Endpoints, endpointsSchema } from './endpoints.ts';
 
 const { brokers, gateways, store, stores } = endpointsSchema.shape;
 
 /** The addresses of a site, without its secrets. A loopback host stands for the machine that sent the description. */
 export const siteDescriptionSchema = endpointsSchema
-  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true })
+  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true, tlsRequired: true })
   .extend({
     brokers: z.array(brokers.element.omit({ pid: true, http: true })),
     gateways: z.array(gateways.element.omit({ pid: true })),
@@ -29,8 +30,12 @@ export function remoteEndpoints(
 ): Endpoints {
   const peer = hostOf(url);
   const hostFor = (host: string): string => (isLoopback(host) || isWildcard(host) ? peer : host);
-  const urlFor = (text: string): string =>
-    Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) }).href.replace(/\/$/, '');
+  // All ports of an `up` or `serve` site accept TLS. A hand-written site lists no `tlsPort`; its URLs are used as they are.
+  const isTls = url.startsWith('https:') && description.brokers.some(({ tlsPort }) => tlsPort !== undefined);
+  const urlFor = (text: string): string => {
+    const { href } = Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) });
+    return (isTls ? tlsUrl(href) : href).replace(/\/$/, '');
+  };
   const located = (part: { url: string }) => ({ ...part, url: urlFor(part.url), pid: 0 });
   const others = description.gateways.filter(({ id }) => id !== description.gateway);
   return endpointsSchema.parse({
@@ -39,7 +44,7 @@ export function remoteEndpoints(
     ready: true,
     console: '',
     brokers: description.brokers
-      .map((broker) => ({ ...broker, host: hostFor(broker.host), pid: 0 }))
+      .map((broker) => ({ ...broker, host: hostFor(broker.host), ...(isTls && { usesTls: true }), pid: 0 }))
       .toSorted((a, b) => Number(b.host === peer) - Number(a.host === peer)),
     gateways: [
       { id: description.gateway, http: url, pid: 0 },

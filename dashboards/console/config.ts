@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
+import { tlsSchema } from '../../core/tls/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
@@ -29,6 +30,7 @@ export const consoleConfigSchema = z.strictObject({
     .min(1)
     .describe('Brokers to monitor.'),
   dataDir: z.string().min(1).optional().describe('Folder for the account cache, used while no broker is reachable.'),
+  tls: tlsSchema,
   gateways: z
     .array(
       z.strictObject({ id: meshName.describe('Gateway id.'), http: z.url().describe('Base URL of its HTTP API.') }),

@@ -6,6 +6,7 @@ import { Authenticator, derivedPassword } from '../../core/auth/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import { secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
@@ -21,7 +22,8 @@ import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
  * there yet. Rejects with PORT_TAKEN. The service's detail is { url }.
  */
 export async function startConsole(config: ConsoleConfig, ports: { clock: Clock; log: Logger }): Promise<Service> {
-  const { site, siteKey, listen } = config;
+  const { site, siteKey, listen, tls } = config;
+  trustConfigured(tls);
   const { clock, log } = ports;
   const password = derivedPassword(siteKey, 'console', 'console');
   const model = new MeshModel({
@@ -43,6 +45,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const feed = new BrokerFeed({
     site,
     brokers: config.brokers,
+    tls,
     password,
     clock,
     events: {
@@ -70,7 +73,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
   const { directory } = authenticator;
   const brokers = config.brokers.map(({ host, port }) => `mqtt://${host.includes(':') ? `[${host}]` : host}:${port}`);
-  const accounts = followAccounts({ site, siteKey, dataDir: config.dataDir, directory, brokers, clock, log });
+  const accounts = followAccounts({ site, siteKey, dataDir: config.dataDir, directory, brokers, tls, clock, log });
   const sessions = new Sessions({ siteKey, clock, users: directory.users });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const { app, streams } = consoleServer({
@@ -85,6 +88,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     log,
   });
   app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
+  secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });
   } catch (error) {
@@ -95,7 +99,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   feed.start();
   poller.start();
   const { port } = app.server.address() as AddressInfo;
-  const url = `http://${hostPort(listen.host, port)}`;
+  const url = `${tls?.required ? 'https' : 'http'}://${hostPort(listen.host, port)}`;
   log.info({ url }, 'console listening');
   return {
     detail: { url },

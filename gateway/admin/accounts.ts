@@ -11,6 +11,7 @@ import {
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { hostPort } from '../../core/net/index.ts';
+import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 
@@ -27,6 +28,7 @@ export const accountChangeSchema = z.strictObject({
 interface AccountSite {
   site: string;
   siteKey: string;
+  tls?: TlsConfig | undefined;
   accounts: Account[];
   brokers: readonly { host: string; port: number }[];
 }
@@ -50,13 +52,16 @@ export function adminAccount(siteKey: string): { username: string; password: str
 
 /** Works with every broker that is online. Rejects with UNREACHABLE if there is none, or one disconnects. */
 async function withBrokers<T>(
-  { siteKey, brokers }: AccountSite,
+  { siteKey, brokers, tls }: AccountSite,
   work: (clients: MqttClient[]) => Promise<T>,
 ): Promise<T> {
   const options = { ...adminAccount(siteKey), connectTimeout: CONNECT_TIMEOUT_MS, reconnectPeriod: 0, keepalive: 10 };
   const results = await Promise.allSettled(
     brokers.map(async ({ host, port }) =>
-      (await mqtt.connectAsync(`mqtt://${hostPort(host, port)}`, { ...options }, false)).on('error', () => {}),
+      (await mqtt.connectAsync(brokerUrlFor(tls, `mqtt://${hostPort(host, port)}`), { ...options }, false)).on(
+        'error',
+        () => {},
+      ),
     ),
   );
   const clients = results.flatMap((result) =>

@@ -1,5 +1,7 @@
 import { loadEndpoints, type SiteDescription, siteDescriptionSchema } from '../../core/local-mesh/index.ts';
+import { hostPort } from '../../core/net/index.ts';
 import type { StoreConfig } from '../../core/store-client/index.ts';
+import { brokerUrlFor, readCas, type TlsConfig } from '../../core/tls/index.ts';
 import type { AdminConfig } from './config.ts';
 
 /** The part of a gateway's configuration that any reader may learn, apart from the store's credentials. */
@@ -8,21 +10,33 @@ interface Described {
   site: string;
   store: StoreConfig;
   inputs: unknown;
+  tls?: TlsConfig | undefined;
   timeZone?: string | undefined;
   trustedAccounts: string[];
 }
 
 /** The site's addresses, from mesh.json or a hand-written configuration. The schema strips mesh.json's credentials. */
 export function describeSite(
-  { id, site, store, inputs, timeZone = Intl.DateTimeFormat().resolvedOptions().timeZone, trustedAccounts }: Described,
+  {
+    id,
+    site,
+    store,
+    inputs,
+    tls,
+    timeZone = Intl.DateTimeFormat().resolvedOptions().timeZone,
+    trustedAccounts,
+  }: Described,
   admin: AdminConfig,
   hasLeader: boolean,
 ): SiteDescription {
+  const isTls = ({ host, port }: AdminConfig['brokers'][number]): boolean =>
+    brokerUrlFor(tls, `mqtt://${hostPort(host, port)}`).startsWith('mqtts:');
   const parts =
     admin.meshDir === undefined
       ? {
           site,
-          brokers: admin.brokers.map((broker) => ({ ...broker, wsPort: 0 })),
+          brokers: admin.brokers.map((broker) => ({ ...broker, wsPort: 0, ...(isTls(broker) && { usesTls: true }) })),
+          ...(tls?.caFile && { ca: readCas(tls), tlsRequired: tls.required }),
           gateways: admin.gateways,
           store: { url: Object.assign(new URL(store.url), { username: '', password: '' }).href, db: store.database },
           stores: store.group?.members.map(({ name, url }) => ({ id: name, url })),

@@ -9,8 +9,9 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['bytes', 'errors', 'random'],
     ['command', 'config', 'files', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'inputs', 'process', 'wal'],
-    ['accounts', 'net'],
-    ['gateway-client', 'store-client'],
+    ['net'],
+    ['tls'],
+    ['accounts', 'gateway-client', 'store-client'],
     ['device', 'line-protocol', 'local-mesh'],
   ],
   broker: [

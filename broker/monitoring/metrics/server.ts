@@ -1,9 +1,11 @@
 import type { AddressInfo } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
+import type { Logger } from 'pino';
 import type { Authenticator } from '../../../core/auth/index.ts';
 import { letReadersIn, metricsPage } from '../../../core/net/http/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { BrokerHealth } from '../../../core/protocol/index.ts';
+import { secureApp, type TlsConfig } from '../../../core/tls/index.ts';
 import type { Retained } from '../../persistence/state/index.ts';
 import { fillMetrics, type StampMetrics } from './metrics.ts';
 import { retainedRoute } from './retained.ts';
@@ -16,6 +18,8 @@ export interface MetricsConfig {
 
 export interface MetricsServerOptions {
   config: MetricsConfig;
+  tls?: TlsConfig | undefined;
+  log: Logger;
   authenticator: Authenticator;
   /** Measured for each page of metrics. */
   health: () => BrokerHealth;
@@ -28,7 +32,7 @@ export interface MetricsServerOptions {
 /** The broker's HTTP: /metrics for Prometheus, as HTTP Basic lets readers in, and /health, which is open. */
 export class MetricsServer {
   readonly #options: MetricsServerOptions;
-  readonly #app: FastifyInstance = Fastify({ logger: false, bodyLimit: 1_024 });
+  readonly #app: FastifyInstance = Fastify({ logger: false, bodyLimit: 1_024, forceCloseConnections: true });
 
   constructor(options: MetricsServerOptions) {
     this.#options = options;
@@ -52,6 +56,7 @@ export class MetricsServer {
   /** Throws PORT_TAKEN. */
   async start(): Promise<void> {
     const { host, port } = this.#options.config;
+    secureApp(this.#app, this.#options.tls, this.#options.log);
     try {
       await this.#app.listen({ host, port });
     } catch (error) {

@@ -4,9 +4,10 @@ import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Logger } from 'pino';
 import { createWebSocketStream, WebSocketServer } from 'ws';
-import { codeOf, type LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
 import { type StrictStream, strictDuplex, TurnEnd, type ViolationContext } from '../validation/index.ts';
 import { Admission } from './admission.ts';
@@ -27,16 +28,17 @@ export interface ListenersOptions {
 export interface Listeners {
   readonly port: number;
   readonly wsPort: number | undefined;
+  readonly tlsPort: number | undefined;
   /** Accepts no more; connections that are open stay. */
   refuse(): void;
   /** The same, and ends every connection. */
   close(): Promise<void>;
 }
 
-/** Listens for MQTT over TCP, and over WebSocket if a port is given for it. Throws PORT_TAKEN. */
+/** Listens for MQTT over TCP, and over WebSocket if a port is given for it; with TLS too if there is a certificate. Throws PORT_TAKEN, CERTIFICATE_INVALID. */
 export async function openListeners(options: ListenersOptions): Promise<Listeners> {
   const { config, clock, log } = options;
-  const { host, port, wsPort } = config.listen;
+  const { host, port, wsPort, tlsPort } = config.listen;
   const { limits } = config;
   const throttled = new ThrottledLog(log, clock);
   const turnEnd = new TurnEnd();
@@ -55,33 +57,72 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     };
     const { packetBytesMax, connectPacketBytesMax, connectTimeoutMs } = limits;
     const onAccepted = (): void => {
-      admission.accept(socket);
+      admission.accept(tcpSocketOf(socket));
       onClient();
     };
     const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, turnEnd, onChunk };
     options.serve(strictDuplex(stream, bounds, onViolation), address);
   };
 
-  const readShared = sharedReader();
-  const tcp = net.createServer({ pauseOnConnect: true }, (accepted) => {
-    const { socket, onChunk } = readShared(accepted);
-    admission.admit(socket);
-    if (!socket.destroyed) serve(socket, socket, { onChunk });
+  const tls = TlsAcceptor.of(config.tls, {
+    asksForCertificate: true,
+    handshakeTimeoutMs: limits.connectTimeoutMs,
+    warn: (fields, message) => throttled.warn(fields, message),
   });
-  await listen(tcp, host, port, log);
-  const servers: net.Server[] = [tcp];
-  if (wsPort !== undefined) {
-    const http = webSocketServer(limits, serve);
-    http.prependListener('connection', (socket: net.Socket) => admission.admit(socket));
-    try {
-      await listen(http, host, wsPort, log);
-    } catch (error) {
+  if (tls === undefined && tlsPort !== undefined)
+    throw new LatticeError('CONFIG_INVALID', 'listen.tlsPort needs tls.certFile and tls.keyFile.');
+
+  /** The first byte shows whether the client speaks TLS. */
+  const serveEither = (acceptor: TlsAcceptor, { socket, onChunk }: SharedRead, isTlsOnly: boolean): void => {
+    const refuse = (code: ErrorCode, message: string): void => {
+      options.onRefused();
+      throttled.warn({ code, address: socket.remoteAddress ?? 'unknown' }, message);
+      socket.destroy();
+    };
+    const timeoutMs = limits.connectTimeoutMs;
+    const timer = clock.setTimer(timeoutMs, () => refuse('CONNECT_TIMEOUT', `No CONNECT within ${timeoutMs} ms.`));
+    socket.once('close', () => timer.cancel());
+    onChunk((first) => {
+      timer.cancel();
+      if (isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), (secure) => serve(secure, secure));
+      if (isTlsOnly) return refuse('TLS_REQUIRED', 'refused an unencrypted connection');
+      let take: (chunk: Buffer) => void = () => {};
+      serve(socket, socket, { onChunk: (callback) => (take = callback) });
+      onChunk(take);
+      take(first);
+    });
+  };
+
+  const readShared = sharedReader();
+  const mqttServer = (isTlsOnly: boolean): net.Server =>
+    net.createServer({ pauseOnConnect: true }, (accepted) => {
+      const read = readShared(accepted);
+      admission.admit(read.socket);
+      if (read.socket.destroyed) return;
+      if (tls === undefined) serve(read.socket, read.socket, { onChunk: read.onChunk });
+      else serveEither(tls, read, isTlsOnly);
+    });
+  const servers: net.Server[] = [];
+  const open = async (server: net.Server, at: number): Promise<number> => {
+    await listen(server, host, at, log).catch(async (error: unknown) => {
       admission.closeAll();
-      await closeServer(tcp);
+      await Promise.all(servers.map(closeServer));
       throw error;
-    }
-    servers.push(http);
-  }
+    });
+    servers.push(server);
+    return portOf(server);
+  };
+  const openWebSocket = (at: number): Promise<number> => {
+    const http = webSocketServer(limits, serve);
+    if (tls !== undefined) acceptTls(http, tls, limits.connectTimeoutMs);
+    http.prependListener('connection', (socket: net.Socket) => admission.admit(socket));
+    return open(http, at);
+  };
+  const ports = {
+    port: await open(mqttServer(tls?.isRequired ?? false), port),
+    wsPort: wsPort === undefined ? undefined : await openWebSocket(wsPort),
+    tlsPort: tlsPort === undefined ? undefined : await open(mqttServer(true), tlsPort),
+  };
   let closing: Promise<unknown> | undefined;
   const refuse = (): void => {
     closing ??= Promise.all(servers.map(closeServer));
@@ -91,8 +132,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     admission.closeAll();
     await closing;
   };
-  const [, http] = servers;
-  return { port: portOf(tcp), wsPort: http === undefined ? undefined : portOf(http), refuse, close };
+  return { ...ports, refuse, close };
 }
 
 /** Packets of the largest size that one WebSocket message of a client may hold together: MQTT.js in a browser puts all of a turn into one. */

@@ -26,7 +26,12 @@ export async function backup(path: string, options: { data: string; json: boolea
   const summary = new Summary();
   await withStores(resolve(options.data), async ([store]) => {
     async function* records(): AsyncGenerator<BackupRecord> {
-      yield { type: 'site', site: endpoints.site, createdAt: new Date(systemClock.wallMs()).toISOString() };
+      yield {
+        type: 'site',
+        site: endpoints.site,
+        createdAt: new Date(systemClock.wallMs()).toISOString(),
+        hasNodes: endpoints.nodes !== undefined,
+      };
       for await (const line of splitLines(await openSnapshot(endpoints))) {
         const record = snapshotRecordSchema.parse(JSON.parse(line));
         if (record.type === 'chunk' && record.data === undefined)

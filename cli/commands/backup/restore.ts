@@ -31,7 +31,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
   });
-  const command = options.singleNode || summary.files.includes('node/ca.crt') ? 'serve' : 'up --no-demo';
+  const command = options.singleNode || summary.hasNodes ? 'serve' : 'up --no-demo';
   const text = `Restored ${contents}.\nStart it with: lattice ${command} --data ${dataDir}`;
   process.stdout.write(`${options.json ? JSON.stringify({ ...summary, dataDir }) : text}\n`);
   return EXIT.ok;

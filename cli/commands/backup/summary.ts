@@ -6,6 +6,8 @@ import type { BackupRecord } from './archive.ts';
 export class Summary {
   site = '';
   createdAt = '';
+  /** The site ran under `lattice serve`. */
+  hasNodes = false;
   readings = 0;
   keys = 0;
   retained = 0;
@@ -30,7 +32,8 @@ export class Summary {
   }
 
   #add(record: BackupRecord): void {
-    if (record.type === 'site') Object.assign(this, { site: record.site, createdAt: record.createdAt });
+    if (record.type === 'site')
+      Object.assign(this, { site: record.site, createdAt: record.createdAt, hasNodes: record.hasNodes === true });
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'retained') this.retained++;

@@ -23,17 +23,18 @@ export function addLoginCommands(program: Command): void {
       new Option('--password <text>', 'password (default: LATTICE_PASSWORD, else prompt)').conflicts('passwordStdin'),
     )
     .option('--password-stdin', 'read the password from standard input', false)
+    .option('--ca-file <file>', 'CA to verify the site with, from `lattice ca export` (default: trust it on first use)')
     .option('--name <context>', 'name of the saved context (default: the host and port)')
     .addOption(jsonOption())
     .addHelpText(
       'after',
       `
-The URL is that of any gateway or console; a host alone means port 8181. The context is saved in ~/.config/lattice
+The URL is that of any gateway or console; a host alone means TLS on port 8181. The context is saved in ~/.config/lattice
 and becomes the current one. Commands use it unless they are given --data or --context.
 
 Examples:
   $ lattice login 192.168.1.10
-  $ lattice login http://barn.local:8080 --name barn --username ada --password-stdin < password.txt`,
+  $ lattice login https://barn.local:8080 --ca-file ca.pem --name barn --username ada --password-stdin < password.txt`,
     )
     .action(
       run(async (options, url) =>

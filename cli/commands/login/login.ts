@@ -5,21 +5,25 @@ import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import { contextDir, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
+import { readPem, tlsUrl } from '../../../core/tls/index.ts';
+import { contextDir, isContext, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
 import { type Credentials, type Discovered, discover, getFrom, saveSite } from '../../clients/discovery.ts';
+import { trustServer } from './server-trust.ts';
 
 interface LoginOptions {
   username?: string;
   password?: string;
   passwordStdin: boolean;
   name?: string;
+  caFile?: string;
   json: boolean;
 }
 
 const GATEWAY_PORT = 8181;
 
-/** Saves nothing unless the site accepts the password. Throws USAGE, UNREACHABLE, AUTH_FAILED. */
+/** Saves nothing unless the site accepts the password. Throws USAGE, UNREACHABLE, CERTIFICATE_INVALID, AUTH_FAILED. */
 export async function login(address: string, options: LoginOptions): Promise<number> {
   const given = parseAddress(address);
   const name =
@@ -34,6 +38,16 @@ export async function login(address: string, options: LoginOptions): Promise<num
       `--name takes 1 to 64 letters, digits, dots, dashes and underscores, and not "${LOCAL}".`,
     );
   }
+  const dataDir = contextDir(name);
+  const ca = options.caFile === undefined ? undefined : readPem(options.caFile);
+  if (given.protocol === 'https:') {
+    const fingerprint = await trustServer(given, ca ?? (isContext(dataDir) ? loadEndpoints(dataDir).ca : undefined));
+    if (fingerprint !== undefined) {
+      process.stderr.write(
+        `Trusting the site's CA on first use. Compare with \`lattice ca export --json\` on a node:\n  SHA-256 ${fingerprint}\n`,
+      );
+    }
+  }
   const username = options.username ?? process.env['LATTICE_USERNAME'] ?? 'operator';
   const known = options.passwordStdin ? undefined : (options.password ?? process.env['LATTICE_PASSWORD']);
   const password = known ?? (await readPassword());
@@ -41,7 +55,6 @@ export async function login(address: string, options: LoginOptions): Promise<num
     throw new LatticeError('USAGE', `Give the password of ${username} at the prompt, or with --password-stdin.`);
   const { url, description } = await findSite(given, { username, password });
 
-  const dataDir = contextDir(name);
   await makePrivateDirectory(dataDir);
   await loadOrCreateSigningKey(join(dataDir, 'operator.key'));
   await saveSite(dataDir, { url, description }, { username, password });
@@ -51,20 +64,22 @@ export async function login(address: string, options: LoginOptions): Promise<num
   const text = `Logged in to the site ${site} as ${username}. The current context is ${name}; try \`lattice status\`.`;
   process.stdout.write(`${options.json ? JSON.stringify({ context: name, site, url, username }) : text}\n`);
   if (url.startsWith('http:') && !isLoopback(hostOf(url)))
-    process.stderr.write('The connection is not encrypted; use it on a trusted network or a VPN.\n');
+    process.stderr.write('The connection is not encrypted; log in without http:// to use TLS.\n');
   return EXIT.ok;
 }
 
 function parseAddress(address: string): URL {
   const host = isIPv6(address) ? `[${address}]` : address.replace(/\/$/, '');
-  const url = URL.parse(address.includes('://') ? address : `http://${host}`);
+  const url = URL.parse(address.includes('://') ? address : `https://${host}`);
   if (url === null || !/^https?:$/.test(url.protocol) || url.username !== '') {
     throw new LatticeError(
       'USAGE',
-      `Give a host, or a gateway or console URL without credentials, such as http://192.168.1.10:${GATEWAY_PORT}.`,
+      `Give a host, or a gateway or console URL without credentials, such as https://192.168.1.10:${GATEWAY_PORT}.`,
     );
   }
-  if (url.protocol === 'http:' && url.port === '' && !/:80(\/|$)/.test(host)) url.port = String(GATEWAY_PORT);
+  // https://HOST is taken as written, for a proxy on port 443.
+  if (!address.startsWith('https://') && url.port === '' && !/:(80|443)(\/|$)/.test(host))
+    url.port = String(GATEWAY_PORT);
   return url;
 }
 
@@ -79,9 +94,9 @@ async function findSite({ origin, hostname }: URL, account: Credentials): Promis
       .min(1)
       .safeParse(await getFrom(origin, '/api/gateways', account)).data;
     if (gateways === undefined) throw error;
-    return discover(
-      gateways.map((url) => (isLoopback(hostOf(url)) ? Object.assign(new URL(url), { hostname }).origin : url)),
-      account,
+    const urls = gateways.map((url) =>
+      isLoopback(hostOf(url)) ? Object.assign(new URL(url), { hostname }).origin : url,
     );
+    return discover(origin.startsWith('https:') ? urls.map(tlsUrl) : urls, account);
   }
 }

@@ -5,6 +5,7 @@ import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
 export function banner(endpoints: Endpoints, command = pasteableCommand(endpoints.dataDir)): string {
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
+  const isTls = endpoints.tlsRequired === true;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
   // Parts of other nodes have their public address already.
   const shown = (url: string): string => {
@@ -16,8 +17,9 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
 
   Console      ${shown(console)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}
-  WebSocket    ${brokers.map((each) => `ws://${hostPort(each.isRemote ? each.host : host, each.wsPort)}`).join('   ')}
+  WebSocket    ${brokers.map((each) => `${isTls ? 'wss' : 'ws'}://${hostPort(each.isRemote ? each.host : host, each.wsPort)}`).join('   ')}
   Store        ${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
+  TLS          ${tlsLines(endpoints, host, command).join('\n               ')}
   Username     ${username}
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
@@ -26,10 +28,23 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
 
   Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
-               mosquitto_sub -h ${host} -p ${brokers[0]?.port} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
+               mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
   Check:       ${command('status')}     ${command('doctor')}
   Stop:        Ctrl-C
 `;
+}
+
+function tlsLines({ brokers, tlsRequired }: Endpoints, host: string, command: (args: string) => string): string[] {
+  const urls = brokers.map(
+    (each) => `mqtts://${hostPort(each.isRemote ? each.host : host, each.tlsPort ?? each.port)}`,
+  );
+  return [
+    `${urls.join('   ')}   (https:// and wss:// on the ports above)`,
+    tlsRequired
+      ? 'Required: unencrypted connections are refused.'
+      : 'mqtt://, ws:// and http:// are unencrypted, passwords included; `tls: { required: true }` in settings.yaml turns them off.',
+    `CA for clients: ${command('ca export')} > ca.pem`,
+  ];
 }
 
 function networkLines({ listen, deviceHosts = [], nodes }: Endpoints, command: (args: string) => string): string[] {
@@ -38,7 +53,7 @@ function networkLines({ listen, deviceHosts = [], nodes }: Endpoints, command: (
     return [`This machine only. To accept devices on the LAN: ${command(`${start} --listen 0.0.0.0`)}`];
   }
   return [
-    'Open to other machines. Traffic is unencrypted, passwords included: use a trusted network.',
+    'Open to other machines.',
     ...(deviceHosts.length > 1 ? [`Also reachable at ${deviceHosts.slice(1).join(', ')}`] : []),
     ...(nodes?.[1] ? [] : [`To close it: ${command(`${start} --listen localhost`)}`]),
   ];

@@ -1,15 +1,18 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import {
+  certificateRenewer,
   checkPorts,
   credentialsOf,
   type Endpoints,
   EndpointsFile,
   endpointsOf,
+  isPortFree,
   LOOPBACK,
   listenHostOf,
   loadEndpoints,
   loadSecrets,
+  loadSettings,
   type MeshChoice,
   type MeshLayout,
   type MeshSecrets,
@@ -21,10 +24,12 @@ import {
   saveEndpoints,
   saveNetwork,
   shimConfig,
+  tlsSettingsOf,
+  trustEndpoints,
   withSettings,
 } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { memberWarnings } from '../../views/member-warnings.ts';
@@ -35,6 +40,8 @@ import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 const PATHS_TIMEOUT_MS = 10_000;
 /** Of eight brokers and sixteen gateways there are 128 paths, mostly closed for one reason. */
 const WARNINGS_MAX = 3;
+/** How soon the server certificate follows a new address. */
+const RENEW_INTERVAL_MS = 10_000;
 
 export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting' | 'onFatal'> {
   dataDir: string;
@@ -51,11 +58,12 @@ export class MeshRun {
   #secrets: MeshSecrets | undefined;
   #listenHosts = new Map<string, string | undefined>();
   #isReady = false;
+  readonly #stopped = new AbortController();
 
-  /** Throws USAGE. */
+  /** Throws USAGE, CONFIG_INVALID. */
   constructor(options: MeshRunOptions) {
     this.#options = options;
-    this.#layout = planMesh(options);
+    this.#layout = planMesh({ ...options, tls: tlsSettingsOf(options.dataDir, loadSettings(options.dataDir)) });
     this.#supervisor = new Supervisor({
       ...options,
       onReady: () => {
@@ -82,7 +90,7 @@ export class MeshRun {
     // Before any process can take a message for the others.
     await saveCounts(dataDir, this.#options);
     await saveNetwork(dataDir, networkOf(this.#layout));
-    const secrets = await loadSecrets(dataDir);
+    const [secrets] = await Promise.all([loadSecrets(dataDir), this.#prepareTls()]);
     this.#secrets = secrets;
     const shim = shimConfig(this.#layout, secrets, dataDir);
     const configs = withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim]);
@@ -98,6 +106,7 @@ export class MeshRun {
     }
     // Saved first: the fleet, and a person who wants to know why a start hangs, find the mesh by this file.
     await saveEndpoints(dataDir, this.endpoints());
+    trustEndpoints(this.endpoints());
     await this.#warnOfPaths();
     await this.#warnOfMembers();
     if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
@@ -108,6 +117,7 @@ export class MeshRun {
 
   /** Stops everything, the devices first. Safe twice. */
   stop(): Promise<void> {
+    this.#stopped.abort();
     return this.#supervisor.stop();
   }
 
@@ -130,6 +140,29 @@ export class MeshRun {
       return { username, password, reader };
     } catch {
       return credentialsOf(secrets);
+    }
+  }
+
+  async #prepareTls(): Promise<void> {
+    const { dataDir, onWarning } = this.#options;
+    const network = networkOf(this.#layout);
+    for (const broker of this.#layout.brokers) {
+      if (broker.tlsPort === undefined || (await isPortFree(network.bindAddress, broker.tlsPort))) continue;
+      onWarning(`Port ${broker.tlsPort} is in use; ${broker.id} accepts TLS on port ${broker.port} only.`);
+      broker.tlsPort = undefined;
+    }
+    const renew = certificateRenewer(dataDir);
+    await renew(network, systemClock.wallMs());
+    void this.#keepRenewing(() => renew(network, systemClock.wallMs()));
+  }
+
+  async #keepRenewing(renew: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      await renew().catch((error: unknown) =>
+        this.#options.onWarning(`The server certificate could not be renewed: ${messageOf(error)}`),
+      );
+      await delay(systemClock, RENEW_INTERVAL_MS, signal);
     }
   }
 

@@ -1,8 +1,10 @@
 import { connect, type MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
+import { hostPort } from '../../../core/net/index.ts';
 import { readPublishes } from '../../../core/net/mqtt/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 
 /** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'decoded', 'deadletter', 'removed'];
@@ -25,6 +27,7 @@ export interface BrokerFeedOptions {
   site: string;
   brokers: readonly { id: string; host: string; port: number }[];
   /** Of the account `console`. */
+  tls?: TlsConfig | undefined;
   password: string;
   clock: Clock;
   events: BrokerFeedEvents;
@@ -52,10 +55,7 @@ export class BrokerFeed {
 
   start(): void {
     for (const { id, host, port } of this.#options.brokers) {
-      const client = connect({
-        protocol: 'mqtt',
-        host,
-        port,
+      const client = connect(brokerUrlFor(this.#options.tls, `mqtt://${hostPort(host, port)}`), {
         protocolVersion: 4,
         username: 'console',
         password: this.#options.password,

@@ -6,6 +6,7 @@ import { readPublishes } from '../../../core/net/mqtt/index.ts';
 import { BROKERS_TOPIC } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
+import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Messages that may wait for their sync at once. */
@@ -28,6 +29,7 @@ export interface MeshClientOptions {
   /** Brokers to begin with, its own first; they tell of others. */
   brokers: readonly string[];
   /** The gateway's id: user name, and name of the session that the broker keeps. */
+  tls?: TlsConfig | undefined;
   gatewayId: string;
   password: string;
   /** Those to begin with; see `setShards`. */
@@ -143,7 +145,10 @@ export class MeshClient {
   #connection(broker: string): Promise<ConnectionEnd> {
     const log = this.#options.log.child({ broker });
     return new Promise((resolve) => {
-      const client = mqtt.connect(broker, { ...this.#clientOptions(), manualConnect: true });
+      const client = mqtt.connect(brokerUrlFor(this.#options.tls, broker), {
+        ...this.#clientOptions(),
+        manualConnect: true,
+      });
       this.#client = client;
       this.#hasFault = false;
       let end: ConnectionEnd = 'failed';

@@ -17,7 +17,7 @@ export function fingerprintOf(pem: string): string {
   return createHash('sha256').update(new X509Certificate(pem).raw).digest('base64url');
 }
 
-/** Signs a node's certificate in a short-lived thread, so that the X.509 library does not stay in memory. */
+/** Signs a certificate in a short-lived thread, so that the X.509 library does not stay in memory. */
 export async function issueCertificate(request: CertificateRequest): Promise<{ ca: string; cert: string }> {
   const worker = new Worker(new URL('certificate-thread.ts', import.meta.url), { workerData: request });
   const [issued] = await once(worker, 'message');

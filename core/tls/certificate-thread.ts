@@ -1,5 +1,6 @@
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey } from 'node:crypto';
+import { isIP } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import * as x509 from '@peculiar/x509';
 
@@ -8,11 +9,19 @@ export interface CertificateRequest {
   caKey: string;
   /** Without it, a self-signed CA certificate is created too. */
   ca?: string;
-  /** The node's name. Peers verify this rather than its address, which may change. */
+  /** Default: `nodes`. It determines whether the certificate is for a server, a client or both. */
+  unit?: keyof typeof USAGES;
+  /** The common name. Peers verify a node's name rather than its address, which may change. */
   name: string;
+  /** The subject's DNS names and IP addresses. Default: a node's name, and none for others. */
+  hosts?: readonly string[];
   publicKey: string;
+  /** Default: it never expires. */
+  notAfterMs?: number;
 }
 
+const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+const USAGES = { nodes: [serverAuth, clientAuth], servers: [serverAuth], devices: [clientAuth] };
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 /** A machine without a real-time clock may boot with any date. The end is "no expiration" (RFC 5280, 4.1.2.5). */
 const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:59Z') };
@@ -21,10 +30,16 @@ const ISSUER = 'CN=Lattice site CA';
 const request = workerData as CertificateRequest;
 const publicKeyOf = (pem: string) => createPublicKey(pem).toCryptoKey(ALGORITHM, true, ['verify']) as CryptoKey;
 
-async function sign(subject: string, key: string, extensions: x509.Extension[]): Promise<string> {
+async function sign(
+  subject: string | x509.JsonName,
+  key: string,
+  extensions: x509.Extension[],
+  notAfterMs?: number,
+): Promise<string> {
   const publicKey = publicKeyOf(key);
   const certificate = await x509.X509CertificateGenerator.create({
     ...VALIDITY,
+    ...(notAfterMs !== undefined && { notAfter: new Date(notAfterMs) }),
     subject,
     issuer: ISSUER,
     publicKey,
@@ -45,10 +60,17 @@ const ca =
     new x509.BasicConstraintsExtension(true, 0, true),
     new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
   ]));
-const cert = await sign(`OU=nodes, CN=${request.name}`, request.publicKey, [
-  new x509.BasicConstraintsExtension(false, undefined, true),
-  new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-  new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
-  new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: request.name }]),
-]);
+const { unit = 'nodes', name, hosts = unit === 'nodes' ? [name] : [] } = request;
+const altNames = hosts.map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
+const cert = await sign(
+  [{ OU: [unit] }, { CN: [name] }],
+  request.publicKey,
+  [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension(USAGES[unit]),
+    ...(altNames.length > 0 ? [new x509.SubjectAlternativeNameExtension(altNames)] : []),
+  ],
+  request.notAfterMs,
+);
 parentPort?.postMessage({ ca, cert });

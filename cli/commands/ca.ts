@@ -1,0 +1,39 @@
+import { X509Certificate } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { dataOption, jsonOption, run } from '../../core/command/options.ts';
+import { EXIT, LatticeError } from '../../core/errors/index.ts';
+
+export function addCaCommands(program: Command): void {
+  program
+    .command('ca')
+    .description("the site's certificate authority")
+    .command('export')
+    .description('print the root certificate as PEM, for TLS clients')
+    .addOption(dataOption())
+    .addOption(jsonOption())
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ lattice ca export > ca.pem
+  $ mosquitto_sub -h 192.168.1.10 -p 8883 --cafile ca.pem -u reader -P PASSWORD -t '#'
+  $ curl --cacert ca.pem https://192.168.1.10:8086/ping`,
+    )
+    .action(run(exportCa));
+}
+
+async function exportCa({ data, json }: { data: string; json: boolean }): Promise<number> {
+  const { ca } = (await import('../../core/local-mesh/index.ts')).loadEndpoints(resolve(data));
+  if (ca === undefined) {
+    throw new LatticeError(
+      'USAGE',
+      'This site has no CA. `lattice up` and `lattice serve` create one when they start.',
+    );
+  }
+  const root = new X509Certificate(ca);
+  process.stdout.write(
+    json ? `${JSON.stringify({ ca: String(root), fingerprint: root.fingerprint256 })}\n` : String(root),
+  );
+  return EXIT.ok;
+}

@@ -1,0 +1,30 @@
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { interfaceAddresses, isWildcard, parseHost } from '../net/index.ts';
+import { renewServerCertificate } from '../tls/index.ts';
+import { LOOPBACK, type MeshNetwork } from './network.ts';
+
+const CHECK_INTERVAL_MS = 3_600_000;
+
+/** The folder of a mesh's CA and certificates. */
+export const siteDirOf = (dataDir: string): string => join(dataDir, 'node');
+
+/** Every name and address at which clients may reach this machine's listeners. */
+function serverHosts({ listen, bindAddress, deviceHosts }: MeshNetwork): string[] {
+  const addresses = isWildcard(bindAddress) ? interfaceAddresses().map(({ address }) => address) : [bindAddress];
+  const names = [hostname(), `${hostname().split('.')[0]}.local`].flatMap((name) => parseHost(name) ?? []);
+  const hosts = ['localhost', LOOPBACK, '::1', listen, ...deviceHosts, ...addresses, ...names];
+  return [...new Set(hosts)].filter((host) => !isWildcard(host));
+}
+
+/** Returns a function that keeps the server certificate current. It is cheap to call while the hosts and the hour stay the same. */
+export function certificateRenewer(dataDir: string): (network: MeshNetwork, nowMs: number) => Promise<void> {
+  let checked = '';
+  return async (network, nowMs) => {
+    const hosts = serverHosts(network);
+    const wanted = `${Math.floor(nowMs / CHECK_INTERVAL_MS)} ${hosts}`;
+    if (wanted === checked) return;
+    await renewServerCertificate(siteDirOf(dataDir), hosts, nowMs);
+    checked = wanted;
+  };
+}

@@ -1,0 +1,6 @@
+export { isTlsHello, TlsAcceptor, tcpSocketOf } from './acceptor.ts';
+export { fingerprintOf, generateKeys, issueCertificate } from './certificates.ts';
+export { type TlsConfig, type TlsSettings, tlsSchema, tlsSettingsSchema } from './config.ts';
+export { acceptTls, secureApp } from './http.ts';
+export { readSiteAuthority, renewServerCertificate, siteCaFile } from './site-certificates.ts';
+export { brokerUrlFor, readCas, readPem, tlsUrl, trustCa, trustConfigured } from './trust.ts';

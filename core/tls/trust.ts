@@ -1,0 +1,56 @@
+import { readFileSync } from 'node:fs';
+import tls from 'node:tls';
+import { LatticeError, messageOf } from '../errors/index.ts';
+import { hostOf, isLoopback } from '../net/index.ts';
+import type { TlsConfig } from './config.ts';
+import { siteCaFile } from './site-certificates.ts';
+
+const trusted = new Set<string>();
+
+/**
+ * Adds CAs to this thread's default trust store, as NODE_EXTRA_CA_CERTS does at startup. A process belongs to one site, and `fetch`
+ * has no option for a CA. Throws CERTIFICATE_INVALID, RUNTIME_UNAVAILABLE.
+ */
+export function trustCa(pem: string): void {
+  if (pem === '' || trusted.has(pem)) return;
+  if (tls.setDefaultCACertificates === undefined)
+    throw new LatticeError('RUNTIME_UNAVAILABLE', `TLS clients need Node.js 24.5 or newer, not ${process.version}.`);
+  try {
+    tls.setDefaultCACertificates([...tls.getCACertificates(), pem]);
+  } catch (cause) {
+    throw new LatticeError('CERTIFICATE_INVALID', `The CA certificate is invalid: ${messageOf(cause)}.`, { cause });
+  }
+  trusted.add(pem);
+}
+
+/** The site's CA, then the user's; empty without either. Throws CERTIFICATE_INVALID. */
+export function readCas({ siteDir, caFile }: Pick<TlsConfig, 'siteDir' | 'caFile'>): string {
+  return [siteDir && siteCaFile(siteDir), caFile].map((file) => (file ? `${readPem(file).trim()}\n` : '')).join('');
+}
+
+/** Prepares a process's outgoing connections. Loading the trust store costs memory, so a mesh on one machine skips it. */
+export function trustConfigured(config: TlsConfig | undefined): void {
+  if (config?.required || config?.toBrokers || config?.caFile) trustCa(readCas(config));
+}
+
+/** The same address with TLS: every port of a site accepts both. */
+export function tlsUrl(url: string): string {
+  return url.replace(/^(mqtt|ws|http):/, '$1s:');
+}
+
+/** The URL at which a process connects to a broker. Broker lists name the plaintext URLs, which small devices need. */
+export function brokerUrlFor(config: TlsConfig | undefined, url: string): string {
+  const policy = config?.toBrokers ?? (config?.required ? 'always' : 'never');
+  return policy === 'always' || (policy === 'remote' && !isLoopback(hostOf(url))) ? tlsUrl(url) : url;
+}
+
+/** Throws CERTIFICATE_INVALID. */
+export function readPem(file: string): string {
+  try {
+    const text = readFileSync(file, 'utf8');
+    if (!text.includes('-----BEGIN ')) throw new Error('it is not in PEM format');
+    return text;
+  } catch (cause) {
+    throw new LatticeError('CERTIFICATE_INVALID', `Cannot read ${file}: ${messageOf(cause)}.`, { cause });
+  }
+}
