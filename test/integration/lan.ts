@@ -6,14 +6,14 @@ import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { canCreateNamespaces, Namespace, type NamespaceProcess } from '../support/namespaces.ts';
-import { describeWithPeers } from '../support/peers.ts';
+import { describeWithPeers, type Peer } from '../support/peers.ts';
 
 /** The server's addresses on the devices' network. */
 export const LAN = { v4: '192.168.77.1', v6: 'fd77::1' };
 export const TEST_TIMEOUT_MS = 600_000;
 
-export function describeOnLan(name: string, body: () => void): void {
-  if (canCreateNamespaces()) describeWithPeers(name, ['mosquitto_pub', 'curl'], body);
+export function describeOnLan(name: string, body: () => void, peers: readonly Peer[] = []): void {
+  if (canCreateNamespaces()) describeWithPeers(name, ['mosquitto_pub', 'curl', ...peers], body);
   else describe.skip(`${name} (needs root and ip netns)`, body);
 }
 

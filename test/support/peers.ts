@@ -13,6 +13,7 @@ const PEERS = {
   etcdctl: 'etcd-client',
   curl: 'curl',
   openssl: 'openssl',
+  tcpdump: 'tcpdump',
   chromium: 'chromium',
   chronyd: 'chrony',
   ntpdig: 'ntpsec-ntpdig',

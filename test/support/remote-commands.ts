@@ -5,6 +5,7 @@ export type RemoteCommand = [line: string, output: RegExp, exit?: number | numbe
 export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['node list', /node-1.*OFFLINE/],
   ['token create --json', /"token"/],
+  ['ca export', /^-----BEGIN CERTIFICATE-----/],
   ['status', /broker-2 +up.*broker-1 +DOWN/s, 1],
   ['top --iterations 1', /gateway-3 +up/],
   ['doctor --timeout-s 1', /broker-1 .*FAILED/, 1],

@@ -37,9 +37,9 @@ export function addUpCommand(program: Command, entry: string): void {
       `
 --json prints one line with addresses and credentials when ready. Warnings go to standard error.
 
---listen opens the brokers, console, store, time service and OTA downloads. Clients need a password; traffic is
-unencrypted. The data folder remembers --listen and --advertise until the next --listen; --listen 127.0.0.1 closes
-the mesh again.
+--listen opens the brokers, console, store, time service and OTA downloads. Clients need a password, and
+traffic is unencrypted unless they use TLS (see \`lattice ca export\`). The data folder remembers --listen and
+--advertise until the next --listen; --listen 127.0.0.1 closes the mesh again.
 
 Changing the number of brokers, gateways or stores is refused (exit code 4), because they may hold acknowledged
 readings. With --force-layout, readings queued for a removed process or a gateway that switches brokers stay on disk

@@ -13,7 +13,14 @@ const choice = (fields: Partial<MeshChoice> = {}): MeshChoice => ({
 describe('planMesh', () => {
   it('uses the ports that clients expect', () => {
     const layout = planMesh(choice());
-    expect(layout.brokers[0]).toEqual({ id: 'broker-1', port: 1883, wsPort: 9001, linkPort: 7883, metricsPort: 9883 });
+    expect(layout.brokers[0]).toEqual({
+      id: 'broker-1',
+      port: 1883,
+      tlsPort: 8883,
+      wsPort: 9001,
+      linkPort: 7883,
+      metricsPort: 9883,
+    });
     expect(layout.brokers.map(({ port }) => port)).toEqual([1883, 1884]);
     expect(layout.gateways.map(({ id }) => id)).toEqual(['gateway-1', 'gateway-2', 'gateway-3']);
     expect([layout.stores[0].port, layout.console.port]).toEqual([8086, 8080]);

@@ -1,0 +1,31 @@
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
+import { siteCertificates } from '../../support/certificates.ts';
+
+const DAY_MS = 86_400_000;
+const NOW_MS = Date.UTC(2026, 0);
+
+it('renews the server certificate for a new address, before expiry and after damage, under the same CA', async () => {
+  const { siteDir, ca } = await siteCertificates(NOW_MS);
+  const file = join(siteDir, 'server.pem');
+  const saved = () => new X509Certificate(readFileSync(file));
+  const renew = (hosts: string[], days: number) => renewServerCertificate(siteDir, hosts, NOW_MS + days * DAY_MS);
+  expect(statSync(file).mode & 0o077).toBe(0);
+  // Devices without a real-time clock start in the past.
+  expect(saved().validFromDate.getTime()).toBe(0);
+
+  expect(await renew(['localhost'], 240)).toBe(false);
+  const hosts = ['hub.example', '192.0.2.7', 'fd00::7'];
+  expect(await renew(hosts, 0)).toBe(true);
+  expect(await renew(hosts, 0)).toBe(false);
+  expect(await renew(hosts, 250)).toBe(true);
+  expect(saved().validToDate.getTime()).toBe(NOW_MS + (250 + 365) * DAY_MS);
+  writeFileSync(file, '');
+  expect(await renew(hosts, 250)).toBe(true);
+
+  expect(readSiteAuthority(siteDir).ca).toBe(ca);
+  expect(saved().verify(new X509Certificate(ca).publicKey)).toBe(true);
+});

@@ -1,0 +1,22 @@
+import { expect } from 'vitest';
+import type { Namespace, NamespaceProcess } from './namespaces.ts';
+
+/** The packets on an interface of a test's own namespace. */
+export class Capture {
+  readonly #tcpdump: NamespaceProcess;
+
+  private constructor(tcpdump: NamespaceProcess) {
+    this.#tcpdump = tcpdump;
+  }
+
+  static async start(namespace: Namespace, device: string, filter: string): Promise<Capture> {
+    const tcpdump = namespace.start('tcpdump', '-n', '-i', device, '-w', '-', filter);
+    await expect.poll(() => tcpdump.stderr).toContain('listening on');
+    return new Capture(tcpdump);
+  }
+
+  /** The pcap stream decoded as UTF-8, which keeps every ASCII sequence in it. */
+  async stop(): Promise<string> {
+    return (await this.#tcpdump.stop()).stdout;
+  }
+}
