@@ -1,8 +1,10 @@
+import { join } from 'node:path';
+import { readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
 import type { Goal, MetricKey } from './figures.ts';
 import { latticeSide, latticeWithIdlePeer } from './lattice.ts';
 import type { LoadSpec } from './load/spec.ts';
 import { mosquittoSide } from './mosquitto.ts';
-import type { Route, Running } from './side.ts';
+import type { Route, Running, Side } from './side.ts';
 
 /** Who is measured. */
 export interface Contender {
@@ -89,6 +91,24 @@ function byVersion(base: Case): Case {
   };
 }
 
+/** The same load over TLS, with the same kind of certificate on both brokers. */
+function overTls(base: Case): Case {
+  const contender = (side: Side): Contender => ({
+    label: side.name,
+    async open(folder) {
+      await renewServerCertificate(folder, ['127.0.0.1'], Date.now());
+      return { ...(await side.single(folder, join(folder, 'server.pem'))), ca: readSiteAuthority(folder).ca };
+    },
+  });
+  return {
+    ...base,
+    name: `tls-${base.name.replace('fan-in-', '')}`,
+    title: `over TLS: ${base.title}`,
+    ours: contender(latticeSide),
+    peer: contender(mosquittoSide),
+  };
+}
+
 const pipelined = { name: 'fan-in-pipelined', title: 'fan-in, 10 publishers with a window of 100', load: PIPELINED };
 const devices = { name: 'fan-in-devices', title: 'fan-in, 200 devices with 1 in flight', load: MANY_DEVICES };
 const fanOut = { name: 'fan-out', title: 'fan-out, 1 publisher to 50 subscribers', load: FAN_OUT };
@@ -107,6 +127,8 @@ export const CASES: readonly Case[] = [
   byVersion(single(pipelined, 0, 64, [])),
   byVersion(single(pipelined, 1, 64, [], true)),
   byVersion(single(devices, 1, 64, [])),
+  overTls(single(pipelined, 1, 64, [fasterBy(1)])),
+  overTls(single(devices, 1, 64, [fasterBy(1)])),
   {
     name: 'link',
     title: 'over a link, 1,000 topics, QoS 1, 64 B',

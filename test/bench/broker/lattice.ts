@@ -23,8 +23,8 @@ interface Linkable extends Started {
 /** Our broker as `lattice up` runs it, with its defaults: durable before PUBACK. */
 export const latticeSide: Side = {
   name: 'Lattice',
-  single: async (folder) => {
-    const broker = await start(folder, 'a', {});
+  single: async (folder, pemFile) => {
+    const broker = await start(folder, 'a', {}, pemFile);
     return runningOf(broker, broker);
   },
   link: async (folder, route) => {
@@ -67,12 +67,13 @@ async function untilLinked(fromPort: number, toPort: number): Promise<void> {
 
 let passwordHash: Promise<string> | undefined;
 
-async function start(folder: string, id: string, links: Record<string, unknown>): Promise<Linkable> {
+async function start(folder: string, id: string, links: Record<string, unknown>, pemFile?: string): Promise<Linkable> {
   passwordHash ??= hashPassword(ACCOUNT.password);
   const accounts = [{ username: ACCOUNT.username, passwordHash: await passwordHash, role: 'operator' }];
   const dataDir = join(folder, id);
   await mkdir(dataDir, { recursive: true });
-  const config = { id, site: 'bench', dataDir, listen: { port: 0 }, siteKey: SITE_KEY, accounts, links };
+  const tls = pemFile && { certFile: pemFile, keyFile: pemFile };
+  const config = { id, site: 'bench', dataDir, listen: { port: 0 }, siteKey: SITE_KEY, accounts, links, tls };
   const file = join(folder, `${id}.yaml`);
   await writeFile(file, stringify(config), { mode: 0o600 });
   const supervised = new Supervised({

@@ -47,7 +47,7 @@ export async function measure(
   try {
     const brokers = await open(folder, route);
     try {
-      const { publishPort, subscribePort, pids } = brokers;
+      const { publishPort, subscribePort, pids, ca } = brokers;
       const { warmUpMs, measureMs, messages } = extent;
       const shape: LoadSpec['shape'] =
         the.kind === 'steady' ? { kind: 'steady', warmUpMs, measureMs } : { kind: 'backlog', messages };
@@ -55,6 +55,7 @@ export async function measure(
         ...the.load,
         ...ACCOUNT,
         protocolVersion,
+        ca,
         publishPort,
         subscribePort,
         pids,

@@ -17,8 +17,8 @@ const ENVIRONMENT = { ...process.env, PATH: PEER_PATH };
  */
 export const mosquittoSide: Side = {
   name: 'Mosquitto',
-  single: async (folder) => {
-    const broker = await start(folder, 'a', []);
+  single: async (folder, pemFile) => {
+    const broker = await start(folder, 'a', pemFile ? [`certfile ${pemFile}`, `keyfile ${pemFile}`] : []);
     return runningOf(broker, broker);
   },
   link: async (folder, route) => {
@@ -46,7 +46,7 @@ export function mosquittoVersion(): string {
   return /version (\S+)/.exec(help)?.[1] ?? 'of an unknown version';
 }
 
-async function start(folder: string, id: string, bridge: readonly string[]): Promise<Started> {
+async function start(folder: string, id: string, more: readonly string[]): Promise<Started> {
   await mkdir(folder, { recursive: true });
   const { username, password } = ACCOUNT;
   const passwords = join(folder, `${id}.passwords`);
@@ -69,7 +69,7 @@ async function start(folder: string, id: string, bridge: readonly string[]): Pro
     'sys_interval 0',
     'log_dest stderr',
     'log_type error',
-    ...bridge,
+    ...more,
   ];
   await writeFile(file, `${lines.join('\n')}\n`, { mode: 0o600 });
   const child = spawn('mosquitto', ['-c', file], { stdio: 'ignore', env: ENVIRONMENT });

@@ -11,6 +11,8 @@ export interface Running {
   publishPort: number;
   subscribePort: number;
   pids: readonly number[];
+  /** Clients use TLS, and trust this CA. */
+  ca?: string;
   stop(): Promise<void>;
 }
 
@@ -20,7 +22,8 @@ export type Route = (targetPort: number) => Promise<number>;
 /** What is compared: ours or the peer's, each made of fresh processes with empty folders below the one given. */
 export interface Side {
   name: 'Lattice' | 'Mosquitto';
-  single(folder: string): Promise<Running>;
+  /** `pemFile` has the certificate and the key of a TLS listener. */
+  single(folder: string, pemFile?: string): Promise<Running>;
   /** Publishers are at the first broker, subscribers at the second. */
   link(folder: string, route: Route): Promise<Running>;
 }

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { generate, type Packet } from 'mqtt-packet';
 import { type PacketHandler, PacketScanner } from './scanner.ts';
 
@@ -9,6 +10,8 @@ export interface ConnectionOptions {
   password: string;
   /** Default: 4. */
   protocolVersion?: 4 | 5 | undefined;
+  /** Connects with TLS, and trusts this CA. */
+  ca?: string | undefined;
   /** Called once with PUBLISH and PUBACK packets found in each read; `other` is the connection's own. */
   handler: Pick<PacketHandler, 'publish' | 'puback'>;
   /** After every packet of a read was told of. */
@@ -42,8 +45,9 @@ export class Connection {
       options.onRead();
       return true;
     };
-    const host = '127.0.0.1';
-    this.socket = connect({ port: options.port, host, noDelay: true, onread: { buffer: READ_BUFFER, callback } });
+    const { port, ca } = options;
+    const target = { port, host: '127.0.0.1', onread: { buffer: READ_BUFFER, callback } };
+    this.socket = (ca === undefined ? connect(target) : connectTls({ ...target, ca })).setNoDelay();
     this.socket.on('error', (error) => options.onClose(`${options.clientId}: ${error.message}`));
     this.socket.on('close', () => options.onClose(`${options.clientId}: the broker closed the connection`));
   }

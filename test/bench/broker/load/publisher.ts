@@ -2,7 +2,7 @@ import { Connection, type ConnectionOptions } from './connection.ts';
 import { PacketSheet, type SheetOptions } from './sheet.ts';
 
 export interface PublisherOptions
-  extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion'> {
+  extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion' | 'ca'> {
   sheet: Omit<SheetOptions, 'slots'>;
   window: number;
   /** There may be room to send again. */

@@ -7,6 +7,8 @@ export interface LoadSpec {
   password: string;
   /** Default: 4. */
   protocolVersion?: 4 | 5 | undefined;
+  /** Clients then use TLS. */
+  ca?: string | undefined;
   publishers: number;
   /**
    * Messages that one publisher may have under way: unacknowledged at QoS 1, not yet taken by its socket at QoS 0, which

@@ -2,7 +2,7 @@ import { Connection, type ConnectionOptions } from './connection.ts';
 import { readStamp } from './telemetry.ts';
 
 export interface SubscriberOptions
-  extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion'> {
+  extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion' | 'ca'> {
   /** Where the stamp is in a payload. */
   stampAt: number;
   /** The stamp of every so many messages is read. */

@@ -46,8 +46,8 @@ export class Traffic {
     this.#options = options;
     const { spec, onFailure: onClose } = options;
     const { publishPort, subscribePort, username, password, qos, payloadBytes, window, topicsPerPublisher } = spec;
-    const { protocolVersion } = spec;
-    const common = { protocolVersion, username, password, onClose };
+    const { protocolVersion, ca } = spec;
+    const common = { protocolVersion, ca, username, password, onClose };
     const random = seededRandom(spec.seed);
     const { stampAt } = telemetry(payloadBytes, random);
     const onRoom = (): void => this.#pumpSoon();

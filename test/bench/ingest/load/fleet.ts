@@ -28,7 +28,7 @@ export class Fleet {
   #acknowledged = 0;
 
   constructor(spec: FleetSpec, clock: Clock, onClose: (reason: string) => void) {
-    const { ports, username, password, site, devices, connections } = spec;
+    const { ports, ca, username, password, site, devices, connections } = spec;
     this.#clock = clock;
     this.#topics = devices.map((device) =>
       Buffer.from(spec.isTasmota ? `tele/${device}/SENSOR` : meshTopic(site, device, 'state')),
@@ -42,7 +42,7 @@ export class Fleet {
       };
       const handler = { publish: () => {}, puback };
       const clientId = `${username}/bench-${index}`;
-      const connection = new Connection({ port, clientId, username, password, handler, onRead: () => {}, onClose });
+      const connection = new Connection({ port, ca, clientId, username, password, handler, onRead: () => {}, onClose });
       const client: Client = { connection, inFlight: 0, packetId: 0, packets: [] };
       return client;
     });

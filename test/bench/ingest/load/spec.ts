@@ -2,6 +2,8 @@
 export interface FleetSpec {
   /** Connections are dealt out to these brokers in turn. */
   ports: readonly number[];
+  /** Clients then use TLS. */
+  ca?: string | undefined;
   username: string;
   password: string;
   site: string;
