@@ -1,7 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFailed } from 'vitest';
 import type { MeshStatus } from '../../cli/commands/status/status.ts';
+import { Capture } from '../support/capture.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 import { Machine } from './machine.ts';
@@ -15,6 +16,9 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   let b: Machine;
   let c: Machine;
   let laptop: Machine;
+  /** Publishes without TLS, as a small device does. */
+  let sensor: Machine;
+  let captures: Record<'site' | 'sensor', Capture>;
   let password: string;
   let devicePassword: string;
   let publisher: NamespaceProcess;
@@ -25,8 +29,12 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   beforeAll(async () => {
     lan = new Namespace();
     lan.ip('link add switch0 up type bridge mcast_snooping 0');
-    [a, b, c, laptop] = [new Machine(1), new Machine(2), new Machine(3), new Machine(100)];
-    for (const machine of [a, b, c, laptop]) await machine.plugInto(lan);
+    [a, b, c, laptop, sensor] = [new Machine(1), new Machine(2), new Machine(3), new Machine(100), new Machine(101)];
+    for (const machine of [a, b, c, laptop, sensor]) await machine.plugInto(lan);
+    captures = {
+      site: await Capture.start(lan, 'switch0', `not host ${sensor.address}`),
+      sensor: await Capture.start(lan, 'switch0', `host ${sensor.address}`),
+    };
   });
   beforeEach(({ skip }) => {
     skip(hasFailed, 'an earlier step failed');
@@ -35,14 +43,25 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
       for (const { address, node } of [a, b, c]) process.stderr.write(`${address}\n${node?.stderr.slice(-3_000)}\n`);
     });
   });
-  afterAll(() => Promise.all([a, b, c, laptop, lan].map((each) => each.destroy())));
+  afterAll(() => Promise.all([a, b, c, laptop, sensor, lan].map((each) => each.destroy())));
 
   async function lattice(machine: Machine, command: string, args = '') {
     expect(GUIDE).toContain(`lattice ${command}`);
     return JSON.parse(await machine.shell(`lattice ${command} ${args} --json`));
   }
   const get = (url: string) =>
-    laptop.namespace.run('curl', '-fsSg', '-m30', '--noproxy', '*', '-u', `operator:${password}`, url);
+    laptop.namespace.run(
+      'curl',
+      '-fsSg',
+      '-m30',
+      '--noproxy',
+      '*',
+      '--cacert',
+      join(laptop.home, 'ca.pem'),
+      '-u',
+      `operator:${password}`,
+      url,
+    );
   const newToken = async (machine: Machine): Promise<string> => (await lattice(machine, 'token create')).token;
 
   function acknowledged(...brokers: Machine[]): number[] {
@@ -53,7 +72,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
 
   async function stored({ address }: Machine, parameters = ''): Promise<number[]> {
     const { results } = JSON.parse(
-      await get(`http://${address}:8086/query?db=lattice&q=SELECT+level+FROM+reading${parameters}`),
+      await get(`https://${address}:8086/query?db=lattice&q=SELECT+level+FROM+reading${parameters}`),
     );
     return results[0].series[0].values.map(([, level]: [string, number]) => level);
   }
@@ -81,7 +100,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   async function deviceReaches(broker: Machine, store: Machine, level: number): Promise<void> {
     await soon(() =>
       laptop.shell(
-        `mosquitto_pub -h ${broker.address} -u kitchen -P '${devicePassword}' -q 1 -t mesh/v1/home/kitchen/state -m '{"level":${level}}'`,
+        `mosquitto_pub -h ${broker.address} -p 8883 --cafile ca.pem -u kitchen -P '${devicePassword}' -q 1 -t mesh/v1/home/kitchen/state -m '{"level":${level}}'`,
       ),
     );
     await soon(async () => expect(await stored(store)).toContain(level));
@@ -89,8 +108,9 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
 
   it('joins three nodes and logs a laptop in', SLOW, async () => {
     password = /Password +(\S+)/.exec(await a.serve('--listen', '0.0.0.0'))?.[1] ?? '';
+    writeFileSync(join(laptop.home, 'ca.pem'), (await lattice(a, 'ca export')).ca);
     const urls = [a, b, c].map(({ address }) => `mqtt://${address}`);
-    publisher = laptop.namespace.start(
+    publisher = sensor.namespace.start(
       process.execPath,
       join(import.meta.dirname, 'plain-publisher.ts'),
       'operator',
@@ -105,7 +125,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     devicePassword = (await lattice(laptop, 'device add', 'kitchen')).password;
     await flowing(a, b, c);
     for (const { address } of [a, b, c])
-      await soon(async () => expect(await get(`http://${address}:8080/api/devices`)).toContain('tank-0'));
+      await soon(async () => expect(await get(`https://${address}:8080/api/devices`)).toContain('tank-0'));
   });
 
   it('listens on the ports that the guide lists', async () => {
@@ -130,7 +150,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     const countAtA = acknowledged(a).length;
     for (const { address } of [b, c]) {
       await soon(async () => {
-        const { delivery }: MeshStatus['gateways'][number] = JSON.parse(await get(`http://${address}:8181/status`));
+        const { delivery }: MeshStatus['gateways'][number] = JSON.parse(await get(`https://${address}:8181/status`));
         const journal = delivery?.origins.find(({ broker }) => broker === 'broker-1');
         expect(journal?.counts.stored).toBeGreaterThanOrEqual(countAtA);
       });
@@ -179,6 +199,15 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     await soon(() => lattice(c, 'status'));
   });
 
+  it('has sent no reading or password in clear, except from the sensor without TLS', async () => {
+    const [site, plain] = await Promise.all([captures.site.stop(), captures.sensor.stop()]);
+    expect(site.length).toBeGreaterThan(plain.length);
+    for (const secret of ['tank-1', password]) expect(plain.includes(secret), secret).toBe(true);
+    // The parts' own passwords would show as an MQTT CONNECT or an HTTP header.
+    const secrets = ['tank-1', 'kitchen', password, devicePassword, '\0\x04MQTT', 'HTTP/1.1'];
+    expect(secrets.filter((secret) => site.includes(secret))).toEqual([]);
+  });
+
   it("restores on an empty host, where a device's old password works", SLOW, async () => {
     const backedUp = (await stored(a)).filter((level) => level >= 0);
     await Promise.all([a, b, c].map((machine) => machine.wipe()));
@@ -187,4 +216,4 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     await deviceReaches(b, b, -2);
     expect(missingFrom(await stored(b), backedUp)).toEqual([]);
   });
-});
+}, ['tcpdump']);
