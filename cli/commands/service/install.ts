@@ -73,6 +73,7 @@ async function install(options: InstallOptions): Promise<void> {
     // Dependencies may be hoisted above the package.
     readOnlyPaths: [
       process.execPath,
+      ...libraryFolders(),
       packageRoot(entry).replace(/(\/node_modules)\/.*/, '$1'),
       ...(config ? [config] : []),
     ],
@@ -94,6 +95,13 @@ async function install(options: InstallOptions): Promise<void> {
   process.stdout.write(
     options.json ? `${JSON.stringify({ file, written: !dryRun, user: user.name, dataDir, unit })}\n` : text,
   );
+}
+
+/** Folders of shared libraries outside the system's own. conda-forge's Node.js, which the launcher installs, has one. */
+function libraryFolders(): string[] {
+  const { sharedObjects } = process.report.getReport() as { sharedObjects: string[] };
+  const libraries = sharedObjects.filter((path) => /^\/(?!(usr|lib|lib64)\/)/.test(path));
+  return [...new Set(libraries.map((path) => resolve(dirname(path))))].sort();
 }
 
 function packageRoot(entry: string): string {

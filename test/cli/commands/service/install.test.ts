@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type InstallOptions, installService } from '../../../../cli/commands/service/install.ts';
 import { tempFolder } from '../../../store/servers.ts';
@@ -49,6 +49,16 @@ test.runIf(existsSync('/usr/bin/systemd-analyze'))(
     expect(analyze('security', '--offline=true', '--threshold=29').status).toBe(0);
   },
 );
+
+test.runIf(existsSync('/usr/bin/ldd'))("keeps Node.js's own libraries visible to the service", async () => {
+  await install();
+  const bound = /^BindReadOnlyPaths=(.*)/m.exec(readFileSync(output, 'utf8'))?.[1]?.match(/"[^"]+"|\S+/g) ?? [];
+  const visible = ['/usr', '/lib', '/lib64', ...bound.map((path) => path.replaceAll('"', ''))];
+  const { stdout } = spawnSync('ldd', [process.execPath], { encoding: 'utf8' });
+  const libraries = [...stdout.matchAll(/=> (\/.*) \(/g)].map(([, path]) => resolve(path as string));
+  expect(libraries).not.toEqual([]);
+  expect(libraries.filter((path) => !visible.some((parent) => path.startsWith(`${parent}/`)))).toEqual([]);
+});
 
 test('replaces a different unit only with --force', async () => {
   await install();
