@@ -4,13 +4,20 @@ import { LatticeError } from '../errors/index.ts';
 const LINES_SHOWN = 10;
 const WARNINGS_MAX = 2_000;
 
+interface Group {
+  total: number;
+  lines: number[];
+  lastLine?: number;
+  example: string | undefined;
+}
+
 /** Collects everything that was skipped or assumed while reading one file, grouped by reason. */
 export class FileReport {
   readonly name: string;
   /** Rows, lines and cells whose data was not used. */
   skipped = 0;
   readonly #optionStyle: 'flag' | 'key';
-  readonly #groups = new Map<string, { total: number; lines: number[]; example: string | undefined }>();
+  readonly #groups = new Map<string, Group>();
 
   /** `optionStyle`: whether the user sets options as command-line flags or as YAML keys. */
   constructor(file: string, optionStyle: 'flag' | 'key' = 'flag') {
@@ -20,9 +27,11 @@ export class FileReport {
 
   warn(reason: string, line?: number, example?: string): void {
     const key = this.#groups.size < WARNINGS_MAX || this.#groups.has(reason) ? reason : 'further problems';
-    const group = this.#groups.get(key) ?? { total: 0, lines: [], example };
+    const group: Group = this.#groups.get(key) ?? { total: 0, lines: [], example };
     this.#groups.set(key, group);
-    if (line !== undefined && group.total++ < LINES_SHOWN) group.lines.push(line);
+    if (line === undefined || line === group.lastLine) return;
+    group.lastLine = line;
+    if (group.total++ < LINES_SHOWN) group.lines.push(line);
   }
 
   skip(what: string, line: number, example?: string): void {
