@@ -20,6 +20,13 @@ export const deliveryCountsSchema = z.object({
 });
 export type DeliveryCounts = z.infer<typeof deliveryCountsSchema>;
 
+const shardSchema = z.object({
+  shard: z.int(),
+  counts: deliveryCountsSchema,
+  /** In messages, which only grow. The counts do not: an unread message counts as one reading, and may hold none or many. */
+  offsets: z.object({ settled: count, end: count }),
+});
+
 /** One journal of one broker. The counts of an `unreachable` or `lost` journal are the last known. */
 const originSchema = z.object({
   broker: z.string(),
@@ -27,7 +34,7 @@ const originSchema = z.object({
   state: z.enum(['up', 'unreachable', 'lost']),
   counts: deliveryCountsSchema,
   /** The same by shard, since each owner knows more of its shards than it has committed. */
-  shards: z.array(z.object({ shard: z.int(), counts: deliveryCountsSchema })).optional(),
+  shards: z.array(shardSchema).optional(),
 });
 export type OriginDelivery = z.infer<typeof originSchema>;
 

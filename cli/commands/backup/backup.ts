@@ -9,7 +9,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { withStores } from '../store/remote.ts';
 import { type BackupRecord, writeArchive } from './archive.ts';
-import { awaitQueuedReadings, exportStore } from './readings.ts';
+import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';
 import { Summary } from './summary.ts';
 
 /** Exit code 1 when the backup is usable but incomplete. */
@@ -22,7 +22,7 @@ export async function backup(path: string, options: { data: string; json: boolea
   if (existing !== undefined && !options.force)
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
   const endpoints = loadEndpoints(resolve(options.data));
-  const missing = new Set(await awaitQueuedReadings(endpoints, systemClock));
+  const missing = new Set(await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
   const summary = new Summary();
   await withStores(resolve(options.data), async ([store]) => {
     async function* records(): AsyncGenerator<BackupRecord> {

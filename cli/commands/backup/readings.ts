@@ -10,32 +10,42 @@ import { bodiesOf } from '../store/bodies.ts';
 import type { StoreRemote } from '../store/remote.ts';
 import type { BackupRecord } from './archive.ts';
 
+type Views = readonly Pick<GatewayStatus, 'delivery'>[];
+
 const QUEUE_TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
 
 /** Waits until the readings that the brokers have received so far are stored. Resolves with descriptions of those that are not. */
-export async function awaitQueuedReadings(endpoints: Endpoints, clock: Clock): Promise<string[]> {
-  let statuses = await statusesOf(endpoints);
-  const targets = shardProgress(statuses);
+export async function awaitQueuedReadings(poll: () => Promise<Views>, clock: Clock): Promise<string[]> {
+  let statuses = await poll();
   const deadlineMs = clock.monotonicMs() + QUEUE_TIMEOUT_MS;
   for (const { broker, state } of meshDelivery(statuses)?.origins ?? []) {
     if (state === 'unreachable')
       process.stderr.write(`Warning: ${broker} is unreachable; readings queued only on its disk are not backed up.\n`);
   }
+  const targets = [...Map.groupBy(shardViews(statuses), ({ key }) => key)].map(([key, views]) => ({
+    key,
+    end: Math.max(...views.map(({ offsets }) => offsets.end)),
+    queued: Number.POSITIVE_INFINITY,
+  }));
   for (;;) {
-    let queued = 0;
-    const progress = shardProgress(statuses);
-    for (const [key, { received, settled }] of targets)
-      queued += Math.max(0, received - (progress.get(key)?.settled ?? settled));
+    const views = Map.groupBy(shardViews(statuses), ({ key }) => key);
+    for (const target of targets) {
+      for (const { offsets, counts } of views.get(target.key) ?? []) {
+        if (offsets.settled >= target.end) target.queued = 0;
+        else if (offsets.end >= target.end) target.queued = Math.min(target.queued, counts.queued);
+      }
+    }
+    const queued = targets.reduce((sum, target) => sum + target.queued, 0);
     if (queued === 0) return [];
     if (clock.monotonicMs() >= deadlineMs)
       return [`up to ${count(queued)} readings that are still queued; see \`lattice status\``];
     await delay(clock, POLL_MS);
-    statuses = await statusesOf(endpoints);
+    statuses = await poll();
   }
 }
 
-async function statusesOf(endpoints: Endpoints): Promise<GatewayStatus[]> {
+export async function statusesOf(endpoints: Endpoints): Promise<GatewayStatus[]> {
   const requests = endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway));
   const results = await Promise.allSettled(requests);
   const statuses = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
@@ -47,20 +57,11 @@ async function statusesOf(endpoints: Endpoints): Promise<GatewayStatus[]> {
 }
 
 /** By journal and shard: in the totals, new readings of one shard would hide another that is stuck. */
-function shardProgress(statuses: readonly GatewayStatus[]): Map<string, { received: number; settled: number }> {
-  const progress = new Map<string, { received: number; settled: number }>();
+function shardViews(statuses: Views) {
   const origins = statuses.flatMap(({ delivery }) => delivery?.origins ?? []).filter(({ state }) => state === 'up');
-  for (const { broker, incarnation, shards = [] } of origins) {
-    for (const { shard, counts } of shards) {
-      const key = `${broker}/${incarnation}/${shard}`;
-      const { received = 0, settled = 0 } = progress.get(key) ?? {};
-      progress.set(key, {
-        received: Math.max(received, counts.received),
-        settled: Math.max(settled, counts.received - counts.queued),
-      });
-    }
-  }
-  return progress;
+  return origins.flatMap(({ broker, incarnation, shards = [] }) =>
+    shards.map((view) => ({ ...view, key: `${broker}/${incarnation}/${view.shard}` })),
+  );
 }
 
 /** Every database of the embedded store, with its retention policies. */

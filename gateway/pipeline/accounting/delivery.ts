@@ -174,13 +174,14 @@ function keyOf({ site, device, outcome, code }: Omit<DeviceOutcome, 'count'>): s
 
 function originOf({ broker, epoch, state, partitions }: Journal, owns: (shard: number) => boolean): OriginDelivery {
   const shards = partitions.flatMap((partition) => {
-    const { shard } = partition;
+    const { shard, settledOffset, received } = partition;
     const { counts, unread } = partition.totals(owns(shard));
     if (state === 'lost') {
       counts.queued -= unread;
       counts.dropped += unread;
     }
-    return counts.received === 0 ? [] : [{ shard, counts }];
+    const offsets = { settled: settledOffset, end: received };
+    return received + counts.received === 0 ? [] : [{ shard, counts, offsets }];
   });
   return { broker, incarnation: epoch, state, counts: sumDelivery(shards), shards };
 }

@@ -88,6 +88,11 @@ export class Partition {
     return (this.#pending.at(-1) ?? this.#settled).offset;
   }
 
+  /** The store has everything below this offset. */
+  get settledOffset(): number {
+    return this.#best().cursor.offset;
+  }
+
   /** Whether another gateway has committed beyond `offset`. */
   get isOvertaken(): boolean {
     return this.#committed.offset > this.offset;

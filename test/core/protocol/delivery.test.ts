@@ -7,7 +7,11 @@ const view = (part: Partial<DeliveryStatus>) => ({
 
 it('takes each shard of a lost journal from the gateway that read furthest', () => {
   const seen = (...byShard: Partial<DeliveryCounts>[]) => {
-    const shards = byShard.map((counts, shard) => ({ shard, counts: { ...sumDelivery([]), ...counts } }));
+    const shards = byShard.map((counts, shard) => ({
+      shard,
+      counts: { ...sumDelivery([]), ...counts },
+      offsets: { settled: 0, end: 0 },
+    }));
     return view({ origins: [{ broker: 'b1', incarnation: 'e', state: 'lost', shards, counts: sumDelivery(shards) }] });
   };
   const views = [
