@@ -7,10 +7,15 @@ import { LiveReadings } from '../../firmware-shim/live-readings.ts';
 import { eventually } from '../support/eventually.ts';
 
 let folder: string;
+const stops: (() => Promise<void>)[] = [];
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-live-'));
 });
-afterEach(() => rm(folder, { recursive: true }));
+afterEach(async () => {
+  // A write that is still in progress would create a file in the folder while it is being removed.
+  for (const stop of stops.splice(0)) await stop();
+  await rm(folder, { recursive: true });
+});
 
 async function setUp(boot: string) {
   const clock = new VirtualClock();
@@ -40,6 +45,10 @@ async function setUp(boot: string) {
     onFault: (error) => faults.push(error),
   });
   live.start();
+  stops.push(() => {
+    link.isUp = false;
+    return live.stop(0);
+  });
   const turn = () => new Promise((resolve) => setImmediate(resolve));
   return { clock, kept, faults, kinds, sent, acknowledge, disk, link, live, turn };
 }

@@ -112,9 +112,9 @@ describe('Ctrl-C', () => {
     const { password } = mesh.endpoints;
     await mesh.up('--devices', '5');
     expect(mesh.endpoints.password).toBe(password);
-    const after = await status();
-    expect(after.account.stored).toBeGreaterThanOrEqual(before.account.stored);
-    expect(after.storeCount).toBeGreaterThanOrEqual(before.storeCount);
+    expect((await status()).storeCount).toBeGreaterThanOrEqual(before.storeCount);
+    // The account lacks a shard while that moves back to the gateway that hung.
+    await eventually(async () => expect((await status()).account.stored).toBeGreaterThanOrEqual(before.account.stored));
   });
 
   it('is not needed when the parent is killed: no child outlives it', async () => {

@@ -33,11 +33,13 @@ it('a partition of one gateway against two costs no reading and stores none twic
   await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
   const [before, storedBefore] = [await statusOf(CUT_OFF), await countOf(mesh, 'parted')];
   await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
-  const during = await statusOf(CUT_OFF);
-  // It knows of nothing, and goes on.
+  // It goes on, and loses its leader once its own election timeout has passed.
+  await eventually(async () => {
+    const during = await statusOf(CUT_OFF);
+    expect(during.written?.stored).toBeGreaterThan(before.written?.stored ?? 0);
+    expect(during.agreement?.leader).toBeUndefined();
+  });
   expect(ownedIn(await view(CUT_OFF))).toEqual(ownedBefore);
-  expect(during.written?.stored).toBeGreaterThan(before.written?.stored ?? 0);
-  expect(during.agreement?.leader).toBeUndefined();
   mend();
   await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore));
   await expectClosedAccount(mesh, 'parted', await fleet);

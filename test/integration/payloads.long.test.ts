@@ -115,7 +115,7 @@ it('counts an odd field, and stores values that share a name or a second', async
   await settled(async () =>
     expect(await cli('device', 'show', 'odd-2')).toMatch(/^temperature +2 .* is not a number$/m),
   );
-  expect((await json('device', 'show', 'odd-3')).metrics).toEqual({ age: 0 });
+  await settled(async () => expect((await json('device', 'show', 'odd-3')).metrics).toEqual({ age: 0 }));
 });
 
 it('limits devices with ever-new names across a restart, at no cost to other devices', async () => {
