@@ -1,4 +1,5 @@
 import pino from 'pino';
+import { escapeControls } from '../core/command/terminal.ts';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { hostService } from '../core/process/index.ts';
@@ -34,7 +35,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   const { device, site, socketPath } = config;
   const ring = new LogRing();
   const destinations = pino.multistream([{ stream: pino.destination(1) }, { stream: ring }]);
-  const log = pino({ base: { part: 'shim', device, site } }, destinations);
+  const log = pino({ base: { part: 'shim', device, site }, hooks: { streamWrite: escapeControls } }, destinations);
   const launched = await launch(
     config,
     [

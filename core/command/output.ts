@@ -1,3 +1,5 @@
+import { escapeField } from './terminal.ts';
+
 /** Whole numbers with thin groups of three, as people read them. */
 export function count(value: number): string {
   return Math.round(value)
@@ -5,8 +7,9 @@ export function count(value: number): string {
     .replace(/\B(?=(\d{3})+$)/g, ' ');
 }
 
-/** Columns under their headings, each as wide as its widest cell. */
-export function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+/** Columns under their headings, each as wide as its widest cell. Control characters in cells are escaped. */
+export function table(headings: readonly string[], rawRows: readonly (readonly string[])[]): string {
+  const rows = rawRows.map((row) => row.map(escapeField));
   const widths = headings.map((heading, column) =>
     Math.max(heading.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

@@ -2,6 +2,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { LatticeError } from '../errors/index.ts';
+import { writeRaw } from './terminal.ts';
 
 /** Where answers come from. */
 export interface Prompter {
@@ -47,7 +48,7 @@ export class TerminalPrompter implements Prompter {
   #open(): AsyncIterator<string> {
     const echo = new Writable({
       write: (chunk, _encoding, done) => {
-        if (!this.#isMuted) process.stderr.write(chunk);
+        if (!this.#isMuted) writeRaw(process.stderr, chunk);
         done();
       },
     });

@@ -1,3 +1,4 @@
+import { replaceLine } from '../../core/command/terminal.ts';
 import { repeat, systemClock } from '../../core/time/index.ts';
 import type { Fleet } from '../fleet.ts';
 import { progressLine } from '../summary/index.ts';
@@ -19,7 +20,8 @@ export function showProgress(fleet: Fleet, problems: Problems): { cancel(): void
     const nowMs = systemClock.monotonicMs();
     const summary = fleet.summary();
     const line = progressLine(summary, ((summary.sent - lastSent) * 1_000) / (nowMs - lastMs), problems.last);
-    process.stderr.write(isTty ? `\r\u001b[K${line}` : `${line}\n`);
+    if (isTty) replaceLine(process.stderr, line);
+    else process.stderr.write(`${line}\n`);
     lastMs = nowMs;
     lastSent = summary.sent;
   });

@@ -1,4 +1,5 @@
 import { bytes, duration } from '../../core/command/output.ts';
+import { writeRaw } from '../../core/command/terminal.ts';
 import { systemClock } from '../../core/time/index.ts';
 
 const PARTS_WITHOUT_TERMINAL = 10;
@@ -21,6 +22,7 @@ export function progressLine(
     const leftMs = (elapsedMs / doneBytes) * (totalBytes - doneBytes);
     const left = isDone || elapsedMs === 0 ? '' : `, ${duration(leftMs)} left`;
     const text = `${doing}: ${Math.floor((doneBytes / totalBytes) * 100)} % of ${bytes(totalBytes)}${speed}${left}`;
-    stream.write(stream.isTTY ? `\r${text.padEnd(78)}${isDone ? '\n' : ''}` : `${text}\n`);
+    if (stream.isTTY) writeRaw(stream, '\r');
+    stream.write(stream.isTTY ? `${text.padEnd(78)}${isDone ? '\n' : ''}` : `${text}\n`);
   };
 }

@@ -1,4 +1,5 @@
 import { count } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { BackupRecord } from './archive.ts';
 
@@ -15,7 +16,7 @@ export class Summary {
   #defaultPolicy: string | undefined;
 
   async *track(activity: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
-    const show = (text: string): unknown => process.stderr.isTTY && process.stderr.write(`\r\x1b[K${text}`);
+    const show = (text: string): void => replaceLine(process.stderr, text);
     try {
       for await (const record of records) {
         this.#add(record);

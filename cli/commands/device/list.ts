@@ -28,17 +28,11 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
     const sections = [
       table(
         [...HEADINGS, 'TOPIC'],
-        [[...rowOf(device), device.input === undefined ? device.topic : `(${printable(device.input)} input)`]],
+        [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
     ];
     for (const [headings, rows] of detailsOf(device)) {
-      if (rows.length > 0)
-        sections.push(
-          table(
-            headings,
-            rows.map((row) => row.map(printable)),
-          ),
-        );
+      if (rows.length > 0) sections.push(table(headings, rows));
     }
     return { json: device, text: sections.join('\n\n') };
   });
@@ -120,9 +114,4 @@ function rowOf({ device, account, availability = '-', lastSeenMs }: Device): str
 
 function ago(wallMs: number): string {
   return `${duration(Math.max(0, systemClock.wallMs() - wallMs))} ago`;
-}
-
-/** A device's text must not control the terminal. */
-function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD');
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { outputField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type {
   Consistency,
@@ -30,7 +31,8 @@ export async function kvGet({ revision, consistency, ...options }: GetOptions): 
   });
   const { keyValues } = answer;
   if (options.json) printJson(answer);
-  else if (options.prefix) for (const { key, value } of keyValues) process.stdout.write(`${key}\t${value}\n`);
+  else if (options.prefix)
+    for (const { key, value } of keyValues) process.stdout.write(`${outputField(key)}\t${outputField(value)}\n`);
   else if (keyValues[0] !== undefined) process.stdout.write(`${keyValues[0].value}\n`);
   else process.stderr.write(`There is no key ${options.key}.\n`);
   return keyValues.length > 0 || options.prefix ? EXIT.ok : EXIT.failed;
@@ -114,6 +116,6 @@ function rangeOf({ key, prefix }: RangeOptions): KeyRange {
 }
 
 function eventLine(revision: number, event: WatchEvent): string {
-  if (event.type === 'delete') return `${revision}\tdelete\t${event.key}`;
-  return `${revision}\tput\t${event.keyValue.key}\t${event.keyValue.value}`;
+  if (event.type === 'delete') return `${revision}\tdelete\t${outputField(event.key)}`;
+  return `${revision}\tput\t${outputField(event.keyValue.key)}\t${outputField(event.keyValue.value)}`;
 }

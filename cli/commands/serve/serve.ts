@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import pino from 'pino';
+import { escapeControls } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../node/api.ts';
@@ -41,7 +42,11 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const setup = await prepareNode(dataDir, options);
   const ended = Promise.withResolvers<unknown>();
   void untilToldToEnd().then(ended.resolve);
-  const node = new SiteNode(setup, pino({ level: LOG_LEVEL, base: null }, pino.destination(2)), ended.resolve);
+  const node = new SiteNode(
+    setup,
+    pino({ level: LOG_LEVEL, base: null, hooks: { streamWrite: escapeControls } }, pino.destination(2)),
+    ended.resolve,
+  );
   const api = await startNodeApi(node);
   try {
     if (isJoining && !options.json)

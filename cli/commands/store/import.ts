@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
+import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
@@ -97,5 +98,7 @@ async function execute(remote: StoreRemote, statement: string): Promise<void> {
 }
 
 function showProgress(text: string): void {
-  if (process.stderr.isTTY) process.stderr.write(`\x1b[K${text}\r`);
+  replaceLine(process.stderr, text);
+  // A warning overwrites the line.
+  if (process.stderr.isTTY) writeRaw(process.stderr, '\r');
 }

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
@@ -36,10 +37,10 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
       const counts = await repair(from, to, {
         ...{ clock: systemClock, signal: new AbortController().signal, span: [fromMs, nowMs + HOUR_MS] },
         onProgress: (now) => {
-          if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${summaryOf(now)} …`);
+          replaceLine(process.stderr, `${summaryOf(now)} …`);
         },
       });
-      if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
+      replaceLine(process.stderr);
       const { atMs: _atMs, ...result } = counts;
       process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts)}.`}\n`);
       return counts.refused === 0 ? EXIT.ok : EXIT.failed;

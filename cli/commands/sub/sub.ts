@@ -1,6 +1,8 @@
 import { once } from 'node:events';
+import { escapeField } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
+import { printJson } from '../../clients/site.ts';
 
 export interface SubOptions extends ConnectionOptions {
   filters: readonly string[];
@@ -20,10 +22,9 @@ export async function sub(options: SubOptions): Promise<number> {
   client.on('message', (topic, payload, packet) => {
     if (left-- <= 0) return;
     const text = payload.toString();
-    const line = options.json
-      ? JSON.stringify({ topic, payload: text, qos: packet.qos, retain: packet.retain })
-      : `${topic} ${text}`;
-    process.stdout.write(`${line}\n`);
+    if (options.json) printJson({ topic, payload: text, qos: packet.qos, retain: packet.retain });
+    else if (process.stdout.isTTY) process.stdout.write(`${escapeField(`${topic} ${text}`)}\n`);
+    else process.stdout.write(Buffer.concat([Buffer.from(`${topic} `), payload, Buffer.from('\n')]));
     if (left <= 0) ended.abort();
   });
   const lost = connectionLost(client);

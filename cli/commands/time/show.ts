@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { clearScreen } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, clockRows, masterOf } from '../../../core/protocol/index.ts';
@@ -29,12 +30,12 @@ export async function time(options: TimeOptions): Promise<number> {
   for (let n = 0; n < (options.iterations ?? Number.POSITIVE_INFINITY) && !ended.signal.aborted; n++) {
     if (n > 0) await delay(systemClock, options.intervalS * 1000, ended.signal);
     if (ended.signal.aborted) break;
-    code = await show(endpoints, systemClock, options.json, process.stdout.isTTY ? '\x1b[2J\x1b[H' : '');
+    code = await show(endpoints, systemClock, options.json, true);
   }
   return code;
 }
 
-async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, clear = ''): Promise<number> {
+async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatching = false): Promise<number> {
   const asked = await askClocks(endpoints, clock);
   const now = meshNow(asked, clock.monotonicMs());
   const faults = timeFaults(asked);
@@ -51,7 +52,8 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, clear =
     };
     process.stdout.write(`${JSON.stringify(told)}\n`);
   } else {
-    process.stdout.write(`${clear}${[timeText(asked, now), ...faults.map((fault) => `${fault}.`)].join('\n')}\n`);
+    if (isWatching) clearScreen(process.stdout);
+    process.stdout.write(`${[timeText(asked, now), ...faults.map((fault) => `${fault}.`)].join('\n')}\n`);
   }
   if (asked.every(({ failure }) => failure !== undefined)) return EXIT.unreachable;
   return faults.length === 0 ? EXIT.ok : EXIT.failed;

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { clearScreen } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
@@ -30,7 +31,8 @@ export async function top(options: TopOptions): Promise<number> {
       process.stdout.write(`${JSON.stringify({ ...mesh, storedPerS: storedPerS ?? null })}\n`);
     } else {
       const rate = storedPerS === undefined ? '' : `\nRate     ${storedPerS.toFixed(1)} readings/s stored`;
-      process.stdout.write(`${process.stdout.isTTY ? '\x1b[2J\x1b[H' : ''}${statusText(mesh)}${rate}\n`);
+      clearScreen(process.stdout);
+      process.stdout.write(`${statusText(mesh)}${rate}\n`);
     }
   }
   return EXIT.ok;

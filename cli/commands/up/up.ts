@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
   type MeshChoice,
@@ -43,7 +44,10 @@ export async function up(options: UpOptions): Promise<number> {
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   const say = options.json ? () => {} : (line: string) => process.stdout.write(`${line}\n`);
-  const tell = (line: string): unknown => process.stderr.write(`${clearLine}${line}\n`);
+  const tell = (line: string): void => {
+    replaceLine(process.stdout);
+    process.stderr.write(`${line}\n`);
+  };
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
   const network = await settleNetwork(dataDir, options);
   const fatal = Promise.withResolvers<never>();
@@ -74,8 +78,6 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   return EXIT.ok;
 }
 
-const clearLine = process.stdout.isTTY ? '\r\x1b[K' : '';
-
 /** The live counts: one line that is written over on a terminal, a line every 10 s elsewhere. */
 function liveLine(run: MeshRun): { cancel(): void } {
   const isTerminal = process.stdout.isTTY;
@@ -90,9 +92,8 @@ function liveLine(run: MeshRun): { cancel(): void } {
     // First, since a narrow terminal truncates the line.
     const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
     const line = `${needsAttention ? 'CHECK lattice status · ' : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
-    process.stdout.write(
-      isTerminal ? `${clearLine}  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}` : `${line}\n`,
-    );
+    if (isTerminal) replaceLine(process.stdout, `  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}`);
+    else process.stdout.write(`${line}\n`);
   };
   void show();
   return repeat(systemClock, isTerminal ? LIVE_INTERVAL_MS.terminal : LIVE_INTERVAL_MS.file, show);
