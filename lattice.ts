@@ -2,8 +2,10 @@
 import { CommanderError } from 'commander';
 import { createProgram } from './cli/program.ts';
 import { overrideExits } from './core/command/options.ts';
+import { guardTerminal } from './core/command/terminal.ts';
 import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
 
+guardTerminal();
 const program = createProgram(import.meta.filename);
 
 // Whoever reads has enough, as in `lattice --help | head`. A command that has something to finish listens too.

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import pino from 'pino';
+import { escapeControls } from '../../core/command/terminal.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { ChildMessage } from '../../core/process/index.ts';
 import { systemClock } from '../../core/time/index.ts';
@@ -9,7 +10,10 @@ import { startStore } from '../../store/service.ts';
 
 /* The store has its own thread, so that a query delays neither a PUBACK nor a heartbeat. Any message stops it. */
 const parent = parentPort as MessagePort;
-const log = pino({ level: workerData.level, base: { part: 'store' } }, pino.destination(2));
+const log = pino(
+  { level: workerData.level, base: { part: 'store' }, hooks: { streamWrite: escapeControls } },
+  pino.destination(2),
+);
 const store = await startStore(storeConfigSchema.parse(workerData.config), { clock: systemClock, log }).catch(
   (error: unknown) => {
     parent.postMessage({ type: 'failed', code: codeOf(error), detail: messageOf(error) } satisfies ChildMessage);
