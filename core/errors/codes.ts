@@ -11,6 +11,10 @@ export const ERROR_CODES = {
     what: 'The configuration file cannot be read.',
     remedy: "Check the file's path and permissions.",
   },
+  NESTING_TOO_DEEP: {
+    what: 'A JSON value has too many levels of objects and arrays.',
+    remedy: 'Flatten the value; see docs/design/limits.md.',
+  },
   FILE_INVALID: {
     what: 'A data file is malformed, ambiguous or too large.',
     remedy: 'See docs/files.md for formats and options.',
