@@ -91,6 +91,11 @@ const limitsSchema = z.strictObject({
     .describe('A lower `inflightInboundMax` for MQTT 5 clients, which learn it from CONNACK.'),
   subscriptionsPerClientMax: z.int().min(1).default(50_000).describe('Topic filters per client.'),
   retainedMessagesMax: z.int().min(1).default(100_000).describe('Retained topics; more are only routed.'),
+  retainedBytesMax: z
+    .int()
+    .min(1)
+    .default(256 * 1_024 * 1_024)
+    .describe('Bytes of retained messages, each counted as at least 1 KiB; more are only routed.'),
   tombstonesMax: z.int().min(0).default(10_000).describe('Tombstones kept for deleted retained messages.'),
   tombstoneAgeMsMax: z
     .int()
