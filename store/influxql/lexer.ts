@@ -1,6 +1,7 @@
 import { RE2JS } from 're2js';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { durationAt } from './duration.ts';
+import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
 
 export type Token = { start: number; text: string } & (
   | { type: 'end' }
@@ -25,6 +26,7 @@ const WHOLE_MAX = 2n ** 63n - 1n;
 export class Lexer {
   readonly #text: string;
   #at = 0;
+  #regexSize = 0;
   #peeked: Token | undefined;
 
   constructor(text: string) {
@@ -65,6 +67,10 @@ export class Lexer {
   }
 
   #compile(source: string, start: number): RE2JS {
+    this.#regexSize += source.length > REGEX_SIZE_MAX ? source.length : regexSize(source);
+    if (this.#regexSize > REGEX_SIZE_MAX) {
+      throw this.fault(`regular expressions exceed ${REGEX_SIZE_MAX} characters, counting repetitions`, start);
+    }
     try {
       return RE2JS.compile(source);
     } catch (error) {

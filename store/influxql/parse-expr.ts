@@ -1,5 +1,6 @@
-import type { BinaryOp, Cast, Expr } from './ast.ts';
+import type { BinaryOp, Cast, Expr, LogicOp } from './ast.ts';
 import type { Cursor } from './cursor.ts';
+import { EXPRESSION_HEIGHT_MAX, EXPRESSION_NESTING_MAX, isHigher } from './limits.ts';
 
 /** Binding strength of the operators, weakest first; all are left-associative. */
 const PRECEDENCE: Readonly<Record<string, number>> = {
@@ -25,22 +26,42 @@ const PRECEDENCE: Readonly<Record<string, number>> = {
 };
 
 const CASTS: readonly string[] = ['field', 'tag', 'float', 'integer', 'string', 'boolean'] satisfies Cast[];
-const DEPTH_MAX = 200;
 
-/** Parses an expression by precedence climbing. Throws QUERY_SYNTAX. */
-export function parseExpr(cursor: Cursor, precedenceMin = 1, depth = 0): Expr {
-  if (depth > DEPTH_MAX) cursor.failWith('expression is nested too deeply');
+/** Parses an expression. Throws QUERY_SYNTAX. */
+export function parseExpr(cursor: Cursor): Expr {
+  const expr = parseBinary(cursor, 1, 0);
+  if (isHigher(expr, EXPRESSION_HEIGHT_MAX)) {
+    cursor.failWith(`expression chains more than ${EXPRESSION_HEIGHT_MAX} operators other than AND and OR`);
+  }
+  return expr;
+}
+
+/** Precedence climbing. */
+function parseBinary(cursor: Cursor, precedenceMin: number, depth: number): Expr {
   let left = parseUnary(cursor, depth);
   for (;;) {
     const token = cursor.peek();
     const symbol = token.type === 'word' ? token.word : token.type === 'symbol' ? token.text : '';
     const precedence = Object.hasOwn(PRECEDENCE, symbol) ? (PRECEDENCE[symbol] as number) : 0;
     if (precedence < precedenceMin || precedence === 0) return left;
-    cursor.next();
     const op = (symbol === '<>' ? '!=' : symbol) as BinaryOp;
-    const right = op === '=~' || op === '!~' ? parseRegex(cursor) : parseExpr(cursor, precedence + 1, depth + 1);
+    if (op === 'AND' || op === 'OR') {
+      const terms = [left];
+      while (cursor.takeWord(op) !== undefined) terms.push(parseBinary(cursor, precedence + 1, depth + 1));
+      left = balanced(op, terms);
+      continue;
+    }
+    cursor.next();
+    const right = op === '=~' || op === '!~' ? parseRegex(cursor) : parseBinary(cursor, precedence + 1, depth + 1);
     left = { type: 'binary', op, left, right };
   }
+}
+
+/** AND and OR are associative, so a chain of any length becomes a tree of logarithmic height, in the same order. */
+function balanced(op: LogicOp, terms: readonly Expr[]): Expr {
+  if (terms.length === 1) return terms[0] as Expr;
+  const half = Math.ceil(terms.length / 2);
+  return { type: 'binary', op, left: balanced(op, terms.slice(0, half)), right: balanced(op, terms.slice(half)) };
 }
 
 export function parseRegex(cursor: Cursor): Expr {
@@ -49,8 +70,11 @@ export function parseRegex(cursor: Cursor): Expr {
 }
 
 function parseUnary(cursor: Cursor, depth: number): Expr {
+  if (depth > EXPRESSION_NESTING_MAX) {
+    cursor.failWith(`expression is nested too deeply (the limit is ${EXPRESSION_NESTING_MAX} levels)`);
+  }
   if (cursor.takeSymbol('(') !== undefined) {
-    const inner = parseExpr(cursor, 1, depth + 1);
+    const inner = parseBinary(cursor, 1, depth + 1);
     cursor.expectSymbol(')');
     return inner.type === 'binary' ? { ...inner, isGrouped: true } : inner;
   }
@@ -124,7 +148,7 @@ function parseCast(cursor: Cursor): { cast?: Cast } {
 function parseArguments(cursor: Cursor, depth: number): Expr[] {
   const args: Expr[] = [];
   if (cursor.takeSymbol(')') !== undefined) return args;
-  do args.push(parseExpr(cursor, 1, depth + 1));
+  do args.push(parseBinary(cursor, 1, depth + 1));
   while (cursor.takeSymbol(',') !== undefined);
   cursor.expectSymbol(')');
   return args;

@@ -1,11 +1,14 @@
 import type { RE2JS } from 're2js';
 import type { Dimension, Expr, Fill, MeasurementSource, SelectField, SelectStatement, Source, Target } from './ast.ts';
 import type { Cursor } from './cursor.ts';
+import { SUBQUERY_NESTING_MAX } from './limits.ts';
 import { parseExpr } from './parse-expr.ts';
 
 /** Parses what follows SELECT. */
 export function parseSelect(cursor: Cursor, depth = 0): SelectStatement {
-  if (depth > SUBQUERY_DEPTH_MAX) cursor.failWith('subqueries are nested too deeply');
+  if (depth > SUBQUERY_NESTING_MAX) {
+    cursor.failWith(`subqueries are nested too deeply (the limit is ${SUBQUERY_NESTING_MAX} levels)`);
+  }
   const fields: SelectField[] = [];
   do fields.push(parseField(cursor));
   while (cursor.takeSymbol(',') !== undefined);
@@ -38,8 +41,6 @@ export function parseSelect(cursor: Cursor, depth = 0): SelectStatement {
     ...(timeZone === undefined ? {} : { timeZone }),
   };
 }
-
-const SUBQUERY_DEPTH_MAX = 20;
 
 function parseSubquery(cursor: Cursor, depth: number): Source | undefined {
   if (cursor.takeSymbol('(') === undefined) return undefined;

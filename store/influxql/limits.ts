@@ -1,0 +1,40 @@
+import type { Expr } from './ast.ts';
+
+/** Parentheses, calls and signs within each other. The parser recurses on these. */
+export const EXPRESSION_NESTING_MAX = 200;
+/** Operators between an expression's root and a leaf. The planner and the evaluator recurse on these. */
+export const EXPRESSION_HEIGHT_MAX = 1_000;
+export const SUBQUERY_NESTING_MAX = 20;
+/** The sum of `regexSize` over a query. Compiling blocks the store, for a time that grows with it. */
+export const REGEX_SIZE_MAX = 262_144;
+
+/** Whether the tree has more than `levelsMax` levels of operators and calls. It looks no deeper. */
+export function isHigher(expr: Expr, levelsMax: number): boolean {
+  if (expr.type !== 'binary' && expr.type !== 'call') return false;
+  const operands = expr.type === 'binary' ? [expr.left, expr.right] : expr.args;
+  return levelsMax === 0 || operands.some((operand) => isHigher(operand, levelsMax - 1));
+}
+
+/** Quoted text, an escape, a character class, a counted repetition, or one character. */
+const REGEX_TOKEN =
+  /\\Q.*?(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d{1,4})(?:,(\d{0,4}))?\}|./gs;
+
+/** The length of a regular expression with its counted repetitions written out: `(ab){3}` is 12. */
+export function regexSize(source: string): number {
+  const groupStarts: number[] = [];
+  let size = 0;
+  let operandSize = 0;
+  for (const [token, min, max] of source.matchAll(REGEX_TOKEN)) {
+    if (min !== undefined) {
+      const repeatedSize = operandSize * Math.max(1, Number(max || min));
+      size += repeatedSize - operandSize;
+      operandSize = repeatedSize;
+    } else {
+      if (token === '(') groupStarts.push(size);
+      size += token.length;
+      operandSize = token === ')' ? size - (groupStarts.pop() ?? 0) : token.length;
+    }
+    if (size > REGEX_SIZE_MAX) break;
+  }
+  return size;
+}
