@@ -29,7 +29,7 @@ export interface HealthSources {
   isDraining: () => boolean;
   /** Where clients reach the broker. */
   urls: () => string[];
-  limits: Pick<BrokerLimits, 'connectionsMax' | 'sessionQueueMessagesMax'>;
+  limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
 }
 
 /** Commit latency is kept per health interval, over the last minute. */
@@ -62,6 +62,9 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     sessions: store.state.sessions.size,
     subscriptions: server.subscriptions,
     retained: store.state.retained.size,
+    retainedBytes: store.state.retained.bytes,
+    retainedBytesMax: limits.retainedBytesMax,
+    retainedRefusedTotal: store.state.retained.refused,
     publishedTotal: counters.published,
     deliveredTotal: counters.delivered,
     refusedTotal: counters.refused,

@@ -76,6 +76,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
       queueMessagesMax: limits.sessionQueueMessagesMax,
       queueBytesMax: limits.sessionQueueBytesMax,
       messagesMax: limits.retainedMessagesMax,
+      bytesMax: limits.retainedBytesMax,
       tombstonesMax: limits.tombstonesMax,
       ofSessions: new Map(
         config.bridges.map(({ id, queueMessagesMax, queueBytesMax }) => {

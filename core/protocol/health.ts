@@ -101,6 +101,10 @@ export const brokerHealthSchema = z.object({
   sessions: count,
   subscriptions: count,
   retained: count,
+  /** Older brokers omit these three. The last counts messages that a retained limit refused, since the start of this process. */
+  retainedBytes: count.optional(),
+  retainedBytesMax: count.optional(),
+  retainedRefusedTotal: count.optional(),
   /** Since the start of this process. */
   publishedTotal: count,
   deliveredTotal: count,

@@ -73,6 +73,42 @@ describe('a stream between two brokers goes on', () => {
     for (const name of names) await publisher.mqtt.publishAsync(stateOf(name), name, { qos: 1, retain: true });
     await eventually(() => expect(watch.payloads()).toEqual(names));
   });
+
+  it('with retained messages beyond the byte limit, and retains again after a deletion', async () => {
+    const { a, b } = await pair({}, { limits: { retainedBytesMax: 250_000 } });
+    const watch = await connect(b.port);
+    await watch.mqtt.subscribeAsync('big/+', { qos: 1 });
+    const publisher = await connect(a.port);
+    const retain = (name: string, bytes: number) =>
+      publisher.mqtt.publishAsync(`big/${name}`, name.repeat(bytes), { qos: 1, retain: true });
+    const retainedAtB = async (last: string): Promise<string[]> => {
+      await eventually(() => expect(watch.payloads(`big/${last}`)).toHaveLength(1));
+      const late = await connect(b.port);
+      await late.mqtt.subscribeAsync(['big/+', 'end'], { qos: 1 });
+      await late.mqtt.publishAsync('end', '.', { qos: 1 });
+      await eventually(() => expect(late.payloads('end')).toHaveLength(1));
+      return late
+        .payloads()
+        .map((payload) => payload.slice(0, 1))
+        .sort();
+    };
+    for (const name of 'xyz') await retain(name, 100_000);
+    expect(await retainedAtB('z')).toEqual(['.', 'x', 'y']);
+    for (const name of 'zx') await retain(name, 0);
+    await retain('w', 100_000);
+    expect(await retainedAtB('w')).toEqual(['.', 'w', 'y']);
+  });
+
+  it('with topics and filters of as many levels as their length allows', async () => {
+    const { a, b } = await pair();
+    const topic = '/'.repeat(1_024);
+    await (await connect(a.port)).mqtt.publishAsync(topic, 'deep', { qos: 1, retain: true });
+    for (const filter of [topic, '/#', `${'+/'.repeat(511)}#`]) {
+      const watch = await connect(b.port, { clean: false });
+      await watch.mqtt.subscribeAsync(filter, { qos: 1 });
+      await eventually(() => expect(watch.payloads(topic)).toContain('deep'));
+    }
+  });
 });
 
 describe('an account that may only read', () => {

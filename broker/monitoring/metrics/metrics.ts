@@ -10,6 +10,12 @@ const BROKER: Row<BrokerHealth>[] = [
   ['sessions', 'Sessions, including offline persistent sessions', ({ sessions }) => sessions],
   ['subscriptions', 'Subscriptions of all sessions', ({ subscriptions }) => subscriptions],
   ['retained', 'Topics with a retained message', ({ retained }) => retained],
+  ['retained_bytes', 'Bytes counted towards limits.retainedBytesMax', ({ retainedBytes = 0 }) => retainedBytes],
+  [
+    'retained_refused_total',
+    'Messages not retained because of a limit',
+    ({ retainedRefusedTotal = 0 }) => retainedRefusedTotal,
+  ],
   ['published_total', 'Messages that clients published', ({ publishedTotal }) => publishedTotal],
   ['delivered_total', 'Messages delivered to clients', ({ deliveredTotal }) => deliveredTotal],
   ['refused_total', 'Rejected packets and connections', ({ refusedTotal }) => refusedTotal],

@@ -121,8 +121,11 @@ export class BrokerStore {
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
     options.beforeReplay?.(state);
     const isWhole = await store.#replay(firstWanted);
+    const { bytesMax = Number.POSITIVE_INFINITY } = bounds;
+    const hasNewLimit = state.retained.bytesMax !== bytesMax;
+    state.retained.bytesMax = bytesMax;
     // By the checkpoint on disk the next start would pass over what comes now.
-    if (state.classifySessions() || isBehind || !isWhole) await store.#requireCheckpoint();
+    if (state.classifySessions() || isBehind || !isWhole || hasNewLimit) await store.#requireCheckpoint();
     await store.#takeUpStamps();
     const nowMs = options.clock.monotonicMs();
     for (const session of state.sessions.values()) {

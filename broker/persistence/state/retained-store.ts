@@ -1,4 +1,4 @@
-import { SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
+import { parseMeshTopic, SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
 import { isExpired, type MessageProperties } from '../../properties/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 import { Deque } from './deque.ts';
@@ -39,7 +39,28 @@ export interface StampsPutBack {
 
 export interface RetainedBounds {
   messagesMax: number;
+  /** The sum of `chargedBytes`. Default: unlimited. */
+  bytesMax?: number;
   tombstonesMax: number;
+}
+
+type Content = Pick<Retained, 'topic' | 'properties'> & { payload: Uint8Array };
+
+/** A minimum charge covers the bookkeeping, and lets `offline` replace `online` in a full store. */
+const MESSAGE_BYTES_MIN = 1_024;
+/** Each topic level is a node of the index, so a topic of slashes costs far more than its length. */
+const LEVEL_BYTES = 256;
+const LEVELS_FREE = 8;
+/** Beyond the byte limit, for health reports and lock-outs: an operator needs them most when a device has filled the store. */
+const RESERVE_BYTES = 4 * 1_024 * 1_024;
+
+/** What a message counts towards the byte limit; 0 for a tombstone. */
+function chargedBytes({ topic, payload, properties }: Content): number {
+  if (payload.length === 0) return 0;
+  let levels = 1;
+  for (let at = topic.indexOf('/'); at >= 0; at = topic.indexOf('/', at + 1)) levels++;
+  const contentBytes = Buffer.byteLength(topic) + payload.length + (properties?.encoded.length ?? 0);
+  return Math.max(MESSAGE_BYTES_MIN, contentBytes) + LEVEL_BYTES * Math.max(0, levels - LEVELS_FREE);
 }
 
 /**
@@ -53,6 +74,9 @@ export class RetainedStore {
   /** By shard, since gateways ask for one shard after the other; the last has what is in none. */
   readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
   readonly #tombstones = new Deque<Retained>();
+  /** Recovery sets it to the limit under which the journal was written, so that a replay repeats the same decisions. */
+  bytesMax: number;
+  #bytes = 0;
   #liveCount = 0;
   #refused = 0;
   #latestStampMs = 0;
@@ -62,11 +86,17 @@ export class RetainedStore {
 
   constructor(bounds: RetainedBounds) {
     this.#bounds = bounds;
+    this.bytesMax = bounds.bytesMax ?? Number.POSITIVE_INFINITY;
   }
 
   /** Messages that a subscriber would get; tombstones left out. */
   get size(): number {
     return this.#liveCount;
+  }
+
+  /** What counts towards `bytesMax`. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get tombstones(): number {
@@ -98,12 +128,32 @@ export class RetainedStore {
       : entry.stampBroker > present.stampBroker;
   }
 
-  /** Whether the bound leaves room for an entry. */
-  hasRoomFor({ topic, payload }: { topic: string; payload: Uint8Array }): boolean {
-    if (payload.length === 0 || this.#liveCount < this.#bounds.messagesMax) return true;
+  /** Whether the limits leave room for an entry. There is always room to delete or shrink a message. */
+  hasRoomFor(entry: Content): boolean {
+    const { topic } = entry;
     // A client that fills the store must not block its own revocation.
     if (topic.startsWith('lattice/v1/')) return true;
-    return (this.#entries.get(topic)?.payload.length ?? 0) > 0;
+    const presentBytes = this.#bytesAt(topic);
+    const growth = chargedBytes(entry) - presentBytes;
+    if (growth <= 0) return true;
+    if (presentBytes === 0 && this.#liveCount >= this.#bounds.messagesMax) return false;
+    const excess = this.#bytes + growth - this.bytesMax;
+    if (excess <= 0) return true;
+    const kind = parseMeshTopic(topic)?.kind;
+    return excess <= RESERVE_BYTES && (kind === 'health' || kind === 'access');
+  }
+
+  #bytesAt(topic: string): number {
+    const present = this.#entries.get(topic);
+    return present === undefined ? 0 : chargedBytes(present);
+  }
+
+  /** Merges an entry of a checkpoint. It was accepted once, so the byte limit does not apply. */
+  restore(entry: Retained): void {
+    const { bytesMax } = this;
+    this.bytesMax = Number.POSITIVE_INFINITY;
+    this.merge(entry);
+    this.bytesMax = bytesMax;
   }
 
   /**
@@ -138,6 +188,7 @@ export class RetainedStore {
       this.#refused += 1;
       return false;
     }
+    this.#bytes += chargedBytes(entry) - this.#bytesAt(entry.topic);
     // Deletions stand in their order, by which a restart finds the oldest.
     if (!isLive) this.#entries.delete(entry.topic);
     this.#entries.set(entry.topic, entry);

@@ -17,8 +17,15 @@ import type { BrokerState } from './state.ts';
  * A message that several sessions wait for is written once, before the first of them.
  */
 export type SnapshotFrame =
-  /** Version 2 adds the feed, exactly as of `fromPosition`. */
-  | { kind: 'head'; version: 1 | 2; brokerId: string; fromPosition: number; feed?: FeedImage }
+  /** Version 2 adds the feed, exactly as of `fromPosition`. Without `retainedBytesMax`, there was no such limit. */
+  | {
+      kind: 'head';
+      version: 1 | 2;
+      brokerId: string;
+      fromPosition: number;
+      feed?: FeedImage;
+      retainedBytesMax?: number;
+    }
   | ({ kind: 'retained' } & Retained)
   | ({ kind: 'accepted'; peer: string } & AcceptedPosition)
   | {
@@ -83,14 +90,18 @@ export function* snapshotFrames(state: BrokerState): Generator<SnapshotFrame> {
 }
 
 function* framesOf(state: BrokerState): Generator<SnapshotFrame> {
+  // As of the head's position: whether a replayed message fits depends on all the others.
+  const entries = [...state.retained.entries()];
+  const { bytesMax } = state.retained;
   yield {
     kind: 'head',
     version: 2,
     brokerId: state.brokerId,
     fromPosition: state.position + 1,
     feed: state.feed.image(),
+    ...(Number.isFinite(bytesMax) && { retainedBytesMax: bytesMax }),
   };
-  for (const retained of state.retained.entries()) yield { kind: 'retained', ...retained };
+  for (const retained of entries) yield { kind: 'retained', ...retained };
   for (const [peer, accepted] of state.accepted) yield { kind: 'accepted', peer, ...accepted };
   for (const { clientId, brokerId, connection, appliedPosition: _, payload, ...will } of state.wills.values()) {
     yield { kind: 'will', clientId, brokerId, connection, will, appliedPosition: state.position, payload };
@@ -167,13 +178,14 @@ export class SnapshotLoader {
     switch (frame.kind) {
       case 'head':
         this.#state.position = frame.fromPosition - 1;
+        this.#state.retained.bytesMax = frame.retainedBytesMax ?? Number.POSITIVE_INFINITY;
         if (frame.feed === undefined)
           this.#state.feed.marks = [{ position: frame.fromPosition, offsets: zeroPerShard() }];
         else this.#state.feed.restore(frame.feed);
         return;
       case 'retained': {
         const { kind, ...retained } = frame;
-        this.#state.retained.merge(retained);
+        this.#state.retained.restore(retained);
         return;
       }
       case 'accepted':

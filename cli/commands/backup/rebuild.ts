@@ -111,7 +111,7 @@ async function restoreRetained(dataDir: string, id: string, records: readonly Bu
     siteKey: readSecrets(dataDir)?.siteKey,
     dataDir: join(dataDir, id),
     listen: { port: 0 },
-    limits: { retainedMessagesMax: records.length + 1 },
+    limits: { retainedMessagesMax: records.length + 1, retainedBytesMax: Number.MAX_SAFE_INTEGER },
   });
   const { store } = await openBrokerData(config, { ...DEPS, log: pino({ level: 'silent' }) });
   try {

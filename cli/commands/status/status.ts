@@ -25,6 +25,7 @@ import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { absences, agreementText } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
+import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
 import { clockLines } from '../../views/time-table.ts';
@@ -212,6 +213,7 @@ export function statusText(mesh: MeshStatus): string {
   const agreement = agreementText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
   return [
     table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
+    ...retainedLines(mesh.brokers),
     '',
     ...(links === undefined ? [] : [links, '']),
     table(['GATEWAY', 'STATE', 'DEVICES', 'SHARDS', 'STORED', 'BUFFERED', 'P50/P99 MS'], gateways),
