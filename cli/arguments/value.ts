@@ -1,10 +1,9 @@
+import { assertNesting, tryParseJson } from '../../core/bytes/index.ts';
 import type { Json } from '../../core/protocol/index.ts';
 
-/** A value from the command line: JSON where it can be read as such, else text. */
+/** A value from the command line: JSON where it can be read as such, else text. Throws USAGE. */
 export function parsedValue(text: string): Json {
-  try {
-    return JSON.parse(text) as Json;
-  } catch {
-    return text;
-  }
+  const json = tryParseJson<Json>(text);
+  assertNesting(json, 'USAGE', 'The value');
+  return json === undefined ? text : json;
 }

@@ -1,7 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import type { z } from 'zod';
+import { isNestedDeeper, NESTING_MAX } from '../bytes/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
+
+const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias contains itself.`;
 
 /**
  * Reads a YAML file and checks it against the schema of one process. Every fault is reported at once, each with its
@@ -25,24 +28,20 @@ export function parseConfig<Schema extends z.ZodType>(
   code: ErrorCode = 'CONFIG_INVALID',
 ): z.output<Schema> {
   const document = parseDocument(text, { prettyErrors: true });
-  if (document.errors.length > 0) {
-    throw new LatticeError(
-      code,
-      faultText(
-        source,
-        document.errors.map((error) => error.message),
-      ),
-    );
+  const invalid = (faults: string[]): LatticeError => new LatticeError(code, faultText(source, faults));
+  if (document.errors.some((error) => error.code === 'RESOURCE_EXHAUSTION')) throw invalid([TOO_DEEP]);
+  if (document.errors.length > 0) throw invalid(document.errors.map((error) => error.message));
+  let value: unknown;
+  try {
+    value = document.toJS() ?? {};
+  } catch (error) {
+    // Aliases are resolved only here: an unknown one, or too many.
+    throw invalid([error instanceof RangeError ? TOO_DEEP : messageOf(error)]);
   }
-  const result = schema.safeParse(document.toJS() ?? {});
+  if (isNestedDeeper(value)) throw invalid([TOO_DEEP]);
+  const result = schema.safeParse(value);
   if (result.success) return result.data;
-  throw new LatticeError(
-    code,
-    faultText(
-      source,
-      result.error.issues.map((issue) => `${issue.path.map(String).join('.') || '(top)'}: ${issue.message}`),
-    ),
-  );
+  throw invalid(result.error.issues.map((issue) => `${issue.path.map(String).join('.') || '(top)'}: ${issue.message}`));
 }
 
 function faultText(source: string, faults: string[]): string {

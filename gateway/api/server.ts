@@ -1,7 +1,7 @@
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { Authenticator } from '../../core/auth/index.ts';
-import { letReadersIn, metricsPage } from '../../core/net/http/index.ts';
+import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
 import type { AgreementStatus, GatewayStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
@@ -78,6 +78,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
 
   letReadersIn(app, options.authenticator, '/health');
+  limitBodyNesting(app);
   app.get('/health', (_request, reply) => {
     const { id, brokerUp, storeUp, problems } = options.health();
     // An unreachable broker or store is no reason to restart this gateway.

@@ -8,6 +8,8 @@ import { requireOperator } from './require-operator.ts';
 /** What the routes need of the shadows. */
 export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
 
+const BODY = { bodyLimit: SHADOW_BYTES_MAX, config: { nestingCode: 'SHADOW_INVALID' } } as const;
+
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const deviceSchema = z.strictObject({ site: meshName, device: meshName });
 export const settlementSchema = z.strictObject({ setting: z.string().min(1).max(128), value: z.json() });
@@ -25,14 +27,14 @@ export function shadowRoutes(shadows: ShadowsApi): (app: FastifyInstance) => Pro
       if (found === undefined) throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow.`);
       return found;
     });
-    app.post('/', { bodyLimit: SHADOW_BYTES_MAX }, async (request) => {
+    app.post('/', BODY, async (request) => {
       requireOperator(request);
       const { site, device } = deviceOf(request);
       const asked = parseShadowRequest(request.body);
       const document = await shadows.desire(site, device, asked, userOf(request));
       return asked.clientToken === undefined ? document : { ...document, clientToken: asked.clientToken };
     });
-    app.post('/settle', { bodyLimit: SHADOW_BYTES_MAX }, async (request) => {
+    app.post('/settle', BODY, async (request) => {
       requireOperator(request);
       const { site, device } = deviceOf(request);
       const { setting, value } = parsed(settlementSchema, request.body);

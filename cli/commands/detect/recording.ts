@@ -1,3 +1,4 @@
+import { isNestedDeeper } from '../../../core/bytes/index.ts';
 import { headOf, NS_PER_UNIT, type TextFile } from '../../../core/data-files/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import {
@@ -94,6 +95,7 @@ function* readingsOf(
     plain === null ? Object(JSON.parse(text)) : { topic: plain[1], payload: plain[2] };
   const { topic, payload = '' } = message;
   if (typeof topic !== 'string') return report.skip('a line without a topic', line, text);
+  if (isNestedDeeper(message)) return report.skip('a message that is nested too deeply', line);
   const recordedMs = parseTimestamp(timeOf(message), decoding.timeZone);
   const bytes = Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
   const updates = decodeMessage({ topic, payload: bytes, receivedMs: recordedMs ?? Date.now(), account: '' }, decoding);

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
+import { isNestedDeeper, NESTING_MAX, tryParseJson } from '../../../core/bytes/index.ts';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -49,8 +50,11 @@ export async function shadowWatch(options: ShadowOptions, device: string): Promi
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
   process.stdout.on('error', () => ended.abort());
   client.on('message', (_topic, payload) => {
-    const { current, timestamp } = JSON.parse(payload.toString()) as { current: object; timestamp: number };
-    print(options, shadowDocumentSchema.parse({ ...current, timestamp }));
+    const { current, timestamp } = tryParseJson<{ current: object; timestamp: number } | null>(payload) ?? {};
+    const isTooDeep = isNestedDeeper(current, 2 * NESTING_MAX);
+    const document = isTooDeep ? undefined : shadowDocumentSchema.safeParse({ ...current, timestamp }).data;
+    if (document === undefined) process.stderr.write('SHADOW_INVALID: Skipped a message that is not a shadow.\n');
+    else print(options, document);
   });
   const lost = connectionLost(client);
   await subscribe(client, [meshTopic(options.site ?? site, device, 'shadow/update/documents')], 1);

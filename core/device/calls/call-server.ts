@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../bytes/index.ts';
+import { assertNesting, tryParseJson } from '../../bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../errors/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceCommandSchema } from '../../protocol/index.ts';
 import { type Clock, waitAtMost } from '../../time/index.ts';
@@ -79,6 +79,7 @@ export class CallServer {
       const names = Object.keys(methods).join(', ');
       throw new LatticeError('DEVICE_METHOD_UNKNOWN', `Unknown method "${call.method}"; available: ${names}.`);
     }
+    assertNesting(call.params, 'DEVICE_ARGUMENTS_INVALID', 'The argument object');
     const run = method.prepare(call.params);
     if (method.hasEffect) await records.noteBegun(id);
     let reply: DeviceReply;

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../bytes/index.ts';
+import { assertNesting, tryParseJson } from '../../bytes/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../errors/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../../protocol/index.ts';
 import { type Clock, delay, repeat } from '../../time/index.ts';
@@ -41,6 +41,7 @@ export class DeviceCaller {
    */
   async call(request: Pick<DeviceCommand, 'id' | 'method' | 'params'>, timeoutMs: number): Promise<unknown> {
     const { clock, publish } = this.#options;
+    assertNesting(request.params, 'DEVICE_ARGUMENTS_INVALID', 'The argument object');
     const notAfter = Math.round(clock.wallMs() + timeoutMs);
     const over = new AbortController();
     const late = delay(clock, timeoutMs, over.signal);
@@ -54,6 +55,7 @@ export class DeviceCaller {
       const reply = await Promise.race([asked.then(() => this.#answered.promise), late]);
       if (reply === undefined) throw new LatticeError('DEVICE_CALL_LATE', `No response within ${timeoutMs / 1_000} s.`);
       if ('code' in reply) throw errorOf(reply);
+      assertNesting(reply.result, 'NESTING_TOO_DEEP', 'The call was executed, but its result');
       return reply.result;
     } finally {
       over.abort();

@@ -1,3 +1,4 @@
+import { assertNesting, NESTING_MAX } from '../../bytes/index.ts';
 import { type ShadowState, shadowDeltaSchema, shadowDocumentSchema, type TopicKind } from '../../protocol/index.ts';
 import type { Link } from './device-link.ts';
 
@@ -68,6 +69,8 @@ function desiredIn(kind: TopicKind, payload: Uint8Array): { version: number; des
   // There is no shadow yet: the first report makes it.
   if (kind === 'shadow/get/rejected') return { version: 0, desired: {} };
   const json: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
+  // A document wraps values that were themselves up to the limit.
+  assertNesting(json, 'SHADOW_INVALID', 'The shadow', 2 * NESTING_MAX);
   if (kind === 'shadow/get/accepted') {
     const { version, state } = shadowDocumentSchema.parse(json);
     return { version, desired: state.delta ?? {} };

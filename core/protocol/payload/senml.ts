@@ -1,3 +1,4 @@
+import { assertNesting } from '../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { metricOf } from '../metrics.ts';
 import { senmlSamples } from './senml-records.ts';
@@ -66,11 +67,14 @@ export function parseSenml(payload: Uint8Array, nowWallMs: number): ReadingJson[
   }));
 }
 
-/** Strict JSON of any size. Throws READING_NOT_JSON. */
+/** Strict JSON of any size. Throws READING_NOT_JSON, READING_TOO_LARGE. */
 export function parseSenmlJson(payload: Uint8Array): unknown {
+  let json: unknown;
   try {
-    return JSON.parse(Buffer.from(payload).toString('utf8'));
+    json = JSON.parse(Buffer.from(payload).toString('utf8'));
   } catch (cause) {
     throw new LatticeError('READING_NOT_JSON', `${messageOf(cause)}.`, { cause });
   }
+  assertNesting(json, 'READING_TOO_LARGE', 'The payload');
+  return json;
 }

@@ -1,6 +1,7 @@
 import { z } from 'zod';
+import { isNestedDeeper } from '../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../errors/index.ts';
-import type { Json, ShadowState } from './merge.ts';
+import type { ShadowState } from './merge.ts';
 
 /** Bytes of one request; as AWS IoT has it. */
 export const SHADOW_BYTES_MAX = 8 * 1024;
@@ -64,13 +65,11 @@ export const shadowDeltaSchema = z.object({ state: stateSchema, version: z.int()
 
 /** Throws SHADOW_INVALID. */
 export function parseShadowRequest(body: unknown): ShadowRequest {
+  // The schema recurses, so this comes first.
+  if (isNestedDeeper(body)) throw tooDeep();
   const { data, error } = requestSchema.safeParse(body);
   if (data === undefined) throw new LatticeError('SHADOW_INVALID', z.prettifyError(error));
-  for (const state of [data.state.desired, data.state.reported]) {
-    if (depthOf(state) > LEVELS_MAX) {
-      throw new LatticeError('SHADOW_INVALID', `The document is nested more than ${LEVELS_MAX} levels deep.`);
-    }
-  }
+  if ([data.state.desired, data.state.reported].some((state) => isNestedDeeper(state, LEVELS_MAX))) throw tooDeep();
   return data;
 }
 
@@ -90,7 +89,6 @@ export function shadowJson(payload: Uint8Array): unknown {
   }
 }
 
-function depthOf(value: Json | undefined): number {
-  if (typeof value !== 'object' || value === null) return 0;
-  return 1 + Math.max(0, ...Object.values(value).map(depthOf));
+function tooDeep(): LatticeError {
+  return new LatticeError('SHADOW_INVALID', `The document is nested more than ${LEVELS_MAX} levels deep.`);
 }

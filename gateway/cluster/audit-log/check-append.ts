@@ -1,3 +1,4 @@
+import { assertNesting, NESTING_MAX } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Compare, Operation, Transaction } from '../coordination/types.ts';
 import { unlocked } from '../transactions/index.ts';
@@ -52,6 +53,8 @@ function entryOf(operation: Operation | undefined): AuditEntry {
   if (operation?.op === 'put') {
     try {
       const json = JSON.parse(operation.value) as Json;
+      // An entry may wrap a request that was itself up to the limit.
+      assertNesting(json, 'NESTING_TOO_DEEP', 'The entry', 2 * NESTING_MAX);
       const entry = entrySchema.parse(json);
       // What was parsed lacks members by the name of __proto__: its hash would not speak of them.
       if (operation.key === entryKey(entry.sequence) && canonicalJson(entry) === operation.value) return entry;

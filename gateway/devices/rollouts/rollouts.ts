@@ -215,8 +215,19 @@ function countsOf(told: readonly Standing[]): Omit<WaveView, 'devices'> {
   return counts;
 }
 
-function matcherOf(pattern: string): (device: string) => boolean {
-  const escaped = pattern.split('*').map((part) => part.replace(/[.\\+?^${}()|[\]]/g, '\\$&'));
-  const expression = new RegExp(`^${escaped.join('.*')}$`);
-  return (device) => expression.test(device);
+/** Matches device names against a pattern in which `*` is any text. */
+export function matcherOf(pattern: string): (device: string) => boolean {
+  const [first = '', ...middle] = pattern.split(/\*+/);
+  const last = middle.pop();
+  if (last === undefined) return (device) => device === first;
+  // A regular expression would backtrack exponentially on many stars.
+  return (device) => {
+    let end = first.length;
+    for (const part of middle) {
+      const at = device.indexOf(part, end);
+      if (at < 0) return false;
+      end = at + part.length;
+    }
+    return device.startsWith(first) && device.endsWith(last) && end + last.length <= device.length;
+  };
 }

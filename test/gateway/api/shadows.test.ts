@@ -4,6 +4,7 @@ import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import type { ShadowDocument } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
+import { nestedArrays } from '../../support/nested.ts';
 
 const passwordHash = hashPassword('right');
 const shadow: ShadowDocument = { state: { desired: { on: true } }, metadata: {}, version: 3, timestamp: 1 };
@@ -79,4 +80,14 @@ it.each<[ErrorCode, number]>([
 
 it('refuses what is too large', async () => {
   expect((await post({ state: { desired: { a: 'x'.repeat(9_000) } } })).statusCode).toBe(413);
+});
+
+it.each([
+  [url, `{"state":{"desired":{"a":${nestedArrays(3_900)}}}}`, 'SHADOW_INVALID'],
+  [`${url}/settle`, `{"setting":"a","value":${nestedArrays(3_900)}}`, 'SHADOW_INVALID'],
+  ['/time/set', nestedArrays(30_000), 'NESTING_TOO_DEEP'],
+])('refuses a deeply nested body at %s', async (path, payload, code) => {
+  const headers = { ...as('operator'), 'content-type': 'application/json' };
+  const answer = await api.inject({ method: 'POST', url: path, headers, payload });
+  expect([answer.statusCode, answer.json().code, asked]).toEqual([400, code, []]);
 });

@@ -11,6 +11,7 @@ import {
 } from '../../../../core/device/calls/index.ts';
 import type { DeviceReply } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
+import { nestedArrays } from '../../../support/nested.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -165,5 +166,24 @@ describe('a caller', () => {
     const call = refused.caller.call(request, 5_000);
     refused.caller.heard('reply', '{"id":"x","code":"E17","reason":"no water"}');
     await expect(call).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED', message: 'E17: no water' });
+  });
+});
+
+describe('deeply nested values', () => {
+  it('are refused as arguments', async () => {
+    const { callServer, replies } = callServerWith({ echo: method(z.json(), (params) => params) });
+    await callServer.take(Buffer.from(`{"id":"a","method":"echo","params":{"a":${nestedArrays(20_000)}}}`));
+    expect(replies).toMatchObject([{ id: 'a', code: 'DEVICE_ARGUMENTS_INVALID' }]);
+  });
+
+  it('are refused as a result', async () => {
+    const caller: DeviceCaller = new DeviceCaller({
+      clock: new VirtualClock(),
+      publish: async () => caller.heard('reply', `{"id":"a","result":${nestedArrays(20_000)}}`),
+    });
+    caller.heard('availability', 'online');
+    await expect(caller.call({ id: 'a', method: 'm', params: {} }, 1_000)).rejects.toMatchObject({
+      code: 'NESTING_TOO_DEEP',
+    });
   });
 });
