@@ -5,7 +5,7 @@ import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { accountsOf, brokerUrlsOf } from '../../core/local-mesh/index.ts';
-import { letReadersIn } from '../../core/net/http/index.ts';
+import { letReadersIn, limitBodyNesting } from '../../core/net/http/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import { Admission } from './admission.ts';
@@ -48,6 +48,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
     forceCloseConnections: true,
   });
   app.server.maxConnections = CONNECTIONS_MAX;
+  limitBodyNesting(app);
   app.setErrorHandler((error: Error & { statusCode?: number }, _request, reply) => {
     if (error instanceof z.ZodError) return reply.code(400).send({ code: 'USAGE', detail: z.prettifyError(error) });
     const status = error instanceof LatticeError ? 403 : (error.statusCode ?? 500);
