@@ -69,7 +69,10 @@ export class Lexer {
   #compile(source: string, start: number): RE2JS {
     this.#regexSize += source.length > REGEX_SIZE_MAX ? source.length : regexSize(source);
     if (this.#regexSize > REGEX_SIZE_MAX) {
-      throw this.fault(`regular expressions exceed ${REGEX_SIZE_MAX} characters, counting repetitions`, start);
+      throw this.fault(
+        `regular expressions exceed ${REGEX_SIZE_MAX} characters, counting repetitions and operators`,
+        start,
+      );
     }
     try {
       return RE2JS.compile(source);

@@ -19,11 +19,25 @@ export function isHigher(expr: Expr, levelsMax: number): boolean {
 const REGEX_TOKEN =
   /\\Q.*?(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d{1,4})(?:,(\d{0,4}))?\}|./gs;
 
-/** The length of a regular expression with its counted repetitions written out: `(ab){3}` is 12. */
+/** Constructs that take far longer to compile than a literal character, with how many characters more each counts as. */
+const SURCHARGES = {
+  /** Groups and quantifiers: the time is quadratic in their number. */
+  operator: 64,
+  /** For each `[:` in a class that starts no name such as `[:alpha:]`, RE2 searches the rest of the text. */
+  unnamedClass: 1_024,
+  /** When case is ignored, RE2 folds each code point of a range. */
+  foldedRange: 4_096,
+};
+const UNNAMED_CLASS = /\[:(?!\^?\w+:\])/g;
+const WIDE_RANGE = /\\[WDSPp]|\[:\^|-(?:\\x\{|\P{ASCII})/gu;
+
+/** The length of a regular expression with its counted repetitions written out, plus its surcharges. */
 export function regexSize(source: string): number {
+  const ignoresCase = /\(\?[msU]*i/.test(source);
   const groupStarts: number[] = [];
   let size = 0;
   let operandSize = 0;
+  let surcharge = 0;
   for (const [token, min, max] of source.matchAll(REGEX_TOKEN)) {
     if (min !== undefined) {
       const repeatedSize = operandSize * Math.max(1, Number(max || min));
@@ -34,7 +48,12 @@ export function regexSize(source: string): number {
       size += token.length;
       operandSize = token === ')' ? size - (groupStarts.pop() ?? 0) : token.length;
     }
-    if (size > REGEX_SIZE_MAX) break;
+    if (min !== undefined || '(*+?'.includes(token)) surcharge += SURCHARGES.operator;
+    else if (token.length > 1) {
+      surcharge += SURCHARGES.unnamedClass * (token.slice(1).match(UNNAMED_CLASS)?.length ?? 0);
+      if (ignoresCase) surcharge += SURCHARGES.foldedRange * (token.match(WIDE_RANGE)?.length ?? 0);
+    }
+    if (size + surcharge > REGEX_SIZE_MAX) break;
   }
-  return size;
+  return size + surcharge;
 }

@@ -3,6 +3,7 @@ import type { BinaryExpr, Expr, RefExpr } from '../ast.ts';
 import { compile } from '../expression.ts';
 import type { Kind } from '../operators.ts';
 import type { FieldReader } from './field-reader.ts';
+import { valueListOf } from './value-list.ts';
 
 /** What is left of a condition for one series: its tags decide it, or the fields of each row do. */
 export type BoundCondition = boolean | ((row: ScanRow) => boolean);
@@ -16,6 +17,9 @@ export function bindCondition(expr: Expr | undefined, series: Series, fields: Fi
     return bindTags(expr, series, fields) ?? bindRows(expr, series, fields);
   }
   const decides = expr.op === 'OR';
+  const list = valueListOf(expr);
+  if (list !== undefined && isTag(list.ref, fields))
+    return list.values.has(series.tags.get(list.ref.name) ?? '') === decides;
   const left = bindCondition(expr.left, series, fields);
   if (left === decides) return decides;
   const right = bindCondition(expr.right, series, fields);

@@ -26,11 +26,21 @@ export interface SeriesGroup {
   series: BoundSeries[];
 }
 
+/** Binding a longer condition to every series may take seconds, so it yields to other requests and obeys the timeout. */
+const LONG_CONDITION_REFS = 100;
+
 /** The series that the condition leaves, in the groups and the order of the answer, within SLIMIT and SOFFSET. */
-export function groupsOf(measurement: Measurement, options: Options, fields: FieldReader): SeriesGroup[] {
+export async function groupsOf(
+  measurement: Measurement,
+  options: Options,
+  fields: FieldReader,
+  run: Run,
+): Promise<SeriesGroup[]> {
   const groups = new Map<string, SeriesGroup>();
-  for (const ref of refsOf(options.condition)) fields.columnOf(ref);
+  const refs = refsOf(options.condition);
+  for (const ref of refs) fields.columnOf(ref);
   for (const series of candidatesOf(measurement, options.condition, fields)) {
+    if (refs.length > LONG_CONDITION_REFS) await run.reader.passed(0);
     const condition = bindCondition(options.condition, series, fields);
     if (condition === false) continue;
     const tagOf = (key: string): string | undefined => series.tags.get(key);
@@ -88,7 +98,7 @@ export async function readPoints(
   const pointsMax = limit === 0 ? Number.POSITIVE_INFINITY : limit + offset + 1;
   const isFiner = options.dimensions.length !== options.groupBy.length;
   const all: Point[] = [];
-  const groups = groupsOf(measurement, options, fields);
+  const groups = await groupsOf(measurement, options, fields, run);
   const rowsMax = Math.max(pointsMax, PAGE_ROWS_MIN);
   const range = { ...rangeWithin(options, run), isDescending: options.isDescending };
   await fetchGroups(measurement, groups, { fields: fields.fields, rowsMax }, range);

@@ -101,7 +101,7 @@ async function foldMeasurement(
     if (read !== undefined) wanted.push({ request, read, fold });
   }
   if (wanted.length === 0) return;
-  const groups = groupsOf(measurement, options, fields);
+  const groups = await groupsOf(measurement, options, fields, run);
   if (groups.length > 0) for (const { request } of wanted) checkKind(request);
   const columns = wanted.map(({ request, fold }) => ({ ...request, fold }));
   if (isOnly && (await foldColumns(measurement, columns, groups, options, run))) return;
@@ -143,7 +143,7 @@ async function readEnd(
   options: Options,
   run: Run,
 ): Promise<Point[]> {
-  const groups = groupsOf(measurement, options, new FieldReader(measurement));
+  const groups = await groupsOf(measurement, options, new FieldReader(measurement), run);
   const found = await endPoints(measurement, { name, ref }, groups, options, run);
   if (found !== undefined) return found;
   const rows = { limit: 1, offset: 0 };

@@ -35,6 +35,13 @@ it.each([
   ['10,000 tags joined by OR', `SELECT sum(v) FROM m WHERE time > 0 AND (${devices})`, 3],
   ['10,000 fields joined by OR', `SELECT sum(v) FROM m WHERE ${chain(10_000, ' OR ', (at) => `v = ${at}`)}`, 3],
   ['10,000 terms joined by AND', `SELECT sum(v) FROM m WHERE ${chain(10_000, ' AND ', (at) => `v != ${at}`)}`, 40_000],
+  [
+    '10,000 excluded tags',
+    `SELECT sum(v) FROM m WHERE ${chain(10_000, ' AND ', (at) => `device != 's${at}'`)}`,
+    40_000,
+  ],
+  ['a list of two tags', `SELECT sum(v) FROM m WHERE device = 's7' OR room = 'other'`, 1],
+  ['a list with a missing tag', `SELECT sum(v) FROM m WHERE room = 'a' OR room = ''`, 40_003],
   ['AND within OR', `SELECT sum(v) FROM m WHERE ${chain(5_000, ' OR ', (at) => `v = 1 AND device = 's${at}'`)}`, 1],
   ['a long condition over a subquery', `SELECT sum(v) FROM (SELECT v FROM m GROUP BY device) WHERE ${devices}`, 3],
   ['10,000 alternatives', `SELECT sum(v) FROM m WHERE device =~ /^(${chain(10_000, '|', (at) => `s${at}`)})$/`, 3],
@@ -60,14 +67,17 @@ it.each([
   ['100,000 signs', `SELECT ${'- '.repeat(100_000)}v FROM m`, /200 levels/],
   ['nested calls', `SELECT ${'abs('.repeat(50_000)}v FROM m`, /200 levels/],
   ['21 subqueries', subqueries(21), /20 levels/],
-  ['nested groups', `SELECT v FROM /${'('.repeat(5_000)}m${')'.repeat(5_000)}/`, /nests too deeply/],
+  ['nested groups', `SELECT v FROM /${'('.repeat(2_000)}m${')'.repeat(2_000)}/`, /nests too deeply/],
   ['repetitions that multiply', `SELECT v FROM /${'a{1000}'.repeat(3_000)}/`, /262144 characters/],
+  ['unfinished class names', `SELECT v FROM /${'[[:'.repeat(80_000)}/`, /262144 characters/],
+  ['many quantifiers', `SELECT v FROM /${'a*'.repeat(100_000)}/`, /262144 characters/],
+  ['many case-folded ranges', `SELECT v FROM /(?i)${'\\W'.repeat(1_000)}/`, /262144 characters/],
   ['a long regular expression', `SELECT v FROM /${'a'.repeat(300_000)}/`, /262144 characters/],
 ])('refuses %s', async (_what, text, error) => {
   expect(await query(text)).toMatchObject({ status: 400, error: expect.stringMatching(error) });
 });
 
-it('measures a regular expression with its repetitions written out', () => {
+it('measures a regular expression with its repetitions written out, and 64 for each operator', () => {
   const sources = ['abc', '(ab){3}', 'a{2,5}b{2,}', '(a{10}){10}', '[({]{4}', '\\({4}', '\\x{1000}'];
-  expect(sources.map(regexSize)).toEqual([3, 12, 7, 120, 16, 8, 8]);
+  expect(sources.map(regexSize)).toEqual([3, 12 + 128, 7 + 128, 120 + 192, 16 + 64, 8 + 64, 8]);
 });
