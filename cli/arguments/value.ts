@@ -1,4 +1,5 @@
-import { assertNesting, tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { assertNesting } from '../../core/errors/index.ts';
 import type { Json } from '../../core/protocol/index.ts';
 
 /** A value from the command line: JSON where it can be read as such, else text. Throws USAGE. */

@@ -5,4 +5,3 @@ export { ByteWriter } from './byte-writer.ts';
 export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
 export { splitLines } from './lines.ts';
-export { assertNesting, isNestedDeeper, NESTING_MAX } from './nesting.ts';

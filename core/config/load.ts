@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import type { z } from 'zod';
-import { isNestedDeeper, NESTING_MAX } from '../bytes/index.ts';
-import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
+import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
 
 const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias contains itself.`;
 

@@ -1,3 +1,4 @@
 export { ERROR_CODES, type ErrorCode } from './codes.ts';
 export { EXIT, errorLine, exitCodeOf } from './exit-codes.ts';
 export { codeOf, errnoOf, fetchFaultOf, LatticeError, messageOf, unsupportedFormat } from './lattice-error.ts';
+export { assertNesting, isNestedDeeper, NESTING_MAX } from './nesting.ts';

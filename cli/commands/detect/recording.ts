@@ -1,6 +1,5 @@
-import { isNestedDeeper } from '../../../core/bytes/index.ts';
 import { headOf, NS_PER_UNIT, type TextFile } from '../../../core/data-files/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { isNestedDeeper, messageOf } from '../../../core/errors/index.ts';
 import {
   type DecodeOptions,
   decodeMessage,

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { isNestedDeeper, NESTING_MAX, tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
 import { parsedValue } from '../../arguments/value.ts';

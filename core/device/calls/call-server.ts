@@ -1,5 +1,5 @@
-import { assertNesting, tryParseJson } from '../../bytes/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { tryParseJson } from '../../bytes/index.ts';
+import { assertNesting, codeOf, LatticeError, messageOf } from '../../errors/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceCommandSchema } from '../../protocol/index.ts';
 import { type Clock, waitAtMost } from '../../time/index.ts';
 import type { Method } from './method.ts';

@@ -1,5 +1,5 @@
-import { assertNesting, tryParseJson } from '../../bytes/index.ts';
-import { ERROR_CODES, type ErrorCode, LatticeError } from '../../errors/index.ts';
+import { tryParseJson } from '../../bytes/index.ts';
+import { assertNesting, ERROR_CODES, type ErrorCode, LatticeError } from '../../errors/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../../protocol/index.ts';
 import { type Clock, delay, repeat } from '../../time/index.ts';
 

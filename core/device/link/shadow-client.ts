@@ -1,4 +1,4 @@
-import { assertNesting, NESTING_MAX } from '../../bytes/index.ts';
+import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
 import { type ShadowState, shadowDeltaSchema, shadowDocumentSchema, type TopicKind } from '../../protocol/index.ts';
 import type { Link } from './device-link.ts';
 

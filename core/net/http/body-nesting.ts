@@ -1,6 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { isNestedDeeper, NESTING_MAX } from '../../bytes/index.ts';
-import { ERROR_CODES, type ErrorCode } from '../../errors/index.ts';
+import { ERROR_CODES, type ErrorCode, isNestedDeeper, NESTING_MAX } from '../../errors/index.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {

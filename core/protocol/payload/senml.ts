@@ -1,5 +1,4 @@
-import { assertNesting } from '../../bytes/index.ts';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { assertNesting, LatticeError, messageOf } from '../../errors/index.ts';
 import { metricOf } from '../metrics.ts';
 import { senmlSamples } from './senml-records.ts';
 import { inTableUnits } from './units.ts';

@@ -1,6 +1,5 @@
 import { z } from 'zod';
-import { isNestedDeeper } from '../../bytes/index.ts';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { isNestedDeeper, LatticeError, messageOf } from '../../errors/index.ts';
 import type { ShadowState } from './merge.ts';
 
 /** Bytes of one request; as AWS IoT has it. */

@@ -1,5 +1,4 @@
-import { assertNesting, NESTING_MAX } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { assertNesting, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
 import type { Compare, Operation, Transaction } from '../coordination/types.ts';
 import { unlocked } from '../transactions/index.ts';
 import { canonicalJson, type Json } from './canonical-json.ts';

@@ -1,4 +1,5 @@
-import { type ErrorCode, LatticeError } from '../errors/index.ts';
+import type { ErrorCode } from './codes.ts';
+import { LatticeError } from './lattice-error.ts';
 
 /** Levels of objects and arrays in outside JSON or YAML. Schemas and `JSON.stringify` recurse, and overflow the stack at a few thousand. */
 export const NESTING_MAX = 64;

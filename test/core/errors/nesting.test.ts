@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { parsedValue } from '../../../cli/arguments/value.ts';
-import { isNestedDeeper } from '../../../core/bytes/index.ts';
 import { parseConfig } from '../../../core/config/index.ts';
+import { isNestedDeeper } from '../../../core/errors/index.ts';
 import { parseShadowRequest } from '../../../core/protocol/index.ts';
 import { nestedArrays, nestedObjects } from '../../support/nested.ts';
 
