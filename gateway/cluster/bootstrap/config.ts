@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { keyPinSchema } from '../../../core/net/links/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { STEADY_TICK_MS } from '../consensus/index.ts';
 import { etcdDriverSchema } from '../coordination/index.ts';
@@ -30,10 +31,22 @@ const listenSchema = z.strictObject({
   port: z.int().min(0).max(65_535).describe('TCP port; 0 picks a free one.'),
 });
 
+const tlsSchema = z.strictObject({
+  certFile: z.string().min(1).describe("PEM file of this gateway's certificate."),
+  keyFile: z.string().min(1).describe('PEM file of the private key.'),
+  caFile: z.string().min(1).describe('PEM file of the CA.'),
+  keyPins: z
+    .record(meshName, keyPinSchema)
+    .describe("The SHA-256 of each gateway's public key in base64, by gateway id. Other keys are refused."),
+});
+
 /** The site's gateways agree by themselves. */
 export const raftDriverSchema = z.strictObject({
   driver: z.literal('raft').describe('Built-in Raft among the gateways.'),
   listen: listenSchema.describe('RPC listener for other gateways.'),
+  tls: tlsSchema
+    .optional()
+    .describe("Authenticate this site's gateways by certificate. Default: TLS with a key derived from `siteKey`."),
   members: z
     .array(memberSchema)
     .max(64)

@@ -1,16 +1,22 @@
+import { readTlsFiles } from '../../../core/net/links/index.ts';
 import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { HlcClock } from '../../../core/time/index.ts';
 import { TcpTransport, type Transport } from '../transport/index.ts';
+import type { RaftDriverConfig } from './config.ts';
 import type { AgreementOptions } from './types.ts';
 
-/** The connections of this gateway with the others of its site, before they are started. */
-export function connectionsOf(listen: { host: string; port: number }, options: AgreementOptions): TcpTransport {
+/** The connections of this gateway with the others of its site, before they are started. Throws LINK_CERTIFICATE. */
+export function connectionsOf(
+  { listen, tls }: Pick<RaftDriverConfig, 'listen' | 'tls'>,
+  options: AgreementOptions,
+): TcpTransport {
   const { site, name, siteKey, clock, stamps, random, log } = options;
   const hlc = new HlcClock(stamps);
   hlc.onRefused = (refusal) =>
     log.warn({ code: 'HLC_STAMP_FUTURE', ...refusal }, 'rejected a peer timestamp too far in the future');
   return new TcpTransport({
     ...{ own: { site, name }, siteKey, listen, clock, hlc, log },
+    certificates: tls && { ...readTlsFiles(tls), keyPins: tls.keyPins },
     random: random.fork('gateway transport'),
   });
 }

@@ -25,7 +25,7 @@ export class EtcdAgreement implements Agreement {
 
   constructor(coordinator: Coordinator, listen: { host: string; port: number }, options: AgreementOptions) {
     this.coordinator = coordinator;
-    this.transport = connectionsOf(listen, options);
+    this.transport = connectionsOf({ listen }, options);
     this.#addresses = new AdvertisedAddresses({ ...options, coordinator, transport: this.transport });
     this.#options = options;
   }

@@ -37,7 +37,7 @@ export class RaftAgreement implements Agreement {
     this.#options = options;
     const configured = config.addresses === 'configured' ? config.members : [];
     this.#addresses = new Map(configured.map(({ name: member, address }) => [member, address]));
-    this.#transport = connectionsOf(config.listen, options);
+    this.#transport = connectionsOf(config, options);
     this.#machine = new GroupMachine({ client: `leader-${name.slice(0, 32)}-${randomBytes(6).toString('hex')}` });
     this.#group = new GroupNode(
       {

@@ -54,7 +54,7 @@ export interface PeerState {
 export interface TransportCounters {
   framesSent: number;
   framesReceived: number;
-  /** On the wire, all that is around the frames included. */
+  /** Frames with their headers, without the overhead of TLS. */
   bytesSent: number;
   bytesReceived: number;
   /** Frames that send() did not take. */

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { Handshake } from '../../../broker/federation/wire/index.ts';
 import type { VersionRange } from '../../../core/protocol/index.ts';
-import { DialerHandshake, ListenerHandshake } from '../../../gateway/cluster/transport/wire/index.ts';
+import { type HandshakeFrame, hello, onHello, onHelloReply } from '../../../gateway/cluster/transport/wire/index.ts';
 
 const key = Buffer.alloc(32, 1);
 const range = (min: number, max: number): VersionRange => ({ min, max });
-const gateway = (name: string) => ({ own: { site: 'home', name }, nonce: name.repeat(16) });
+const gateway = (name: string) => ({ site: 'home', name });
 
 interface End<Frame> {
-  on(frame: Frame): { send: Frame[]; refused?: Error; version?: number; established?: { version: number } };
+  on(frame: Frame): { send: Frame[]; refused?: Error; version?: number };
 }
 
 /** The version that each end settles on, or its error. */
@@ -17,7 +17,7 @@ function exchange<Frame>(hello: Frame, listener: End<Frame>, dialer: End<Frame>)
   let frame: Frame | undefined = hello;
   for (let turn = 0; frame !== undefined; turn = 1 - turn) {
     const step: ReturnType<End<Frame>['on']> = (turn === 0 ? listener : dialer).on(frame);
-    results[turn] = step.refused?.message ?? (step.established ?? step).version;
+    results[turn] = step.refused?.message ?? step.version;
     frame = step.send[0];
   }
   return results;
@@ -32,10 +32,10 @@ function link(offer: VersionRange, accepted: VersionRange, max = offer.max): unk
   return exchange(Object.assign(dialer.begin()[0]!, { protocolMax: max }), end('listener', accepted), dialer);
 }
 
-function transport(offer: VersionRange, accepted: VersionRange, max = offer.max): unknown[] {
-  const dialer = new DialerHandshake({ ...gateway('a'), peer: gateway('b').own, key, versions: offer });
-  const listener = new ListenerHandshake({ ...gateway('b'), keyOf: () => key, versions: accepted });
-  return exchange(Object.assign(dialer.begin(), { versionMax: max }), listener, dialer);
+function transport(offer: VersionRange, accepted: VersionRange): unknown[] {
+  const listener = onHello(hello(gateway('a'), gateway('b'), offer), gateway('b'), () => undefined, accepted);
+  const dialer = onHelloReply(listener.reply as HandshakeFrame, gateway('b'), offer);
+  return [listener, dialer].map((end) => ('refused' in end ? end.refused.message : end.version));
 }
 
 describe.each([
@@ -54,15 +54,10 @@ describe.each([
     const message = expect.stringContaining('version 6, not 7 to 8; upgrade the older node');
     expect(shake(range(7, 8), range(6, 6))).toEqual([message, message]);
   });
-
-  it('fails when the offer is lowered in transit', () => {
-    const message = expect.stringMatching(/secret|key/);
-    expect(shake(range(6, 7), range(6, 7), 6)).toEqual([message, message]);
-  });
 });
 
-it('accepts a challenge recorded from a gateway of 2870be8', () => {
-  const dialer = new DialerHandshake({ ...gateway('a'), peer: gateway('b').own, key });
-  dialer.on({ type: 'challenge', nonce: gateway('b').nonce, proof: 'dhpYlrpllFKkkj3gj4tbQzQmefFDpYMekqJTuqkTdgo=' });
-  expect(dialer.on({ type: 'welcome' }).established?.version).toBe(2);
+// On gateway connections, TLS protects the offer.
+it('refuses a broker link whose offer is lowered in transit', () => {
+  const message = expect.stringContaining('secret');
+  expect(link(range(6, 7), range(6, 7), 6)).toEqual([message, message]);
 });

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { FrameCutter } from '../../../../core/bytes/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { isTlsError } from '../../../../core/net/links/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { TransportCounters } from '../types.ts';
 import {
@@ -14,23 +15,21 @@ import {
   HANDSHAKE_FRAME_BYTES_MAX,
   type HandshakeFrame,
   lengthPrefix,
-  Opener,
-  Sealer,
-  type SessionKeys,
 } from '../wire/index.ts';
 
 /** How long the other end has to read why it was refused. */
 const LINGER_MS = 1_000;
+const NO_BODY = new Uint8Array();
 
 export interface Ending {
-  /** RPC_UNREACHABLE, PEER_FRAME_INVALID, or INTERNAL when a listener threw something else. */
+  /** RPC_UNREACHABLE, PEER_REFUSED, PEER_FRAME_INVALID, or INTERNAL when a listener threw something else. */
   error: LatticeError;
   /** The other end closed or reset the connection. */
   byRemote: boolean;
 }
 
 /**
- * A socket that speaks the handshake in the open, and sealed frames from secure() on. Calls onClose once with what ended it,
+ * A TLS socket that carries the handshake, and frames from establish() on. Calls onClose once with what ended it,
  * unless close() did. What is sent in one tick is written together.
  */
 export class Connection {
@@ -38,8 +37,7 @@ export class Connection {
   readonly #clock: Clock;
   readonly #counters: TransportCounters;
   readonly #cutter = new FrameCutter(HANDSHAKE_FRAME_BYTES_MAX, frameFault);
-  #sealer: Sealer | undefined;
-  #opener: Opener | undefined;
+  #isEstablished = false;
   #isOver = false;
   #isCorked = false;
   /** The other end's address, for the log. */
@@ -63,7 +61,7 @@ export class Connection {
     });
     socket.on('error', (cause) => {
       const byRemote = ['ECONNRESET', 'EPIPE'].includes(errnoOf(cause) ?? '');
-      this.#over({ error: unreachable(`${messageOf(cause)}.`, cause), byRemote });
+      this.#over({ error: socketError(cause, this.#isEstablished), byRemote });
     });
     socket.on('end', () => socket.destroy());
     socket.on('close', () =>
@@ -77,21 +75,17 @@ export class Connection {
   }
 
   sendHandshake(frame: HandshakeFrame): void {
-    const content = encodeHandshake(frame);
-    this.#write(Buffer.concat([lengthPrefix(content.length), content]));
+    this.#write(encodeHandshake(frame));
   }
 
-  /** Both ends are known: from here on, both ways, there are sealed frames alone. */
-  secure({ send, receive }: SessionKeys): void {
-    this.#sealer = new Sealer(send);
-    this.#opener = new Opener(receive);
+  /** Ends the handshake, and allows frames of full size. */
+  establish(): void {
+    this.#isEstablished = true;
     this.#cutter.frameBytesMax = FRAME_BYTES_MAX;
   }
 
-  /** Of a secured connection. */
   send(frame: Frame<Uint8Array>): void {
-    if (this.#isOver || this.#sealer === undefined) return;
-    this.#write(this.#sealer.seal(encodeHead(frame), 'body' in frame ? frame.body : undefined));
+    this.#write(encodeHead(frame), 'body' in frame ? frame.body : undefined);
   }
 
   /** Sends a last frame of the handshake if there is one, and closes. onClose is not called. Safe twice. */
@@ -114,8 +108,9 @@ export class Connection {
     this.#over({ error, byRemote: false });
   }
 
-  #write(bytes: Buffer): void {
+  #write(head: Buffer, body: Uint8Array = NO_BODY): void {
     if (this.#isOver) return;
+    const bytes = Buffer.concat([lengthPrefix(head.length + body.length), head, body]);
     if (!this.#isCorked) {
       this.#isCorked = true;
       this.#socket.cork();
@@ -134,8 +129,8 @@ export class Connection {
     this.onBytes();
     try {
       for (const content of this.#cutter.feed(chunk)) {
-        if (this.#opener === undefined) this.onHandshake(decodeHandshake(content));
-        else this.onFrame(decodeFrame(this.#opener.open(content)));
+        if (this.#isEstablished) this.onFrame(decodeFrame(content));
+        else this.onHandshake(decodeHandshake(content));
         if (this.#isOver) return;
       }
     } catch (error) {
@@ -151,6 +146,18 @@ export class Connection {
     this.#socket.destroy();
     this.onClose(ending);
   }
+}
+
+/** Classifies the error of a gateway connection's socket. */
+export function socketError(cause: Error & { reason?: string }, isEstablished: boolean): LatticeError {
+  if (!isTlsError(cause)) return unreachable(`${messageOf(cause)}.`, cause);
+  // OpenSSL's full message has addresses and source paths.
+  const reason = cause.reason ?? messageOf(cause);
+  if (isEstablished) return frameFault(`TLS failed: ${reason}.`, cause);
+  const hint = errnoOf(cause)?.startsWith('ERR_SSL')
+    ? ' The other end may have the key of another site, require a certificate, or run an older release.'
+    : '';
+  return new LatticeError('PEER_REFUSED', `TLS handshake failed: ${reason}.${hint}`, { cause });
 }
 
 function unreachable(detail: string, cause?: unknown): LatticeError {

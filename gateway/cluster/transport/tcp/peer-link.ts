@@ -1,13 +1,12 @@
-import { randomBytes } from 'node:crypto';
-import { connect } from 'node:net';
 import type { Logger } from 'pino';
 import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
 import { backoffMs, type Clock, type HlcClock, type Timer } from '../../../../core/time/index.ts';
 import type { TransportLimits } from '../limits.ts';
 import type { ByteSource, GatewayIdentity, PeerDown, PeerId, PeerState, TransportCounters } from '../types.ts';
-import { DialerHandshake, type Frame, frameFault } from '../wire/index.ts';
+import { type Frame, frameFault, hello, onHelloReply } from '../wire/index.ts';
 import { Connection, type Ending } from './connection.ts';
+import type { Credential, GatewayTls } from './gateway-tls.ts';
 import { OutgoingStreams } from './outgoing-streams.ts';
 import { RoundTrip } from './round-trip.ts';
 import { shakeHands } from './shake-hands.ts';
@@ -19,12 +18,13 @@ export interface KnownPeer {
   identity: GatewayIdentity;
   host: string;
   port: number;
-  key: Buffer;
+  credential: Credential;
 }
 
 export interface PeerLinkOptions {
   own: GatewayIdentity;
   peer: KnownPeer;
+  tls: GatewayTls;
   clock: Clock;
   hlc: HlcClock;
   random: Random;
@@ -142,14 +142,14 @@ export class PeerLink {
   }
 
   #dial(): void {
-    const { own, peer, clock, limits, counters } = this.#options;
-    const nonce = randomBytes(18).toString('base64');
-    const socket = connect({ host: peer.host, port: peer.port });
+    const { own, peer, tls, clock, limits, counters } = this.#options;
+    const socket = tls.connect(peer.host, peer.port, peer.credential);
     const connection = new Connection(socket, clock, counters, `${peer.host}:${peer.port}`);
     this.#dialling = connection;
+    socket.once('secureConnect', () => connection.sendHandshake(hello(own, peer.identity)));
     shakeHands({
       connection,
-      handshake: new DialerHandshake({ own, nonce, peer: peer.identity, key: peer.key }),
+      onFrame: (frame) => onHelloReply(frame, peer.identity),
       clock,
       timeoutMs: limits.handshakeTimeoutMs,
       onEstablished: () => this.#onEstablished(connection),

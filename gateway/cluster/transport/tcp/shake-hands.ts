@@ -1,15 +1,16 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { GatewayIdentity } from '../types.ts';
-import type { HandshakeFrame, HandshakeStep } from '../wire/index.ts';
+import type { HandshakeFrame, HandshakeResult } from '../wire/index.ts';
 import type { Connection } from './connection.ts';
 
 export interface ShakeHandsOptions {
   connection: Connection;
-  handshake: { begin?(): HandshakeFrame; on(frame: HandshakeFrame): HandshakeStep };
+  /** Judges the other end's first frame. */
+  onFrame: (frame: HandshakeFrame) => HandshakeResult;
   clock: Clock;
   timeoutMs: number;
-  /** The connection is secured, and its callbacks are free for the next owner. */
+  /** The connection's callbacks are free for the next owner. */
   onEstablished: (peer: GatewayIdentity) => void;
   /** The connection is closed. */
   onFailed: (error: LatticeError) => void;
@@ -17,7 +18,7 @@ export interface ShakeHandsOptions {
 
 /** Runs the handshake on a fresh connection, within a time. Exactly one of the callbacks is called, once. */
 export function shakeHands(options: ShakeHandsOptions): void {
-  const { connection, handshake, clock, timeoutMs, onEstablished, onFailed } = options;
+  const { connection, onFrame, clock, timeoutMs, onEstablished, onFailed } = options;
   const fail = (error: LatticeError, lastFrame?: HandshakeFrame): void => {
     timer.cancel();
     connection.close(lastFrame);
@@ -28,17 +29,14 @@ export function shakeHands(options: ShakeHandsOptions): void {
   });
   connection.onClose = ({ error }) => fail(error);
   connection.onHandshake = (frame) => {
-    const { send, established, refused } = handshake.on(frame);
-    if (refused !== undefined) {
-      fail(refused, send[0]);
+    const result = onFrame(frame);
+    if ('refused' in result) {
+      fail(result.refused, result.reply);
       return;
     }
-    for (const each of send) connection.sendHandshake(each);
-    if (established === undefined) return;
+    if (result.reply !== undefined) connection.sendHandshake(result.reply);
     timer.cancel();
-    connection.secure(established.keys);
-    onEstablished(established.peer);
+    connection.establish();
+    onEstablished(result.peer);
   };
-  const first = handshake.begin?.();
-  if (first !== undefined) connection.sendHandshake(first);
 }

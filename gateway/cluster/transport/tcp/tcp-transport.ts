@@ -1,9 +1,8 @@
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import type { AddressInfo, Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { PreAuthConnections } from '../../../../core/net/connections/index.ts';
+import { PendingSockets } from '../../../../core/net/links/index.ts';
 import { listenError } from '../../../../core/process/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../../core/time/index.ts';
@@ -25,8 +24,9 @@ import {
   type TransportCounters,
   type Unsubscribe,
 } from '../types.ts';
-import { ListenerHandshake, transportKey } from '../wire/index.ts';
-import { Connection } from './connection.ts';
+import { onHello } from '../wire/index.ts';
+import { Connection, socketError } from './connection.ts';
+import { type Credential, type GatewayCertificates, GatewayTls, isSameCredential } from './gateway-tls.ts';
 import { type KnownPeer, PeerLink } from './peer-link.ts';
 import { ServedPeer } from './served-peer.ts';
 import { shakeHands } from './shake-hands.ts';
@@ -35,6 +35,8 @@ export interface TcpTransportOptions {
   own: GatewayIdentity;
   /** The secret that all gateways of our site hold. */
   siteKey: string;
+  /** Authenticates the gateways of our site in place of `siteKey`. */
+  certificates?: GatewayCertificates | undefined;
   /** Port 0 takes a free one, see address. */
   listen: { host: string; port: number };
   clock: Clock;
@@ -46,8 +48,8 @@ export interface TcpTransportOptions {
 }
 
 /**
- * Gateways by TCP: every ordered pair has a connection of its own, authenticated both ways by the site key and sealed
- * (AES-256-GCM). Whoever is not a peer with the right key is closed within the handshake.
+ * Connects gateways over TLS: every ordered pair has its own connection, authenticated both ways by pinned certificates or
+ * a pre-shared key. Any other connection is closed during the handshake.
  */
 export class TcpTransport implements Transport {
   readonly hlc: HlcClock;
@@ -58,7 +60,8 @@ export class TcpTransport implements Transport {
   readonly #peers = new Map<PeerId, KnownPeer>();
   readonly #links = new Map<PeerId, PeerLink>();
   readonly #served = new Map<PeerId, ServedPeer>();
-  readonly #preAuth: PreAuthConnections<Connection, Connection>;
+  readonly #tls: GatewayTls;
+  #pending: PendingSockets | undefined;
   #server: Server | undefined;
   #address: { host: string; port: number } | undefined;
   #state: 'new' | 'started' | 'stopped' = 'new';
@@ -66,7 +69,7 @@ export class TcpTransport implements Transport {
   constructor(options: TcpTransportOptions) {
     this.#options = options;
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits };
-    this.#preAuth = new PreAuthConnections(this.#limits.strangersMax);
+    this.#tls = new GatewayTls(options.own, options.siteKey, options.certificates);
     this.hlc = options.hlc ?? ownHlc(options);
   }
 
@@ -80,7 +83,20 @@ export class TcpTransport implements Transport {
     if (this.#state !== 'new') return;
     this.#state = 'started';
     const { listen, log } = this.#options;
-    const server = createServer((socket) => this.#accept(socket));
+    const server = this.#tls.createServer(
+      this.#limits.handshakeTimeoutMs,
+      // A gateway with the site key that is not a peer completes TLS, so that it can be told why it is refused.
+      (dialer) => this.#peerOf(dialer)?.credential ?? this.#tls.credentialOf(dialer),
+      (socket, proven) => this.#accept(socket, proven),
+    );
+    server.on('tlsClientError', (error, socket) => {
+      this.#noteRejected(socket.remoteAddress, socketError(error, false));
+      // Node leaves the socket open after a handshake timeout.
+      socket.destroy();
+    });
+    this.#pending = new PendingSockets(server, this.#limits.strangersMax, () => {
+      this.#counters.strangersTurnedAway += 1;
+    });
     this.#server = server;
     server.listen(listen.port, listen.host);
     try {
@@ -99,9 +115,7 @@ export class TcpTransport implements Transport {
     this.#state = 'stopped';
     for (const link of this.#links.values()) link.stop();
     for (const served of this.#served.values()) served.close();
-    for (const unauthenticated of this.#preAuth.all()) {
-      unauthenticated.abandon(new LatticeError('RPC_UNREACHABLE', 'The transport has been stopped.'));
-    }
+    this.#pending?.destroyAll();
     const server = this.#server;
     if (server?.listening !== true) return;
     const closed = once(server, 'close');
@@ -109,12 +123,12 @@ export class TcpTransport implements Transport {
     await closed;
   }
 
-  setPeer({ name, site = this.#options.own.site, host, port, siteKey = this.#options.siteKey }: Peer): PeerId {
+  setPeer({ name, site = this.#options.own.site, host, port, siteKey }: Peer): PeerId {
     const identity = { site, name };
     const id = peerIdOf(identity, this.#options.own.site);
-    const peer = { id, identity, host, port, key: transportKey(siteKey) };
+    const peer = { id, identity, host, port, credential: this.#tls.credentialOf(identity, siteKey) };
     const known = this.#peers.get(id);
-    if (known?.host === host && known.port === port && known.key.equals(peer.key)) return id;
+    if (known?.host === host && known.port === port && isSameCredential(known.credential, peer.credential)) return id;
     const wasUp = this.#forget(id);
     this.#peers.set(id, peer);
     if (wasUp) this.#listeners.tellDown(id, { refused: false });
@@ -178,6 +192,7 @@ export class TcpTransport implements Transport {
     const link = new PeerLink({
       own,
       peer,
+      tls: this.#tls,
       clock,
       hlc: this.hlc,
       random: random.fork(`link to ${peer.id}`),
@@ -201,45 +216,40 @@ export class TcpTransport implements Transport {
     return wasUp;
   }
 
-  #accept(socket: Socket): void {
-    const { own, clock, log } = this.#options;
+  #accept(socket: Socket, proven: Credential | undefined): void {
+    const { own, clock } = this.#options;
     const connection = new Connection(socket, clock, this.#counters, socket.remoteAddress ?? '');
-    const leaving = this.#preAuth.add(connection, connection, connection.remoteAddress);
-    if (leaving !== undefined) {
-      this.#counters.strangersTurnedAway += 1;
-      leaving.abandon(new LatticeError('RPC_UNREACHABLE', 'Evicted: too many unauthenticated connections.'));
-    }
     shakeHands({
       connection,
-      handshake: new ListenerHandshake({
-        own,
-        nonce: randomBytes(18).toString('base64'),
-        keyOf: (identity) => this.#keyOf(identity),
-      }),
+      onFrame: (frame) => onHello(frame, own, (dialer) => this.#objectionTo(dialer, proven)),
       clock,
       timeoutMs: this.#limits.handshakeTimeoutMs,
       onEstablished: (identity) => {
-        this.#preAuth.delete(connection);
+        this.#pending?.release(socket);
         this.#serve(peerIdOf(identity, own.site), connection);
       },
-      onFailed: (error) => {
-        this.#preAuth.delete(connection);
-        this.#counters.handshakesFailed += 1;
-        log.debug({ from: connection.remoteAddress, code: error.code }, `connection rejected: ${error.message}`);
-      },
+      onFailed: (error) => this.#noteRejected(connection.remoteAddress, error),
     });
   }
 
-  #keyOf({ site, name }: GatewayIdentity): Buffer | undefined {
+  #objectionTo(dialer: GatewayIdentity, proven: Credential | undefined): string | undefined {
+    const who = `${dialer.name} of site ${dialer.site}`;
+    const peer = this.#peerOf(dialer);
+    if (peer === undefined || this.#state === 'stopped') return `${who} is not a peer here.`;
+    return proven && isSameCredential(proven, peer.credential) ? undefined : `This key is not accepted for ${who}.`;
+  }
+
+  #noteRejected(from: string | undefined, error: LatticeError): void {
+    this.#counters.handshakesFailed += 1;
+    this.#options.log.debug({ from, code: error.code }, `connection rejected: ${error.message}`);
+  }
+
+  #peerOf({ site, name }: GatewayIdentity): KnownPeer | undefined {
     const peer = this.#peers.get(peerIdOf({ site, name }, this.#options.own.site));
-    return peer?.identity.site === site && peer.identity.name === name ? peer.key : undefined;
+    return peer?.identity.site === site && peer.identity.name === name ? peer : undefined;
   }
 
   #serve(peer: PeerId, connection: Connection): void {
-    if (!this.#peers.has(peer)) {
-      connection.close();
-      return;
-    }
     // It dials anew when it has lost the connection, which we may not have noticed.
     this.#served.get(peer)?.close();
     const served = new ServedPeer({

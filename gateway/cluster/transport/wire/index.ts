@@ -7,14 +7,13 @@ export {
   STREAM_WINDOW_BYTES,
 } from './frames.ts';
 export {
-  DialerHandshake,
   decodeHandshake,
   encodeHandshake,
   type HandshakeFrame,
-  type HandshakeStep,
-  ListenerHandshake,
-  type SessionKeys,
-  transportKey,
+  type HandshakeResult,
+  hello,
+  onHello,
+  onHelloReply,
 } from './handshake.ts';
 export {
   FRAME_BYTES_MAX,
@@ -23,4 +22,3 @@ export {
   lengthPrefix,
   TRANSPORT_PROTOCOL_VERSION,
 } from './protocol.ts';
-export { Opener, Sealer } from './seal.ts';

@@ -1,12 +1,12 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
-export const TRANSPORT_PROTOCOL_VERSION = 2;
-export const TRANSPORT_PROTOCOL_VERSIONS = { min: 2, max: TRANSPORT_PROTOCOL_VERSION };
+export const TRANSPORT_PROTOCOL_VERSION = 3;
+export const TRANSPORT_PROTOCOL_VERSIONS = { min: 3, max: TRANSPORT_PROTOCOL_VERSION };
 
 /** A message, and what is around it. */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 1_024;
-/** Before the other end has shown that it has the key. */
+/** Until the handshake has completed. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4 * 1024;
 
 export function frameFault(detail: string, cause?: unknown): LatticeError {

@@ -11,7 +11,7 @@ import {
   type Reply,
   SEQUENCE_END,
 } from '../../../../gateway/clock-sync/probe/packet.ts';
-import { transportKey } from '../../../../gateway/cluster/transport/wire/index.ts';
+import { transportKey } from '../../../../gateway/cluster/transport/tcp/gateway-tls.ts';
 import { KEY, probeOf, replyOf, SITE_KEY } from './packets.ts';
 
 const meshName = fc.stringMatching(/^[A-Za-z0-9._-]{1,64}$/);

@@ -2,9 +2,10 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { TcpTransport } from '../../../../../gateway/cluster/transport/index.ts';
+import { GatewayTls } from '../../../../../gateway/cluster/transport/tcp/gateway-tls.ts';
 import { lengthPrefix, TRANSPORT_PROTOCOL_VERSION } from '../../../../../gateway/cluster/transport/wire/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { Gateways } from '../gateways.ts';
+import { Gateways, SITE_KEY } from '../gateways.ts';
 
 const A = { site: 'home', name: 'a' };
 const B = { site: 'home', name: 'b' };
@@ -16,6 +17,16 @@ async function dial(transport: TcpTransport): Promise<Socket> {
   socket.on('error', () => {});
   sockets.push(socket);
   await once(socket, 'connect');
+  return socket;
+}
+
+/** Completes TLS with the site key. */
+async function dialTls(transport: TcpTransport): Promise<Socket> {
+  const tls = new GatewayTls(A, SITE_KEY, undefined);
+  const socket = tls.connect('127.0.0.1', transport.address.port, tls.credentialOf(B));
+  socket.on('error', () => {});
+  sockets.push(socket);
+  await once(socket, 'secureConnect');
   return socket;
 }
 
@@ -46,6 +57,14 @@ describe('a transport among strangers', () => {
     expect(b.counters().handshakesFailed).toBe(1);
   });
 
+  it('closes a connection that does not start with TLS', async () => {
+    const b = await gateways.open(B);
+    const socket = await dial(b);
+    socket.write(framed({ type: 'hello', version: 2 }));
+    expect(await textUntilClosed(socket)).not.toContain('type');
+    expect(b.counters().handshakesFailed).toBe(1);
+  });
+
   it.each([
     ['garbage', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
     ['a frame that is no JSON', Buffer.concat([lengthPrefix(3), Buffer.from('abc')])],
@@ -53,7 +72,7 @@ describe('a transport among strangers', () => {
     ['JSON that is no frame', framed({ type: 'hi' })],
   ])('closes one who says %s', async (_, bytes) => {
     const b = await gateways.open(B);
-    const socket = await dial(b);
+    const socket = await dialTls(b);
     socket.write(bytes);
     await textUntilClosed(socket);
     expect(b.counters().handshakesFailed).toBe(1);
@@ -61,7 +80,7 @@ describe('a transport among strangers', () => {
 
   it('tells an unknown version why it is refused', async () => {
     const b = await gateways.open(B);
-    const socket = await dial(b);
+    const socket = await dialTls(b);
     socket.write(framed({ type: 'hello', version: TRANSPORT_PROTOCOL_VERSION + 1 }));
     expect(await textUntilClosed(socket)).toContain('supports protocol version');
   });
@@ -73,7 +92,7 @@ describe('a transport among strangers', () => {
     await textUntilClosed(oldest);
     expect(b.counters().strangersTurnedAway).toBe(1);
     expect(others.some(({ closed }) => closed)).toBe(false);
-    const next = await dial(b);
+    const next = await dialTls(b);
     next.write(framed({ type: 'hello', version: 99 }));
     expect(await textUntilClosed(next)).toContain('supports protocol version');
   });
