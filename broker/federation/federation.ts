@@ -58,6 +58,8 @@ export interface LinkFederation extends Federation {
 const PRE_AUTH_MAX = 64;
 const LEAVES_MAX = 256;
 const STRANGE_LOGS_MAX = 100;
+/** The handshake key of a link whose ends TLS has authenticated by their pins. It survives a change of the site key. */
+const NO_SECRET = Buffer.alloc(32);
 
 /** Joins this broker with others. Throws CONFIG_INVALID when a peer has this broker's own id, two have the same, or a leaf has peers. */
 export function createFederation(options: FederationOptions): LinkFederation {
@@ -216,7 +218,7 @@ class LinkedFederation implements LinkFederation {
       shakeHands: (connection, onEstablished, onFailed) => {
         const objection = ({ node }: LinkIdentity): string | undefined =>
           node === peer.id ? undefined : `${connection.remoteAddress} is ${node}, not ${peer.id}.`;
-        this.#shakeHands('dialer', connection, objection, onEstablished, onFailed);
+        this.#shakeHands('dialer', connection, peer.keyPin, objection, onEstablished, onFailed);
       },
     });
     this.#links.set(peer.id, link);
@@ -229,10 +231,12 @@ class LinkedFederation implements LinkFederation {
       return;
     }
     this.#preAuth.add(connection, connection, connection.remoteAddress)?.close();
+    const keyPin = this.#peers.find((peer) => peer.keyPin === connection.keyPin)?.keyPin;
     this.#shakeHands(
       'listener',
       connection,
-      (peer) => this.#objectionTo(peer),
+      keyPin,
+      (peer) => this.#objectionTo(peer, keyPin),
       (peer) => {
         this.#preAuth.delete(connection);
         const link = this.#links.get(peer.node) ?? this.#addLink({ id: peer.node }, false);
@@ -245,10 +249,12 @@ class LinkedFederation implements LinkFederation {
     );
   }
 
-  #objectionTo(peer: LinkIdentity): string | undefined {
+  /** `keyPin`: that of the connection, if a peer has it. */
+  #objectionTo(peer: LinkIdentity, keyPin: string | undefined): string | undefined {
     const { port, config } = this.#options;
     if (peer.node === port.brokerId) return `${peer.node} is this broker's own id.`;
     const link = this.#links.get(peer.node);
+    if (link?.peer.keyPin !== keyPin) return `This certificate's key is not pinned for ${peer.node}.`;
     if (link !== undefined) return link.objection(peer);
     if (!peer.isLeaf) return `${peer.node} is not a peer of ${port.brokerId}.`;
     if (!config.acceptsLeaves || this.#isLeaf) return `${port.brokerId} does not accept leaf nodes.`;
@@ -269,6 +275,7 @@ class LinkedFederation implements LinkFederation {
   #shakeHands(
     role: 'dialer' | 'listener',
     connection: Connection,
+    keyPin: string | undefined,
     objection: (peer: LinkIdentity) => string | undefined,
     onEstablished: (peer: LinkIdentity) => void,
     onFailed: (error: LatticeError, claimed: string | undefined) => void,
@@ -280,7 +287,7 @@ class LinkedFederation implements LinkFederation {
       connection,
       role,
       own: { node, incarnation, nonce, isLeaf: this.#isLeaf, accepts: acceptedCodecs() },
-      key: this.#key,
+      key: keyPin === undefined ? this.#key : NO_SECRET,
       objection,
       clock,
       timeoutMs: this.#limits.handshakeMsMax,

@@ -15,6 +15,8 @@ export interface LinkPeer {
   id: string;
   /** Undefined for one that dials by itself. */
   address?: LinkAddress | undefined;
+  /** Authenticates the peer by its certificate's key instead of the site key. */
+  keyPin?: string | undefined;
   /** What may cross, as filters; everything when left out. */
   exports?: readonly string[] | undefined;
   imports?: readonly string[] | undefined;
@@ -146,7 +148,7 @@ export class Link {
     this.#attempts += 1;
     let connection: Connection;
     try {
-      connection = dial(peer.address as LinkAddress, { clock, tls });
+      connection = dial(peer.address as LinkAddress, { clock, tls, keyPin: peer.keyPin });
     } catch (error) {
       const isCoded = error instanceof LatticeError;
       this.#onDown(isCoded ? error : new LatticeError('LINK_DOWN', messageOf(error), { cause: error }));

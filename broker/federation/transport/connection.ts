@@ -19,6 +19,8 @@ export class Connection {
   readonly #reader = new FrameReader();
   /** The other end's address, for the log. */
   readonly remoteAddress: string;
+  /** The pin of the dialer's verified certificate, on an accepted connection. */
+  readonly keyPin: string | undefined;
   #isOver = false;
   #isCorked = false;
   onFrame: (frame: Frame) => void = () => {};
@@ -28,10 +30,11 @@ export class Connection {
   /** Everything that was sent has left, after there was more than the stream likes to hold. */
   onDrain: () => void = () => {};
 
-  constructor(stream: Duplex, clock: Clock, remoteAddress: string) {
+  constructor(stream: Duplex, clock: Clock, remoteAddress: string, keyPin?: string) {
     this.#stream = stream;
     this.#clock = clock;
     this.remoteAddress = remoteAddress;
+    this.keyPin = keyPin;
     stream.on('data', (chunk: Buffer) => this.#onData(chunk));
     stream.on('drain', () => {
       if (!this.#isOver) this.onDrain();

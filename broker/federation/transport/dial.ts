@@ -2,10 +2,12 @@ import { connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { createWebSocketStream, WebSocket } from 'ws';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { pinnedTo, readTlsFiles, type TlsMaterial } from '../../../core/net/links/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { addressText, type LinkAddress } from './address.ts';
 import { Connection, WRITE_BYTES_MAX } from './connection.ts';
-import { type LinkTls, readTlsFiles, type TlsMaterial } from './tls-files.ts';
+import type { LinkTls } from './tls-files.ts';
 
 /** The WebSocket subprotocol of links. */
 export const LINK_SUBPROTOCOL = 'lattice-link';
@@ -13,6 +15,8 @@ export const LINK_SUBPROTOCOL = 'lattice-link';
 export interface DialOptions {
   clock: Clock;
   tls?: LinkTls | undefined;
+  /** Checked in place of the host name. */
+  keyPin?: string | undefined;
 }
 
 /**
@@ -21,8 +25,9 @@ export interface DialOptions {
  *
  * Throws LINK_CERTIFICATE when a file of `tls` cannot be read or used.
  */
-export function dial(address: LinkAddress, { clock, tls: files = {} }: DialOptions): Connection {
-  const material = address.isTls ? readTlsFiles(files) : {};
+export function dial(address: LinkAddress, { clock, tls: files = {}, keyPin }: DialOptions): Connection {
+  if (keyPin !== undefined && !address.isTls) throw new LatticeError('LINK_CERTIFICATE', 'A key pin requires TLS.');
+  const material = address.isTls ? { ...readTlsFiles(files), ...(keyPin !== undefined && pinnedTo(keyPin)) } : {};
   return new Connection(streamTo(address, material), clock, addressText(address));
 }
 

@@ -11,14 +11,14 @@ import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { PreAuthConnections } from '../../../core/net/connections/index.ts';
+import { PendingSockets, peerKeyPin, readTlsFiles } from '../../../core/net/links/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { LinkAddress } from './address.ts';
 import { Connection, WRITE_BYTES_MAX } from './connection.ts';
 import { LINK_SUBPROTOCOL } from './dial.ts';
 import { linkError } from './link-error.ts';
-import { type LinkTls, readTlsFiles } from './tls-files.ts';
+import type { LinkTls } from './tls-files.ts';
 
 export interface ListenOptions {
   clock: Clock;
@@ -45,23 +45,15 @@ export async function listen(
   { clock, tls: files = {}, strangersMax = 64, handshakeMsMax = 5_000, onRefused = () => {} }: ListenOptions,
   onConnection: (connection: Connection) => void,
 ): Promise<LinkListener> {
-  const preAuth = new PreAuthConnections<string, net.Socket>(strangersMax);
   const handOver = (stream: Duplex, socket: net.Socket): void => {
-    preAuth.delete(keyOf(socket));
+    pending.release(socket);
     socket.setNoDelay(true);
-    onConnection(new Connection(stream, clock, addressOf(socket)));
+    onConnection(new Connection(stream, clock, addressOf(socket), peerKeyPin(socket)));
   };
   const server = createServer(address, files, handshakeMsMax, handOver);
-  // In front of the server's own listener, which begins the handshake.
-  server.prependListener('connection', (socket: net.Socket) => {
-    socket.on('error', () => {});
-    const [key, address] = [keyOf(socket), addressOf(socket)];
-    socket.once('close', () => preAuth.delete(key));
-    const leaving = preAuth.add(key, socket, address);
-    if (leaving === undefined) return;
+  const pending = new PendingSockets(server, strangersMax, (evicted) => {
     const text = `Evicted at the limit of ${strangersMax} unauthenticated connections.`;
-    onRefused(new LatticeError('LINK_REFUSED', text), addressOf(leaving));
-    leaving.destroy();
+    onRefused(new LatticeError('LINK_REFUSED', text), addressOf(evicted));
   });
   server.on('tlsClientError', (error: Error, socket: tls.TLSSocket) => {
     onRefused(linkError(error), addressOf(socket));
@@ -78,7 +70,7 @@ export async function listen(
   const bound = server.address() as net.AddressInfo;
   const close = (): void => {
     server.close();
-    for (const socket of preAuth.all()) socket.destroy();
+    pending.destroyAll();
   };
   return { host: bound.address, port: bound.port, close };
 }
@@ -127,9 +119,4 @@ function answerPlainRequest(_request: IncomingMessage, response: ServerResponse)
 
 function addressOf(socket: net.Socket): string {
   return socket.remoteAddress ?? 'unknown';
-}
-
-/** A TLS socket is another object than the TCP socket below it; the addresses are the same. */
-function keyOf({ localAddress, remoteAddress, remotePort }: net.Socket): string {
-  return `${localAddress} ${remoteAddress} ${remotePort}`;
 }

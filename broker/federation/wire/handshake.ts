@@ -122,6 +122,9 @@ export class Handshake {
 
   #onAuth(proof: string, peer: LinkIdentity): HandshakeStep {
     if (!equalSecrets(proof, this.#proof('dialer', peer))) return wrongSecret(peer.node);
+    // The peer may have been removed since its HELLO.
+    const objection = this.#options.objection(peer);
+    if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     return { send: [{ type: 'welcome' }], peer, version: this.#version };
   }
 
