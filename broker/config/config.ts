@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
 import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
+import { keyPinSchema } from '../../core/net/links/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
@@ -114,13 +115,17 @@ const linkPeerSchema = z
     url: linkAddressSchema.optional().describe('Link URL: lattice://, lattices:// (TLS), ws:// or wss://.'),
     host: z.string().min(1).optional().describe('Host for plain TCP, instead of `url`.'),
     port: port.min(1).optional().describe('Port for plain TCP, instead of `url`.'),
+    keyPin: keyPinSchema
+      .optional()
+      .describe("SHA-256 of the peer's public key in base64, checked instead of its host name and the site key."),
     exports: filters.optional().describe('Topic filters that may leave over this link. Default: all.'),
     imports: filters.optional().describe('Topic filters that may enter over this link. Default: all.'),
   })
-  .transform(({ id, url, host, port: portNumber, exports, imports }, context): LinkPeer => {
+  .transform(({ id, url, host, port: portNumber, keyPin, exports, imports }, context): LinkPeer => {
     const address = url ?? (host === undefined || portNumber === undefined ? undefined : plain(host, portNumber));
     if (address === undefined) context.addIssue({ code: 'custom', message: 'needs url, or host and port' });
-    return { id, address, exports, imports };
+    if (keyPin !== undefined && !url?.isTls) context.addIssue({ code: 'custom', message: 'keyPin needs a TLS url' });
+    return { id, address, ...(keyPin && { keyPin }), exports, imports };
   });
 
 function plain(host: string, portNumber: number): LinkAddress {
