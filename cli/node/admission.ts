@@ -1,6 +1,7 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { readSecrets } from '../../core/local-mesh/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
+import { keyPinOf } from '../../core/net/links/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { fingerprintOf, issueCertificate } from '../../core/tls/index.ts';
 import { nodeFile, readAuthority } from './folder.ts';
@@ -32,7 +33,7 @@ export class Admission {
     const { own, setup, tls } = this.#node;
     const { secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs));
     const at = setup.network.deviceHosts.slice(0, TOKEN_ADDRESSES_MAX).map((host) => apiAddress({ ...own, host }));
-    const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), secret });
+    const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), key: own.keyPin, secret });
     return { token, expiresAt: new Date(expiresMs).toISOString() };
   }
 
@@ -52,7 +53,7 @@ export class Admission {
       if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0) {
         await node.merge([{ ...node.own, host: reachedAt, revision: node.own.revision + 1 }]);
       }
-      await node.merge([{ number, revision: 0, ...joining }]);
+      await node.merge([{ number, revision: 0, ...joining, keyPin: keyPinOf(publicKey) }]);
       const { siteId, nodes } = setup.state;
       const secrets = readSecrets(setup.dataDir) ?? setup.secrets;
       return {

@@ -1,4 +1,3 @@
-import type { TLSSocket } from 'node:tls';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { followAccounts } from '../../core/accounts/index.ts';
@@ -6,13 +5,14 @@ import { Authenticator } from '../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { accountsOf, brokerUrlsOf } from '../../core/local-mesh/index.ts';
 import { letReadersIn, limitBodyNesting } from '../../core/net/http/index.ts';
+import { peerKeyPin } from '../../core/net/links/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
 import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
 import { siteLayout } from './plan.ts';
-import { nodeName, portsOf } from './roster.ts';
+import { portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;
@@ -88,14 +88,14 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
 }
 
 async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<Sync> {
-  const socket = request.socket as TLSSocket;
-  const subject = socket.authorized ? socket.getPeerCertificate().subject : undefined;
-  if (subject?.OU !== 'nodes') throw new LatticeError('AUTH_FAILED', 'A node certificate of this site is required.');
-  const { siteId, nodes } = syncSchema.parse(request.body);
   const { state } = node.setup;
+  const keyPin = peerKeyPin(request.socket);
+  const caller = state.nodes.find((each) => each.keyPin === keyPin);
+  if (caller === undefined)
+    throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
+  const { siteId, nodes } = syncSchema.parse(request.body);
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
-  const caller = state.nodes.find((each) => nodeName(each) === subject.CN);
-  if (caller?.isRemoved) return { ...node.status(), nodes: [caller] };
+  if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
   await node.merge(nodes);
   return node.status();
 }

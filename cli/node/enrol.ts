@@ -6,6 +6,7 @@ import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { loadSecrets, type MeshNetwork, saveSecrets } from '../../core/local-mesh/index.ts';
 import { fingerprintOf, generateKeys, issueCertificate } from '../../core/tls/index.ts';
+import { keyPinOf, pinnedTo } from '../../core/net/links/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
 import { type NodeState, nodeFile, readAuthority, saveCredentials, saveState } from './folder.ts';
 import { caSchema, joinResponseSchema } from './messages.ts';
@@ -15,8 +16,12 @@ import { hashOf, type JoinToken } from './tokens.ts';
 const JOIN_TIMEOUT_MS = 90_000;
 
 /** Makes the folder the first node of a site. It keeps the secrets and the CA of an `up` or restored folder. */
-export async function createSite(dataDir: string, state: NodeState): Promise<NodeState> {
+export async function createSite(dataDir: string, planned: NodeState): Promise<NodeState> {
   const { publicKey, privateKey: key } = generateKeys();
+  const nodes = planned.nodes.map((node) =>
+    node.number === planned.own ? { ...node, keyPin: keyPinOf(publicKey) } : node,
+  );
+  const state = { ...planned, nodes };
   const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
     ? readAuthority(dataDir)
     : { caKey: generateKeys().privateKey };
@@ -40,6 +45,7 @@ export async function joinSite(
   const { cert, caKey, secrets, settings, ...site } = await nodeRequest(`https://${address}/v1/join`, {
     ca,
     servername: token.node,
+    ...pinnedTo(token.key),
     body: { secret: token.secret, publicKey, node: { ...own, host } },
     schema: joinResponseSchema,
     timeoutMs: JOIN_TIMEOUT_MS,

@@ -53,10 +53,14 @@ export function ownRecord({ own, nodes }: NodeState): NodeRecord {
   return nodes.find(({ number }) => number === own) as NodeRecord;
 }
 
+export function credentialFile(dataDir: string, name: keyof Credentials): string {
+  return nodeFile(dataDir, CREDENTIAL_FILES[name]);
+}
+
 /** Throws CONFIG_UNREADABLE. */
 export function readCredential(dataDir: string, name: keyof Credentials): string {
   try {
-    return readFileSync(nodeFile(dataDir, CREDENTIAL_FILES[name]), 'utf8');
+    return readFileSync(credentialFile(dataDir, name), 'utf8');
   } catch (cause) {
     throw new LatticeError('CONFIG_UNREADABLE', `${messageOf(cause)}.`, { cause });
   }

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
+import { pinnedTo } from '../../core/net/links/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import type { MdnsDiscovery } from '../../gateway/cluster/membership/discovery/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
@@ -84,7 +85,13 @@ export class Peers {
     const { message, receive, log } = this.#options;
     const name = nodeName(node);
     const hosts = new Set([node.host, this.#hints.get(name) ?? node.host]);
-    const request = { agent: this.#agent, servername: name, body: message(), schema: syncSchema };
+    const request = {
+      agent: this.#agent,
+      servername: name,
+      ...pinnedTo(node.keyPin),
+      body: message(),
+      schema: syncSchema,
+    };
     const sync = await Promise.any(
       [...hosts].map((host) => nodeRequest(`https://${apiAddress({ ...node, host })}/v1/sync`, request)),
     ).catch(({ errors }: AggregateError) => {
@@ -92,7 +99,8 @@ export class Peers {
       return undefined;
     });
     this.#last.set(name, sync);
-    if (sync === undefined) return;
+    // The node may have been removed while the request was in flight.
+    if (sync === undefined || !this.others.some(({ number }) => number === node.number)) return;
     this.#hints.delete(name);
     await receive(sync);
   }

@@ -44,7 +44,7 @@ export async function prepareNode(dataDir: string, choice: NodeChoice): Promise<
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
   await checkPorts(siteLayout({ dataDir, state, network, settings }), tcpPorts(ownRecord(state)));
   if (token !== undefined) state = await joinSite(dataDir, token, ownRecord(state), network);
-  else if (saved === undefined) await createSite(dataDir, state);
+  else if (saved === undefined) state = await createSite(dataDir, state);
   else if (state !== saved) await saveState(dataDir, state);
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
   await saveNetwork(dataDir, network);
@@ -60,6 +60,7 @@ export function firstState({ portBase, roles = [...ROLES] }: NodeChoice, { devic
     host: deviceHosts[0] ?? LOOPBACK,
     ...(portBase && { portBase }),
     roles,
+    keyPin: '',
   };
   return { siteId: randomUUID(), own: 1, nodes: [own] };
 }

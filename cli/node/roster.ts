@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { planMesh } from '../../core/local-mesh/index.ts';
 import { hostPort, parseHost } from '../../core/net/index.ts';
+import { keyPinSchema } from '../../core/net/links/index.ts';
 import { ROLES, type Role } from '../arguments/roles.ts';
 
 /** The limit of a store group. */
@@ -19,6 +20,8 @@ export const nodeSchema = z.looseObject({
   host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),
   portBase: z.int().min(1).max(65_000).optional(),
   roles: z.array(z.enum(ROLES)),
+  /** Of its certificate's key, which is all that identifies it to other nodes. Empty for a node that never enrolled. */
+  keyPin: keyPinSchema.or(z.literal('')),
   /** A permanent tombstone, which any node may set. */
   isRemoved: z.boolean().optional(),
 });

@@ -15,6 +15,8 @@ const tokenSchema = z.object({
   at: z.array(z.string().refine((address) => URL.canParse(`https://${address}`))).min(1),
   /** The fingerprint of the site's CA. */
   ca: z.string(),
+  /** The issuer's key pin. A removed node could sign itself a certificate in the issuer's name. */
+  key: z.string(),
   secret: z.string(),
 });
 export type JoinToken = z.infer<typeof tokenSchema>;
@@ -24,8 +26,8 @@ export function hashOf(text: string): string {
 }
 
 /** The checksum keeps a mistyped token from being sent to a wrong address. */
-export function encodeToken({ node, at, ca, secret }: JoinToken): string {
-  const body = Buffer.from(JSON.stringify({ node, at, ca, secret })).toString('base64url');
+export function encodeToken({ node, at, ca, key, secret }: JoinToken): string {
+  const body = Buffer.from(JSON.stringify({ node, at, ca, key, secret })).toString('base64url');
   return `lattice1.${body}.${hashOf(body).slice(0, 8)}`;
 }
 

@@ -5,7 +5,13 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { decodeToken, encodeToken, TokenStore } from '../../../cli/node/tokens.ts';
 
-const TOKEN = { node: 'node-1', at: ['192.0.2.1:7443', '[2001:db8::1]:7443'], ca: 'fingerprint', secret: 'secret' };
+const TOKEN = {
+  node: 'node-1',
+  at: ['192.0.2.1:7443', '[2001:db8::1]:7443'],
+  ca: 'fingerprint',
+  key: 'pin',
+  secret: 'secret',
+};
 const TEXT = encodeToken(TOKEN);
 
 describe('join tokens', () => {
