@@ -14,6 +14,7 @@ import { hostPort } from '../../core/net/index.ts';
 import { isTimeZone } from '../../core/protocol/index.ts';
 import { ROLES, type Role } from '../arguments/roles.ts';
 import { type NodeState, ownRecord } from './folder.ts';
+import { brokerLinks, gatewayTls } from './mutual-tls.ts';
 import { activeNodes, type NodeRecord, partId, portsOf, raftMember, removedParts } from './roster.ts';
 
 /** Up to this many nodes, each has every reading, and so keeps working alone. */
@@ -35,6 +36,9 @@ const MANAGED_SETTINGS = [
   'http.port',
   'links.listen',
   'links.peers',
+  'links.tls',
+  'links.acceptsLeaves',
+  'agreement.tls',
   'agreement.listen',
   'agreement.members',
 ];
@@ -97,11 +101,18 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
   const timeServer = hostPort(layout.host, portsOf(own).gateway.port);
   return {
     // With the local time server, a change of nodes affects only the links, which needs no restart.
-    broker: { links: { listen }, ...(own.roles.includes('gateway') && { time: { servers: [timeServer] } }) },
+    broker: {
+      links: brokerLinks(setup.dataDir, setup.state, listen.host),
+      ...(own.roles.includes('gateway') && { time: { servers: [timeServer] } }),
+    },
     gateway: {
       broker: { removed: removedParts(nodes, 'broker') },
       // A gateway that does not list itself never bootstraps a cluster of its own.
-      agreement: { listen, members: (others.length > 0 ? others : [own]).map(raftMember) },
+      agreement: {
+        listen,
+        tls: gatewayTls(setup.dataDir, setup.state),
+        members: (others.length > 0 ? others : [own]).map(raftMember),
+      },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
       // Otherwise this node's disk could be the only one with a reading from another node's broker.
