@@ -132,6 +132,17 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
       expect(result).toMatchObject({ code: 3, stderr: expect.stringMatching(reason) });
       expect(existsSync(folder)).toBe(false);
     }
+    const impostor = encodeToken({ ...decodeToken(valid), key: 'wrong' });
+    const result = await lattice(
+      'serve',
+      '--join',
+      impostor,
+      '--data',
+      folder,
+      '--port-base',
+      `${await freePortBase()}`,
+    );
+    expect(result.stderr).toContain('not pinned');
     expect(files()).toEqual(before);
   });
 

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ownRecord, readCredential } from '../../../cli/node/folder.ts';
 import { partConfigs } from '../../../cli/node/plan.ts';
 import { prepareNode } from '../../../cli/node/prepare.ts';
+import { keyPinOf } from '../../../core/net/links/index.ts';
 import { freePortBase } from '../../support/free-port.ts';
 import { lattice } from '../../support/mesh.ts';
 
@@ -25,6 +26,7 @@ describe('preparing a node', () => {
     expect(cert.checkHost('node-1')).toBe('node-1');
     const again = await prepareNode(folder, {});
     expect(ownRecord(again.state).portBase).toBe(portBase);
+    expect(ownRecord(again.state).keyPin).toBe(keyPinOf(cert.publicKey));
     expect(Object.keys(partConfigs(again))).toEqual(['broker', 'gateway']);
     await expect(prepareNode(folder, { roles: ['broker'] })).rejects.toThrow('leaves out gateway');
   });
@@ -33,6 +35,7 @@ describe('preparing a node', () => {
     ['broker: { wear: lowest }\nstore: { limit: 1 }', /broker has 1 error:\s+wear.*store has 1 error.*limit/s],
     ['brokers: {}', /unknown section brokers/],
     ['broker: { listen: { port: 1 } }', /remove broker\.listen\.port/],
+    ['broker: { links: { acceptsLeaves: true } }', /remove broker\.links\.acceptsLeaves/],
     ['broker: [', /line 1/],
   ])('refuses the settings %j before it writes anything', async (text, reason) => {
     writeFileSync(join(folder, 'settings.yaml'), text);

@@ -1,0 +1,131 @@
+import { pino } from 'pino';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { dial, shakeHands } from '../../broker/federation/transport/index.ts';
+import { linkKey } from '../../broker/federation/wire/index.ts';
+import { nodeRequest } from '../../cli/clients/node-api.ts';
+import { credentialFile, type NodeState, readAuthority, readState } from '../../cli/node/folder.ts';
+import { syncSchema } from '../../cli/node/messages.ts';
+import { Peers } from '../../cli/node/peers.ts';
+import { apiAddress, type NodeRecord, portsOf } from '../../cli/node/roster.ts';
+import { loadSecrets } from '../../core/local-mesh/index.ts';
+import { pinnedTo, readTlsFiles, type TlsFiles } from '../../core/net/links/index.ts';
+import { systemClock as clock } from '../../core/time/index.ts';
+import { Gateways } from '../gateway/cluster/transport/gateways.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { nodeCertificate } from '../support/node-certificates.ts';
+
+/* The test takes the place of node-3, with everything on that node's disk, and connects to node-1. */
+describe('a removed node', () => {
+  const gateways = new Gateways();
+  const meshes: TestMesh[] = [];
+  let third: TestMesh;
+  let state: NodeState;
+  let target: NodeRecord;
+  let siteKey: string;
+  let own: TlsFiles;
+
+  async function command(...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await lattice(...args, '--data', meshes[0]?.dataDir ?? '');
+    expect(code, stderr).toBe(0);
+    return stdout;
+  }
+
+  beforeAll(async () => {
+    for (let count = 0; count < 3; count++) {
+      const join = count === 0 ? [] : ['--join', JSON.parse(await command('token', 'create', '--json')).token];
+      third = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+      meshes.push(third);
+      await third.up('--roles', 'broker,gateway', ...join);
+    }
+    await third.interrupt();
+    const file = credentialFile.bind(undefined, third.dataDir);
+    own = { certFile: file('cert'), keyFile: file('key'), caFile: file('ca') };
+    state = (await readState(third.dataDir)) as NodeState;
+    target = state.nodes[0] as NodeRecord;
+    ({ siteKey } = await loadSecrets(third.dataDir));
+  });
+  afterAll(() => Promise.all([gateways.close(), ...meshes.map((mesh) => mesh.destroy())]));
+
+  async function asGateway(name: string, files?: TlsFiles) {
+    const certificates = files && { ...readTlsFiles(files), keyPins: { 'gateway-1': target.keyPin } };
+    const transport = await gateways.open({ site: 'home', name }, { siteKey, certificates });
+    transport.setPeer({ name: 'gateway-1', host: target.host, port: portsOf(target).gateway.peerPort });
+    return () => (transport.isUp('gateway-1') ? 'accepted' : transport.peers()[0]?.lastError);
+  }
+
+  function asBroker(node: string, tls: TlsFiles, key: Buffer, isLeaf = false): Promise<string> {
+    const address = {
+      host: target.host,
+      port: portsOf(target).broker.linkPort,
+      isTls: true,
+      isWebSocket: false,
+      path: '/',
+    };
+    const connection = dial(address, { clock, tls, keyPin: target.keyPin });
+    return new Promise<string>((resolve) =>
+      shakeHands({
+        ...{ connection, role: 'dialer', key, clock, timeoutMs: 30_000, objection: () => undefined },
+        own: { node, incarnation: 'test', nonce: 'test', isLeaf, accepts: [] },
+        onEstablished: () => resolve('accepted'),
+        onFailed: ({ message }) => resolve(message),
+      }),
+    ).finally(() => connection.close());
+  }
+
+  const message = (nodes: NodeRecord[]) => ({ siteId: state.siteId, nodes, version: '', settingsHash: '' });
+  const sync = (files: TlsFiles, nodes: NodeRecord[]) =>
+    nodeRequest(`https://${apiAddress(target)}/v1/sync`, {
+      ...{ ...readTlsFiles(files), ...pinnedTo(target.keyPin) },
+      body: message(nodes),
+      schema: syncSchema,
+    });
+
+  it('is accepted until its removal, which closes its connection', async () => {
+    const gateway = await asGateway('gateway-3', own);
+    await expect.poll(gateway).toBe('accepted');
+    await expect.poll(() => asBroker('broker-3', own, Buffer.alloc(32))).toBe('accepted');
+    expect((await sync(own, [])).nodes).toHaveLength(3);
+    await eventually(() => command('node', 'remove', 'node-3', '--force'));
+    await expect.poll(gateway).toMatch(/not accepted|not a peer/);
+    expect(await asBroker('broker-3', own, Buffer.alloc(32))).toContain('not a peer');
+  });
+
+  it("is refused with the site key and a self-made certificate in another node's name", async () => {
+    const { files } = await nodeCertificate(third.dataDir, 'node-2', readAuthority(third.dataDir));
+    await expect.poll(await asGateway('gateway-2', files)).toContain('This key is not accepted for gateway-2');
+    await expect.poll(await asGateway('gateway-2')).toContain('TLS handshake failed');
+    expect(await asBroker('broker-2', files, linkKey(siteKey))).toContain('not pinned for broker-2');
+    expect(await asBroker('leaf', files, linkKey(siteKey), true)).toContain('does not accept leaf nodes');
+    await expect(sync(files, [])).rejects.toMatchObject({ code: 'AUTH_FAILED' });
+  });
+
+  it('cannot change the roster, and gets only its tombstone', async () => {
+    const { nodes } = await sync(
+      own,
+      state.nodes.map((node) => ({ ...node, isRemoved: true })),
+    );
+    expect(nodes).toMatchObject([{ number: 3, isRemoved: true }]);
+    expect((await readState(meshes[0]?.dataDir ?? ''))?.nodes.filter(({ isRemoved }) => isRemoved)).toHaveLength(1);
+    await expect(third.up()).rejects.toThrow(/code 4.*NODE_REMOVED/);
+  });
+
+  it.each([
+    [true, 1],
+    [false, 0],
+  ])('accepts a roster only from a server with the pinned key (pinned: %s)', async (isPinned, rosters) => {
+    const { ca, cert, key } = readTlsFiles(own);
+    const [first, second, self] = state.nodes as [NodeRecord, NodeRecord, NodeRecord];
+    const received: unknown[] = [];
+    const peers = new Peers({
+      tls: { ca: String(ca), cert: String(cert), key: String(key) },
+      state: () => ({ ...state, nodes: [{ ...first, keyPin: (isPinned ? first : second).keyPin }, self] }),
+      message: () => message([]),
+      receive: async (roster) => void received.push(roster),
+      log: pino({ level: 'silent' }),
+    });
+    await peers.exchange();
+    await peers.stop();
+    expect(received).toHaveLength(rosters);
+  });
+});
