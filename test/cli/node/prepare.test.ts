@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ownRecord, readCredential } from '../../../cli/node/folder.ts';
+import { credentialFile, ownRecord, readCredential } from '../../../cli/node/folder.ts';
 import { partConfigs } from '../../../cli/node/plan.ts';
 import { prepareNode } from '../../../cli/node/prepare.ts';
 import { keyPinOf } from '../../../core/net/links/index.ts';
@@ -29,6 +29,17 @@ describe('preparing a node', () => {
     expect(ownRecord(again.state).keyPin).toBe(keyPinOf(cert.publicKey));
     expect(Object.keys(partConfigs(again))).toEqual(['broker', 'gateway']);
     await expect(prepareNode(folder, { roles: ['broker'] })).rejects.toThrow('leaves out gateway');
+  });
+
+  it('pins a new key in a restored folder, under the same CA', async () => {
+    const portBase = await freePortBase();
+    const [original, restored] = [folder, join(folder, 'restored')];
+    const before = await prepareNode(original, { portBase });
+    for (const name of ['ca', 'caKey'] as const) cpSync(credentialFile(original, name), credentialFile(restored, name));
+    const { state } = await prepareNode(restored, { portBase });
+    expect(readCredential(restored, 'ca')).toBe(readCredential(original, 'ca'));
+    expect(state.nodes.map(({ keyPin }) => keyPin)).toEqual([keyPinOf(readCredential(restored, 'cert'))]);
+    expect(ownRecord(state).keyPin).not.toBe(ownRecord(before.state).keyPin);
   });
 
   it.each([
