@@ -5,6 +5,7 @@ import {
   type Link,
   SHADOW_HEARD,
 } from '../core/device/link/index.ts';
+import { type DeviceTls, isTlsUrl } from '../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import type { Random } from '../core/random/index.ts';
 import type { Clock } from '../core/time/index.ts';
@@ -28,7 +29,7 @@ export interface Shared {
   devices: number;
   clock: Clock;
   random: Random;
-  ca: string | undefined;
+  tls: DeviceTls;
   stats: FleetStats;
   clocks: FleetClocks;
   gate: ConnectGate;
@@ -98,6 +99,7 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       ...{ config: scenario.updates, siteKey: scenario.siteKey, clock },
       ...{ device: plan.id, account: deviceCredentials(scenario, plan.id) },
       ...{ random: random.fork('updates'), acknowledged: () => device.acknowledged, isUp: () => link.isUp },
+      tls: scenario.brokers.every(isTlsUrl) ? shared.tls : undefined,
       onStarted: () => shadow?.linkUp(),
       onChange: () => shadow?.report(),
       onFault: (error) => onFault(new LatticeError('UPDATE_WAITS', messageOf(error), { cause: error })),
@@ -108,10 +110,10 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
 }
 
 function linkOf(plan: DevicePlan, index: number, shared: Shared, events: DeviceLinkEvents): Link {
-  const { scenario, clock, random, ca, clocks, gate, network } = shared;
+  const { scenario, clock, random, tls, clocks, gate, network } = shared;
   const { site, brokers, shadows, commands } = scenario;
   return new DeviceLink({
-    ...{ site, brokers, ca, clock, random, gate, events, device: plan.id, meta: plan.meta },
+    ...{ site, brokers, tls, clock, random, gate, events, device: plan.id, meta: plan.meta },
     ownBroker: index % brokers.length,
     ...deviceCredentials(scenario, plan.id, plan.dialect !== undefined),
     foreign: plan.dialect?.topics(plan.id),

@@ -21,6 +21,9 @@ export interface FleetDeps {
   random?: Random;
   /** PEM of the authority of mqtts brokers. */
   ca?: string | undefined;
+  /** PEM of a client certificate for all connections, and of its key. */
+  cert?: string | undefined;
+  key?: string | undefined;
   /** Told when a connection is lost or cannot be made. */
   onProblem?: (device: string, error: LatticeError) => void;
   /** Which part of the devices is to run here, counted from 0. Default: all. */
@@ -115,9 +118,9 @@ class RunningFleet implements Fleet {
     }
     this.#phases = new Phases(scenario, { clock: deps.clock, stats: this.#stats, network: this.#network });
     if (deps.isChecked) this.#subscriber = this.#createSubscriber();
-    const { clock, random, ca, onProblem, createLink } = deps;
+    const { clock, random, ca, cert, key, onProblem, createLink } = deps;
     const shared: Shared = {
-      ...{ scenario, clock, random, ca, onProblem, createLink, devices: plans.length },
+      ...{ scenario, clock, random, tls: { ca, cert, key }, onProblem, createLink, devices: plans.length },
       ...{ stats: this.#stats, clocks: this.#clocks, network: this.#network },
       gate: new ConnectGate(scenario.connectConcurrencyMax),
       mayProduce: () => this.#mayProduce(),
@@ -227,13 +230,13 @@ class RunningFleet implements Fleet {
   }
 
   #createSubscriber(): Subscriber {
-    const { clock, random, ca } = this.#deps;
+    const { clock, random, ca, cert, key } = this.#deps;
     const { site, brokers } = this.#scenario;
     const arrivals = new ArrivalCheck(site);
     this.#stats.arrivals = arrivals;
     const clientId = `lattice-sim-${bootId(random.fork('subscriber'))}`;
     return new Subscriber({
-      ...{ site, brokers, clientId, ca, clock },
+      ...{ site, brokers, clientId, tls: { ca, cert, key }, clock },
       filters: this.#scenario.fleets.flatMap(({ dialect }) => DIALECTS[dialect]?.topics('+').state ?? []),
       ...subscriberCredentials(this.#scenario, clientId),
       onMessage: (topic, payload) => arrivals.arrived(topic, payload, clock.monotonicMs(), this.#stats.now),

@@ -89,8 +89,12 @@ export const scenarioSchema = z
             message: `index out of range for ${brokers.length} brokers`,
           });
         }
-        if (!brokers.every((broker) => broker.startsWith('mqtt://'))) {
-          context.addIssue({ code: 'custom', path, message: 'network impairment requires mqtt:// brokers' });
+        if (!brokers.every((broker) => broker.startsWith('mqtt'))) {
+          context.addIssue({
+            code: 'custom',
+            path,
+            message: 'network impairment requires mqtt:// or mqtts:// brokers',
+          });
         }
       });
     },

@@ -1,5 +1,6 @@
-import { connect, type IClientOptions, type MqttClient } from 'mqtt';
-import { connectError } from '../core/device/link/index.ts';
+import type { IClientOptions, MqttClient } from 'mqtt';
+import { brokerClient, connectError } from '../core/device/link/index.ts';
+import type { DeviceTls } from '../core/device/tls/index.ts';
 import { meshFilter } from '../core/protocol/index.ts';
 import { type Clock, delay } from '../core/time/index.ts';
 
@@ -12,7 +13,7 @@ export interface SubscriberOptions {
   clientId: string;
   username?: string | undefined;
   password?: string | undefined;
-  ca?: string | undefined;
+  tls?: DeviceTls | undefined;
   clock: Clock;
   onMessage: (topic: string, payload: Uint8Array) => void;
 }
@@ -73,7 +74,7 @@ export class Subscriber {
       client.on('message', onMessage);
       client.on('error', (error) => {
         // Who is not let in now will not be in a second.
-        if (connectError(error, '').code === 'AUTH_FAILED') this.#answered.resolve();
+        if (connectError(error, '').code !== 'UNREACHABLE') this.#answered.resolve();
         client.end(true);
       });
       client.on('close', () => {
@@ -107,17 +108,17 @@ export class Subscriber {
   }
 
   #connect({ clean }: Pick<IClientOptions, 'clean'>): MqttClient {
-    const { brokers, clientId, username, password, ca } = this.#options;
+    const { brokers, clientId, username, password, tls } = this.#options;
     // Each attempt goes to the next broker; the session is forgotten where it was last.
     const broker = brokers[(clean ? Math.max(0, this.#attempts - 1) : this.#attempts++) % brokers.length] as string;
-    return connect(broker, {
+    const options: IClientOptions = {
       ...{ clientId, protocolVersion: 4, reconnectPeriod: 0, connectTimeout: CONNECT_TIMEOUT_MS },
       // See DeviceLink: 10 MB, and for all clients of the process.
       writeCache: false,
       ...(clean === undefined ? {} : { clean }),
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),
-      ...(ca === undefined ? {} : { ca }),
-    });
+    };
+    return brokerClient(broker, options, { tls });
   }
 }

@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import { z } from 'zod';
 import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
+import { isTlsUrl } from '../core/device/tls/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
@@ -33,7 +34,16 @@ export const shimConfigSchema = z
     username: z.string().optional().describe('MQTT username.'),
     password: z.string().optional().describe('MQTT password.'),
     siteKey: z.string().min(1).optional().describe('Site secret to derive the login from, instead of a password.'),
-    caFile: z.string().optional().describe("PEM file of the CA that signed the brokers' certificates."),
+    caFile: z
+      .string()
+      .optional()
+      .describe("PEM file of the CA that signed the brokers' certificates. Default: the public CAs."),
+    certFile: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('PEM file of a client certificate, which logs in without a password.'),
+    keyFile: z.string().min(1).optional().describe("PEM file of the client certificate's private key."),
     dataDir: z.string().min(1).describe('Directory for buffered readings and state.'),
     intervalMs: z.int().min(100).max(86_400_000).default(5_000).describe('Sensor sampling interval.'),
     sysfsRoot: z.string().default('/').describe('Directory that contains sys/ and proc/.'),
@@ -106,6 +116,16 @@ export const shimConfigSchema = z
     }
     if (config.username !== undefined && config.password === undefined && config.siteKey === undefined) {
       context.addIssue({ code: 'custom', path: ['password'], message: 'a username requires a password' });
+    }
+    if ((config.certFile === undefined) !== (config.keyFile === undefined)) {
+      context.addIssue({ code: 'custom', path: ['keyFile'], message: 'certFile and keyFile must be set together' });
+    }
+    if (config.certFile !== undefined && !config.brokers.every(isTlsUrl)) {
+      context.addIssue({ code: 'custom', path: ['brokers'], message: 'a client certificate needs mqtts:// or wss://' });
+    }
+    if (config.certFile !== undefined && config.updates && (config.password ?? config.siteKey) === undefined) {
+      const message = 'OTA downloads need the username and password, also with a client certificate';
+      context.addIssue({ code: 'custom', path: ['password'], message });
     }
     if (config.username !== undefined && config.siteKey !== undefined) {
       const message = 'omit username: with the site key, the device logs in under its own name';

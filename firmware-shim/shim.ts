@@ -1,8 +1,8 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { derivedPassword } from '../core/auth/index.ts';
 import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device/link/index.ts';
+import { isTlsUrl, readDeviceTls } from '../core/device/tls/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
@@ -60,6 +60,7 @@ export async function startShim(
   const { log: logger, clock = systemClock, random = systemRandom(), recentLog = () => [] } = deps;
   const fs = nodeSensorFs(config.sysfsRoot);
   const { bytesMax } = config.buffer;
+  const tls = config.brokers.some(isTlsUrl) ? readDeviceTls(config) : undefined;
   await checkShimFormats(config.dataDir);
   const log = await openLog(
     {
@@ -112,6 +113,7 @@ export async function startShim(
   );
   const updater = await openShimUpdates(config, {
     ...{ account, clock, log: logger, random: random.fork('updates'), restart: deps.restart },
+    tls: config.brokers.every(isTlsUrl) ? tls : undefined,
     acknowledged: () => publisher.acknowledged + (live?.acknowledged ?? 0),
     onChange: () => shadow.report(),
   });
@@ -159,7 +161,7 @@ export async function startShim(
     meta,
     brokers: config.brokers,
     ...account,
-    ca: config.caFile === undefined ? undefined : await readFile(config.caFile, 'utf8'),
+    tls,
     hears: [...time.hears, ...SHADOW_HEARD, 'cmd'],
     clock,
     random: random.fork('link'),

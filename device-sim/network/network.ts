@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { portOf } from '../../core/device/tls/index.ts';
 import { hostOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -8,7 +9,6 @@ import { DelayQueue, type Line } from './delay-queue.ts';
 
 /** Bytes that one connection may have under way; beyond it its sender waits, as it would for a full pipe. */
 const HELD_BYTES_MAX = 256 * 1024;
-const MQTT_PORT = 1_883;
 
 interface Way {
   up: Line;
@@ -16,7 +16,7 @@ interface Way {
   connections: Set<Connection>;
 }
 
-/** The network of a fleet inside of its process: connections to brokers, made worse on purpose. Plain TCP only. */
+/** The network of a fleet inside of its process: connections to brokers, made worse on purpose. TCP only; TLS runs on top. */
 export class Network {
   readonly #clock: Clock;
   readonly #random: Random;
@@ -48,8 +48,7 @@ export class Network {
   open(broker: string): Duplex {
     const way = this.#way(broker);
     const random = this.#random.fork(String(this.#opened++));
-    const { port } = new URL(broker);
-    const socket = connect({ host: hostOf(broker), port: Number(port) || MQTT_PORT });
+    const socket = connect({ host: hostOf(broker), port: portOf(broker) as number });
     const connection = new Connection(socket, way, { clock: this.#clock, random });
     way.connections.add(connection);
     connection.once('close', () => way.connections.delete(connection));

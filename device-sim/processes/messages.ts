@@ -1,3 +1,4 @@
+import type { DeviceTls } from '../../core/device/tls/index.ts';
 import type { ErrorCode } from '../../core/errors/index.ts';
 import type { Part } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
@@ -6,7 +7,7 @@ import type { Truth } from '../truth/index.ts';
 
 /** What the process that leads says to one that has a part of the devices. */
 export type ToPart =
-  | { type: 'plan'; scenario: Scenario; part: Part; isChecked: boolean; ca: string | undefined }
+  | { type: 'plan'; scenario: Scenario; part: Part; isChecked: boolean; tls: DeviceTls }
   | { type: 'start' }
   | { type: 'end'; timeoutMs: number }
   | { type: 'stop' };

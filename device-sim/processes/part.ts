@@ -23,9 +23,9 @@ function say(message: FromPart): void {
   if (process.connected) process.send?.(message);
 }
 
-async function plan({ scenario, part, isChecked, ca }: Extract<ToPart, { type: 'plan' }>): Promise<void> {
+async function plan({ scenario, part, isChecked, tls }: Extract<ToPart, { type: 'plan' }>): Promise<void> {
   fleet = await createFleet(scenario, {
-    ...{ part, isChecked, ca },
+    ...{ part, isChecked, ...tls },
     onProblem: (device, { code, message }) => say({ type: 'problem', device, code, message }),
     onTruth: (truth) => say({ type: 'truth', truth }),
   });

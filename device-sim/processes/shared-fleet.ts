@@ -13,7 +13,7 @@ const PART = new URL('part.ts', import.meta.url);
 /** Longer than a part takes that is well. */
 const STOP_TIMEOUT_MS = 3_800;
 
-type SharedDeps = Pick<FleetDeps, 'ca' | 'isChecked' | 'onProblem' | 'onTruth'>;
+type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProblem' | 'onTruth'>;
 
 /** A fleet whose devices are divided among processes; for whoever runs it, one like any other. */
 export async function createSharedFleet(scenario: Scenario, processes: number, deps: SharedDeps): Promise<Fleet> {
@@ -108,8 +108,12 @@ class PartProcess {
     });
   }
 
-  plan(scenario: Scenario, part: { index: number; of: number }, { isChecked = false, ca }: SharedDeps): Promise<void> {
-    this.say({ type: 'plan', scenario: shareOf(scenario, part), part, isChecked, ca });
+  plan(
+    scenario: Scenario,
+    part: { index: number; of: number },
+    { isChecked = false, ca, cert, key }: SharedDeps,
+  ): Promise<void> {
+    this.say({ type: 'plan', scenario: shareOf(scenario, part), part, isChecked, tls: { ca, cert, key } });
     return this.#planned.promise;
   }
 

@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { readDeviceTls } from '../../core/device/tls/index.ts';
 import { hostService } from '../../core/process/index.ts';
 import { createFleet, type Fleet, type FleetDeps } from '../fleet.ts';
 import { createSharedFleet } from '../processes/index.ts';
@@ -24,10 +23,12 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
   setFlagsFromString('--semi-space-growth-factor=1');
   // Garbage of a quarter of the heap at most: 10,000 devices stay below 500 MB (measured).
   setFlagsFromString('--heap-growing-percent=25');
+  const tls = readDeviceTls(options);
   const problems = new Problems();
   const truth = openTruthFile(options.truth);
   const deps: FleetDeps = {
-    ca: options.caFile === undefined ? undefined : readCa(options.caFile),
+    ...tls,
+    ca: tls.ca ?? options.ca,
     isChecked: options.check,
     onProblem: (_device, error) => problems.note(error),
     onTruth: (line) => truth.write(line),
@@ -83,12 +84,4 @@ function exitCodeOf(fleet: Fleet, { budgets }: Scenario): number {
   const summary = fleet.summary();
   // Whoever states what may be lost means that; otherwise nothing may.
   return exceededBudgets({ lossMax: 0, ...budgets }, summary).length > 0 ? 1 : 0;
-}
-
-function readCa(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (cause) {
-    throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });
-  }
 }

@@ -39,6 +39,11 @@ export interface RunSimOptions {
   json?: boolean | undefined;
   /** PEM file of the authority that signed the brokers' certificates. */
   caFile?: string | undefined;
+  /** The same as PEM text; `caFile` wins. */
+  ca?: string | undefined;
+  /** PEM files of a client certificate and its key, which every connection presents. */
+  certFile?: string | undefined;
+  keyFile?: string | undefined;
 }
 
 const DEFAULT_DEVICES = 20;

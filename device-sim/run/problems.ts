@@ -1,6 +1,6 @@
 import type { LatticeError } from '../../core/errors/index.ts';
 
-/** The last thing that went wrong, and whether a broker refused the credentials. */
+/** The last thing that went wrong, and whether a broker refused the credentials or has an invalid certificate. */
 export class Problems {
   readonly #refused = Promise.withResolvers<void>();
   #isFatal: () => boolean = () => false;
@@ -15,7 +15,7 @@ export class Problems {
 
   note(error: LatticeError): void {
     this.last = error.message;
-    if (error.code !== 'AUTH_FAILED') return;
+    if (error.code !== 'AUTH_FAILED' && error.code !== 'CERTIFICATE_INVALID') return;
     this.refusal ??= error;
     if (this.#isFatal()) this.#refused.resolve();
   }

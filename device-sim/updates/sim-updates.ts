@@ -1,5 +1,6 @@
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
+import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { runningVersion, stepUpdate, Updater, type UpdateState } from '../../core/device/updates/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
@@ -12,6 +13,7 @@ export interface SimUpdatesOptions {
   siteKey: string | undefined;
   device: string;
   account: { username?: string; password?: string };
+  tls?: DeviceTls | undefined;
   /** Readings of the device that brokers have taken. */
   acknowledged: () => number;
   isUp: () => boolean;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';
@@ -16,6 +17,7 @@ type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'siteKey' | 'devic
 
 export interface ShimUpdatesDeps {
   account: { username?: string; password?: string };
+  tls?: DeviceTls | undefined;
   acknowledged: () => number;
   onChange: () => void;
   /** Ends the shim, so that the release that is to run begins. Left out: nobody would begin it, and there are no updates. */

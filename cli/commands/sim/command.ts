@@ -16,6 +16,10 @@ export function addSimCommand(program: Command): void {
     .option('--broker <url...>', 'MQTT URLs of brokers (default: from the data folder)')
     .option('--username <name>', 'one account for all devices (default: an account for each)')
     .option('--password <word>', 'its password (default: none)')
+    .option('--tls', 'connect with TLS (default: in a login context, or if the mesh requires it)', false)
+    .option('--ca-file <file>', "CA of the brokers' certificates, as PEM; implies --tls (default: the site CA)")
+    .option('--cert-file <file>', 'client certificate for all connections, as PEM; implies --tls (default: none)')
+    .option('--key-file <file>', 'its private key (default: none)')
     .option('--site <name>', 'site in the topics (default: from the data folder, else of the scenario)')
     .option('--seed <text>', 'random seed (default: from the scenario, else random)')
     .option(
@@ -70,6 +74,7 @@ Examples:
   $ lattice sim                                       20 devices against the mesh in .lattice
   $ lattice sim device-sim/scenarios/thousand.yaml
   $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
+  $ lattice sim --tls --devices 100
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`,
     )

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { type TlsFiles, tlsUrlOf } from '../../../core/device/tls/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
@@ -16,15 +17,30 @@ export interface FleetTarget {
   username?: string;
   password?: string;
   releaseKey?: string | undefined;
+  /** The site CA, given only for the mesh's own brokers. */
+  ca?: string | undefined;
 }
 
-/** Brokers given outright win over those of the mesh in the data folder. Throws UNREACHABLE when there is neither. */
-export async function fleetTarget(options: {
+interface TargetOptions extends TlsFiles {
   data: string;
   broker?: string[];
   username?: string;
   site?: string;
-}): Promise<FleetTarget> {
+  tls?: boolean;
+}
+
+/** Brokers given outright win over those of the mesh in the data folder. Throws UNREACHABLE when there is neither. */
+export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> {
+  const { data, tls, caFile, certFile } = options;
+  const target = await brokersAndLogin(options);
+  const [first, ...others] = target.brokers.map((url) => meshOf(url, data));
+  const mesh = others.every(Boolean) ? first : undefined;
+  const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data));
+  const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
+  return { ...target, brokers: isTls ? target.brokers.map(tlsUrlOf) : target.brokers, ca: mesh?.ca };
+}
+
+async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {
   const dataDir = resolve(options.data);
   if (
     isContext(dataDir) &&
@@ -37,7 +53,7 @@ export async function fleetTarget(options: {
     const keys = await siteKeysOf(dataDir)
       .publicKeys()
       .catch(() => undefined);
-    return { ...(await fleetTarget({ ...options, username })), username, password, releaseKey: keys?.artifacts };
+    return { ...(await brokersAndLogin({ ...options, username })), username, password, releaseKey: keys?.artifacts };
   }
   const siteKey = options.username === undefined ? readSecrets(dataDir)?.siteKey : undefined;
   if (options.broker !== undefined) {

@@ -1,5 +1,6 @@
 import type { BrokerEntry, BrokerList } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
+import { isTlsUrl, tlsUrlOf } from '../tls/index.ts';
 import { seenFrom } from './broker-routes.ts';
 
 export interface BrokerChoiceOptions {
@@ -37,7 +38,7 @@ const OWN_SHARE_MIN = 0.5;
  * broker after the other, each has its clients again.
  *
  * Of the addresses in the list only those are used whose scheme stands in the configuration too: a client that was told to
- * use TLS is not talked out of it. Of several such addresses of one broker, each failed round tries the next.
+ * use TLS is not talked out of it, and uses TLS on the plaintext ports of the list. Of several such addresses of one broker, each failed round tries the next.
  */
 export class BrokerChoice {
   readonly #configured: readonly string[];
@@ -67,7 +68,12 @@ export class BrokerChoice {
 
   /** Takes the list that the broker at an address serves. */
   learn(url: string, list: BrokerList): void {
-    this.#list = seenFrom(url, list);
+    const isTlsOnly = this.#configured.every(isTlsUrl);
+    const secured = (entry: BrokerEntry): BrokerEntry => ({
+      ...entry,
+      urls: [...new Set([...entry.urls.filter(isTlsUrl), ...entry.urls.map(tlsUrlOf)])],
+    });
+    this.#list = seenFrom(url, isTlsOnly ? list.map(secured) : list);
     const self = list.find(({ isSelf }) => isSelf);
     if (self !== undefined && this.#configured.includes(url)) this.#idAt.set(url, self.id);
   }

@@ -1,5 +1,6 @@
 import { hostOf, withHost } from '../../net/index.ts';
 import type { BrokerList } from '../../protocol/index.ts';
+import { portOf } from '../tls/index.ts';
 
 /**
  * The broker list for a client that is connected at `url`. A client may reach a machine by another host than the advertised
@@ -19,11 +20,4 @@ export function seenFrom(url: string, list: BrokerList): BrokerList {
       .map((each) => withHost(each, host));
     return { ...entry, urls: [...new Set([...nearby, ...entry.urls])] };
   });
-}
-
-const DEFAULT_PORTS: Record<string, string> = { 'mqtt:': '1883', 'mqtts:': '8883', 'ws:': '80', 'wss:': '443' };
-
-function portOf(url: string): string | undefined {
-  const { port, protocol } = new URL(url);
-  return port || DEFAULT_PORTS[protocol];
 }

@@ -1,10 +1,9 @@
-import { createConnection } from 'node:net';
-import type { Duplex } from 'node:stream';
-import { connect, type IClientOptions, MqttClient } from 'mqtt';
+import type { IClientOptions, MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { BROKERS_TOPIC, type DeviceMeta, meshTopic, type TopicKind } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { type Clock, type Timer, waitAtMost } from '../../time/index.ts';
+import { type BrokerTransport, brokerClient } from './broker-client.ts';
 import { connectError, isTurnedAway } from './connect-error.ts';
 import type { ConnectGate } from './connect-gate.ts';
 import { type ConnectionEnd, Roaming } from './roaming.ts';
@@ -46,7 +45,7 @@ export interface DeviceLinkEvents {
   up(broker: string): void;
   /** The connection that was up is over; what was not acknowledged has to be published again. */
   down(error: LatticeError): void;
-  /** An attempt did not lead to a connection: AUTH_FAILED or UNREACHABLE. */
+  /** An attempt did not lead to a connection: AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. */
   refused(error: LatticeError): void;
   /** A message came in on a topic of this device's own, of one of the kinds that it `hears`. */
   heard?(kind: TopicKind, payload: Uint8Array): void;
@@ -55,7 +54,7 @@ export interface DeviceLinkEvents {
 /** Another firmware's topics, and its payloads for availability. */
 export type ForeignTopics = Record<'state' | 'availability' | 'online' | 'offline', string>;
 
-export interface DeviceLinkOptions {
+export interface DeviceLinkOptions extends BrokerTransport {
   site: string;
   device: string;
   meta: DeviceMeta;
@@ -65,22 +64,17 @@ export interface DeviceLinkOptions {
   ownBroker?: number;
   username?: string | undefined;
   password?: string | undefined;
-  /** PEM of the authority that signed the brokers' certificates, for mqtts. */
-  ca?: string | undefined;
   /** Kinds of its own topics that it subscribes to, at QoS 0. */
   hears?: readonly TopicKind[];
   clock: Clock;
   random: Random;
   gate?: ConnectGate;
-  /** Opens the stream to a broker, instead of a socket by its URL; for networks that are simulated. */
-  openStream?: ((broker: string) => Duplex) | undefined;
   /** Replaces Lattice's topics for readings and availability; no `meta` is published. */
   foreign?: ForeignTopics | undefined;
   events: DeviceLinkEvents;
 }
 
 const CONNECT_TIMEOUT_MS = 10_000;
-const DEFAULT_PORT = 1_883;
 const KEEPALIVE_S = 30;
 const OFFLINE_TIMEOUT_MS = 500;
 /** How long PUBACKs are awaited before it leaves its broker; what is late is sent again elsewhere. */
@@ -151,14 +145,12 @@ export class DeviceLink implements Link {
 
   /** One connection from its attempt to its end. */
   #connection(broker: string, leaveGate: () => void): Promise<ConnectionEnd> {
-    const { events, openStream } = this.#options;
+    const { events, tls, clock } = this.#options;
     const { signal } = this.#stopping;
     return new Promise((resolve) => {
       let client: MqttClient;
       try {
-        const options = this.#clientOptions();
-        const open = openStream ?? plainStream(broker);
-        client = open === undefined ? connect(broker, options) : new MqttClient(() => open(broker), options);
+        client = brokerClient(broker, this.#clientOptions(), this.#options);
       } catch (error) {
         // An address or a certificate that cannot be: the next broker's may.
         events.refused(new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error)}.`, { cause: error }));
@@ -189,7 +181,10 @@ export class DeviceLink implements Link {
         else end(stopped, 'failed');
       };
       signal.addEventListener('abort', onStop, { once: true });
-      client.on('error', (error) => end(connectError(error, broker), isTurnedAway(error) ? 'turnedAway' : 'failed'));
+      client.on('error', (error) => {
+        const reason = connectError(error, broker, { cert: tls?.cert, nowMs: clock.wallMs() });
+        end(reason, isTurnedAway(error) ? 'turnedAway' : 'failed');
+      });
       client.on('close', () => {
         if (this.#isLeaving)
           end(new LatticeError('CLIENT_MOVED', `Switched from ${broker} to another broker.`), 'left');
@@ -259,7 +254,7 @@ export class DeviceLink implements Link {
   }
 
   #clientOptions(): IClientOptions {
-    const { device, username, password, ca } = this.#options;
+    const { device, username, password } = this.#options;
     return {
       clientId: device,
       protocolVersion: 4,
@@ -275,19 +270,7 @@ export class DeviceLink implements Link {
       log: () => {},
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),
-      ...(ca === undefined ? {} : { ca }),
       will: { topic: this.#topicOf('availability'), payload: this.#payloadOf('offline'), qos: 1, retain: true },
     };
   }
-}
-
-/**
- * How to open a stream to a broker without TLS or WebSocket. mqtt.js does the same, but loads what it needs for all others first, which is
- * three megabytes of a small device's memory. Undefined for the others.
- */
-function plainStream(broker: string): ((broker: string) => Duplex) | undefined {
-  const { protocol, hostname, port } = new URL(broker);
-  if (protocol !== 'mqtt:') return undefined;
-  const host = hostname.replace(/^\[(.*)\]$/, '$1');
-  return () => createConnection({ host, port: Number(port || DEFAULT_PORT) });
 }

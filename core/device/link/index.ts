@@ -1,4 +1,5 @@
 export { BACKOFF, type BackoffBounds, backoffMs } from '../../time/index.ts';
+export { brokerClient } from './broker-client.ts';
 export { connectError, isTurnedAway } from './connect-error.ts';
 export { ConnectGate } from './connect-gate.ts';
 export {

@@ -1,6 +1,8 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { gatewayRequest } from '../../gateway-client/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
+import { type DeviceTls, tlsUrlOf } from '../tls/index.ts';
+import { type Get, httpsClient } from './https-client.ts';
 import type { SlotWriter } from './store.ts';
 import type { WantedRelease } from './wanted-release.ts';
 
@@ -10,20 +12,31 @@ export interface FetchReleaseOptions {
   trustedKeys: readonly string[];
   /** The value of `authorization` for the gateways. */
   authorization?: string | undefined;
+  /** Set for a device that must not use plaintext: it downloads with HTTPS, also from the ports of http:// URLs. */
+  tls?: DeviceTls | undefined;
   begin: (chunks: readonly string[]) => Promise<SlotWriter>;
   signal: AbortSignal;
 }
+
+type Download = FetchReleaseOptions & { request: Get };
 
 const ANSWER_TIMEOUT_MS = 30_000;
 const NEAREST_TIMEOUT_MS = 3_000;
 
 /**
  * Fetches a release from the gateway that answers first, and from the others what that one does not have, and checks each chunk by itself.
- * Rejects with UNREACHABLE and ARTIFACT_UNKNOWN, which may pass, ARTIFACT_INVALID when all have damaged parts, and ARTIFACT_UNTRUSTED.
+ * Rejects with UNREACHABLE, CERTIFICATE_INVALID and ARTIFACT_UNKNOWN, which may pass, ARTIFACT_INVALID when all have damaged parts, and ARTIFACT_UNTRUSTED.
  */
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
+  const { wanted, tls } = options;
+  if (tls === undefined) return download({ ...options, request: gatewayRequest }, wanted.from);
+  const client = httpsClient(tls);
+  return download({ ...options, request: client.get }, wanted.from.map(tlsUrlOf)).finally(client.close);
+}
+
+async function download(options: Download, from: readonly string[]): Promise<Manifest> {
   const { wanted, trustedKeys, begin, signal } = options;
-  const gateways = await nearestFirst(wanted.from, signal);
+  const gateways = await nearestFirst(from, options);
   const { release, manifest } = await fromAny(gateways, async (gateway) => {
     const { name, version } = wanted;
     const found = await get(options, `${gateway}/artifacts/releases/${name}/${version}`);
@@ -52,16 +65,16 @@ function checkedRelease(
   throw new LatticeError('ARTIFACT_INVALID', `A gateway sent ${is} instead of ${name}@${version}.`);
 }
 
-async function fetchChunk(options: FetchReleaseOptions, gateway: string, chunk: string): Promise<Uint8Array> {
+async function fetchChunk(options: Download, gateway: string, chunk: string): Promise<Uint8Array> {
   const response = await get(options, `${gateway}/artifacts/chunks/${chunk}`);
   const bytes = new Uint8Array(await response.arrayBuffer());
   if (chunkHash(bytes) === chunk) return bytes;
   throw new LatticeError('ARTIFACT_INVALID', `A chunk is corrupt: ${chunk.slice(0, 16)}….`);
 }
 
-async function get({ authorization, signal }: FetchReleaseOptions, url: string): Promise<Response> {
+async function get({ authorization, signal, request }: Download, url: string): Promise<Response> {
   const headers = authorization === undefined ? {} : { authorization };
-  const response = await gatewayRequest(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
+  const response = await request(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
   if (response.ok) return response;
   await response.body?.cancel();
   if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} was not found.`);
@@ -86,16 +99,21 @@ async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) =>
     }
   }
   const faultOf = (wanted: string): LatticeError | undefined => faults.find(({ code }) => code === wanted);
-  throw faultOf('ARTIFACT_UNTRUSTED') ?? faultOf('UNREACHABLE') ?? (faults[0] as LatticeError);
+  throw (
+    faultOf('ARTIFACT_UNTRUSTED') ??
+    faultOf('CERTIFICATE_INVALID') ??
+    faultOf('UNREACHABLE') ??
+    (faults[0] as LatticeError)
+  );
 }
 
 /** In the order in which they answer the question that costs them least; those that do not, behind. */
-async function nearestFirst(gateways: readonly string[], signal: AbortSignal): Promise<string[]> {
+async function nearestFirst(gateways: readonly string[], { request, signal }: Download): Promise<string[]> {
   if (gateways.length < 2) return [...gateways];
   const answered: string[] = [];
   const first = Promise.withResolvers<void>();
   const asked = gateways.map(async (gateway) => {
-    const response = await gatewayRequest(`${gateway}/health`, { timeoutMs: NEAREST_TIMEOUT_MS, signal });
+    const response = await request(`${gateway}/health`, { timeoutMs: NEAREST_TIMEOUT_MS, signal });
     await response.body?.cancel();
     answered.push(gateway);
     first.resolve();

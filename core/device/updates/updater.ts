@@ -4,6 +4,7 @@ import type { Json, ShadowState } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { backoffMs, type Clock, delay, repeat, type Timer } from '../../time/index.ts';
 import type { Refusal } from '../link/index.ts';
+import type { DeviceTls } from '../tls/index.ts';
 import { fetchRelease } from './fetch-release.ts';
 import { GATE_LIMITS, type GateLimits, HealthGate } from './health-gate.ts';
 import {
@@ -32,6 +33,8 @@ export interface UpdaterOptions {
   device: string;
   /** By which the device connects to brokers. Its own password is not shown to gateways, but what follows from it. */
   account: { username?: string; password?: string };
+  /** Set to download only with HTTPS. */
+  tls?: DeviceTls | undefined;
   store: ReleaseStore;
   gate?: Partial<GateLimits>;
   /** Readings that brokers have taken since the start. */
@@ -222,7 +225,7 @@ export class Updater {
 
   /** Until it is there, it is refused, or another one is desired. Never rejects. */
   async #fetch(slot: Slot, fetching: Fetching): Promise<void> {
-    const { store, trustedKeys, clock, random, onFault } = this.#options;
+    const { store, trustedKeys, tls, clock, random, onFault } = this.#options;
     const authorization = authorizationOf(this.#options);
     const signal = AbortSignal.any([this.#stopped.signal, fetching.givenUp.signal]);
     const { version, attempt } = fetching.release;
@@ -232,7 +235,7 @@ export class Updater {
       try {
         await fetchRelease({
           wanted: fetching.release,
-          ...{ trustedKeys, authorization, signal },
+          ...{ trustedKeys, authorization, tls, signal },
           begin: (chunks) => store.begin(slot, chunks),
         });
         if (!signal.aborted) this.#settle({ type: 'fetched', wanted });

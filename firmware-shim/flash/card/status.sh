@@ -18,6 +18,11 @@ elif ! systemctl --quiet is-active lattice-shim.service; then
 else
   case $status in
     Connected*) summary='Connected to a broker.' ;;
+    CERTIFICATE_INVALID*expired*) summary="The broker's certificate has expired, or the Pi's clock is ahead." ;;
+    CERTIFICATE_INVALID*'not valid yet'*) summary="The Pi's clock is behind the start date of the broker's certificate. Give it an NTP server." ;;
+    CERTIFICATE_INVALID*'wrong CA'*) summary="The CA on this card did not sign the broker's certificate. Check the broker address, or run lattice flash --reprovision on this card." ;;
+    CERTIFICATE_INVALID*) summary='The TLS handshake failed because of a certificate; see the Shim line below.' ;;
+    AUTH_FAILED*certificate*) summary='The broker rejected the client certificate: it has expired or was revoked. Run lattice device rotate --certificate.' ;;
     AUTH_FAILED*) summary='The broker rejected the device password. Run lattice flash --reprovision on this card.' ;;
     '') summary='The shim is running, but has not reported its connection state.' ;;
     *)

@@ -13,6 +13,7 @@ import { eventually } from '../../support/eventually.ts';
 import { MqttTimeServer } from '../../support/mqtt-time-server.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { PlainBroker } from '../../support/plain-broker.ts';
+import { siteCertificate, tlsFront } from '../../support/tls-front.ts';
 import { FakeSysfs } from '../fake-sysfs.ts';
 import { SocketClient } from '../socket-client.ts';
 import { arm64Node } from './arm64-node.ts';
@@ -30,6 +31,7 @@ const meshNow = (): number => meshAt(systemClock.monotonicMs()).ms;
 describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/lib/libstdc++.so.6`], () => {
   let folder: string;
   let broker: PlainBroker;
+  let front: Awaited<ReturnType<typeof tlsFront>>;
   let sysfs: FakeSysfs;
   let shim: ChildProcess | undefined;
   let time: MqttTimeServer | undefined;
@@ -54,10 +56,13 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     writeFileSync(at('bin/getent'), '#!/bin/sh\n[ "$2" = 1000 ] && echo ann:x:1000:1000::/home/ann:/bin/sh\n', {
       mode: 0o755,
     });
+    const { ca, cert, key } = await siteCertificate();
+    front = await tlsFront({ cert, key }, broker.port);
+    const brokers = [`mqtts://127.0.0.1:${front.port}`];
     const { files } = planFiles({
       identity: {
-        ...{ node: 'kitchen', site: 'home', instance: 'i', brokers: [broker.url], password: 'secret-word' },
-        ...{ ca: undefined, wifi: { ssid: 'Home', psk: PSK, country: 'GB' }, user: 'ann', sshKeys: [] },
+        ...{ node: 'kitchen', site: 'home', instance: 'i', brokers, password: 'secret-word' },
+        ...{ ca, wifi: { ssid: 'Home', psk: PSK, country: 'GB' }, user: 'ann', sshKeys: [] },
         releaseKeys: [],
       },
       payload: await makePayload(at('cache'), arm64Node()),
@@ -70,6 +75,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     shim?.kill('SIGKILL');
     await time?.stop();
     await broker.kill();
+    front.close();
     await sysfs.remove();
     rmSync(folder, { recursive: true });
   });
@@ -110,7 +116,10 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
   function startShim(): { output: string[]; end: (signal: 'SIGTERM' | 'SIGKILL') => Promise<number | null> } {
     const config = parse(readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8'));
     const here = { dataDir: at('data'), socketPath: at('run/readings.sock'), sysfsRoot: sysfs.root, intervalMs: 200 };
-    writeFileSync(at('shim.yaml'), stringify({ ...config, ...here, time: { waitMsMax: 3_600_000 } }));
+    writeFileSync(
+      at('shim.yaml'),
+      stringify({ ...config, ...here, caFile: at('root', config.caFile), time: { waitMsMax: 3_600_000 } }),
+    );
     writeFileSync(at('in-1970.mjs'), 'Date.now = () => Math.round(performance.now());');
     const unit = readFileSync(at('root/etc/systemd/system/lattice-shim.service'), 'utf8');
     const [node = '', ...rest] = (/^ExecStart=(.+)$/m.exec(unit)?.[1] ?? '')
@@ -132,7 +141,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
   const states = () => broker.received.filter(({ kind }) => kind === 'state').map(({ payload }) => JSON.parse(payload));
   let running: ReturnType<typeof startShim>;
 
-  it('then the shim runs on 64-bit ARM, in 1970, and publishes in order, nothing from before its boot', async () => {
+  it('then the shim runs on 64-bit ARM, in 1970, and publishes over TLS in order, nothing from before its boot', async () => {
     const bootMs = meshNow();
     running = startShim();
     const { output } = running;

@@ -30,6 +30,11 @@ it.each<[Record<string, string>, RegExp]>([
   [{ STATUS: 'UNREACHABLE: ENETUNREACH' }, /^The Pi has no network address.*log of .*wpa_supplicant/s],
   [{ STATUS: 'UNREACHABLE: mqtt://pi:hunter2@hub', ADDRESS: 'eth0 UP' }, /^No broker is reachable.*\/\/hub.*eth0 UP/s],
   [{ STATUS: 'AUTH_FAILED: rejected' }, /^The broker rejected the device password/],
+  [{ STATUS: 'AUTH_FAILED: rejected the client certificate' }, /^The broker rejected the client certificate/],
+  [{ STATUS: 'CERTIFICATE_INVALID: has an expired certificate' }, /^The broker's certificate has expired/],
+  [{ STATUS: 'CERTIFICATE_INVALID: is not valid yet' }, /^The Pi's clock is behind/],
+  [{ STATUS: 'CERTIFICATE_INVALID: (wrong CA, or another site)' }, /^The CA on this card did not sign/],
+  [{ STATUS: 'CERTIFICATE_INVALID: for another host' }, /^The TLS handshake failed.*for another host/s],
 ])('explains %j without secrets', (state, reason) => {
   const text = report(state);
   expect(text).toMatch(reason);

@@ -139,9 +139,9 @@ describe('the choice of a broker', () => {
       entry('b'),
       entry('c', { urls: ['ws://c:9001', 'mqtts://c:8883'] }),
     ]);
-    const round = [choice.next(), choice.next()];
-    expect(choice.size).toBe(2);
-    expect(round.toSorted()).toEqual(['mqtts://a:8883', 'mqtts://c:8883']);
+    const round = [choice.next(), choice.next(), choice.next()];
+    expect(choice.size).toBe(3);
+    expect(round.toSorted()).toEqual(['mqtts://a:8883', 'mqtts://b:1883', 'mqtts://c:8883']);
   });
 });
 

@@ -1,0 +1,10 @@
+import type { X509Certificate } from 'node:crypto';
+
+/** The issue number is that of the password issued with the certificate, so whatever revokes one revokes both. */
+const SUBJECT = /^OU=devices\nCN=([\w.-]{1,64})\nserialNumber=(\d{1,12})$/;
+
+/** The device that a certificate names. This does not verify the certificate. */
+export function deviceOfCertificate({ subject }: X509Certificate): { name: string; issue: number } | undefined {
+  const [, name, issue] = SUBJECT.exec(subject ?? '') ?? [];
+  return name === undefined ? undefined : { name, issue: Number(issue) };
+}
