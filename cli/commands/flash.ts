@@ -31,7 +31,8 @@ export function addFlashCommand(program: Command, entered: Entered): void {
     .option('--user <name>', 'login user', 'pi')
     .option('--broker <url...>', 'broker URLs reachable from the device (default: from the data folder)')
     .option('--site <name>', 'site of the device (default: from the data folder)')
-    .option('--ca-file <file>', 'CA certificate for mqtts:// (PEM)')
+    .option('--ca-file <file>', "CA that signed the brokers' certificates, as PEM (default: the site CA)")
+    .option('--no-tls', "connect without encryption (default: TLS, also on the mesh's mqtt:// URLs)")
     .option('--site-key-file <file>', 'site key of another mesh')
     .option('--password-file <file>', 'device password for a third-party broker')
     .addOption(

@@ -1,11 +1,12 @@
 import { isIP, isIPv4 } from 'node:net';
+import { isTlsUrl, portOf } from '../../core/device/tls/index.ts';
 import type { Endpoints, Machine } from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, isWildcard } from '../../core/net/index.ts';
 
 /** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */
 export async function brokerWarning(
   url: string,
-  mesh: Pick<Endpoints, 'brokers' | 'advertise'> | undefined,
+  mesh: Pick<Endpoints, 'brokers' | 'advertise' | 'ca'> | undefined,
   machine: Machine,
 ): Promise<string | undefined> {
   const host = hostOf(url);
@@ -19,11 +20,10 @@ export async function brokerWarning(
     .filter(({ listen }) => !isLoopback(listen));
   if (open.length === 0) return warning('it listens on loopback only. Restart it with --listen 0.0.0.0');
 
-  const { protocol, port } = new URL(url);
-  const broker = open.find((each) =>
-    protocol === 'ws:'
-      ? each.wsPort === Number(port || 80)
-      : protocol === 'mqtt:' && each.port === Number(port || 1883),
+  const isTls = isTlsUrl(url);
+  if (isTls && mesh.ca === undefined) return warning('it has no TLS certificate');
+  const broker = open.find(({ port, tlsPort, wsPort }) =>
+    (url.startsWith('ws') ? [wsPort] : isTls ? [port, tlsPort] : [port]).includes(portOf(url)),
   );
   if (broker === undefined) {
     return warning(`its ports are ${open.map((each) => `${each.port} (mqtt), ${each.wsPort} (ws)`).join(', ')}`);

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { issuedPassword } from '../../core/auth/index.ts';
 import type { Prompter } from '../../core/command/prompter.ts';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import { readDeviceTls } from '../../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   deviceBrokerUrls,
@@ -18,6 +19,7 @@ import { hostOf, isLoopback } from '../../core/net/index.ts';
 import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { brokerWarning } from './broker-warning.ts';
+import { cardTls } from './card-tls.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { countryOf, pskOf, type Wifi } from './plan/wifi.ts';
 
@@ -36,6 +38,8 @@ export interface IdentityOptions {
   };
   passwordFile?: string;
   caFile?: string;
+  /** False for --no-tls. */
+  tls?: boolean;
   wifiSsid?: string;
   wifiPasswordFile?: string;
   wifiCountry?: string;
@@ -61,15 +65,25 @@ export async function identitiesOf(
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
-  const brokers = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
+  const given = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
   // The check compares with this machine's interfaces.
   const mesh = options.remoteKeys === undefined ? meshToCheck(options, dataDir) : undefined;
-  for (const broker of brokers) {
+  const direct = new Set<string>();
+  for (const broker of given) {
     const warning = await brokerWarning(broker, mesh, thisMachine);
     if (warning !== undefined) warn(`Warning: ${warning}`);
+    else if (mesh !== undefined) direct.add(broker);
   }
   const { passwordOf, releaseKeys } = await secretsOf(options, dataDir, names);
-  const ca = options.caFile === undefined ? undefined : await textOf('--ca-file', options.caFile);
+  const isForeign = options.broker !== undefined && (options.siteKeyFile ?? options.passwordFile) !== undefined;
+  const { brokers, ca } = cardTls(
+    {
+      ...{ brokers: given, isWanted: options.tls !== false, ca: caIn(options.caFile) },
+      mesh: isForeign ? undefined : readableEndpoints(dataDir),
+      isDirect: (url) => direct.has(url) || isAdvertised(url, dataDir),
+    },
+    warn,
+  );
   const wifi = await wifiOf(options, prompter);
   const sshKeys = await sshKeysOf(options.sshKey ?? []);
   if (wifi === undefined && options.wifiCountry !== undefined)
@@ -100,7 +114,24 @@ function brokerOf(url: string): string {
 
 /** The mesh that the card will join; undefined if it has never started, or the card is for another one. */
 function meshToCheck({ broker, siteKeyFile }: IdentityOptions, dataDir: string): Endpoints | undefined {
-  if (broker !== undefined && siteKeyFile !== undefined) return undefined;
+  return broker !== undefined && siteKeyFile !== undefined ? undefined : readableEndpoints(dataDir);
+}
+
+function isAdvertised(url: string, dataDir: string): boolean {
+  const mesh = readableEndpoints(dataDir);
+  return mesh !== undefined && deviceBrokerUrls(mesh).some((each) => hostOf(each) === hostOf(url));
+}
+
+/** A card with a CA that is not PEM would never connect. */
+function caIn(caFile: string | undefined): string | undefined {
+  try {
+    return readDeviceTls({ caFile }).ca;
+  } catch (cause) {
+    throw new LatticeError('USAGE', `--ca-file: ${messageOf(cause)}`, { cause });
+  }
+}
+
+function readableEndpoints(dataDir: string): Endpoints | undefined {
   try {
     return loadEndpoints(dataDir);
   } catch {

@@ -41,18 +41,24 @@ it('keeps the spaces of a passphrase, and refuses a country, SSID or user that t
   await expect(identities({ wifiSsid: '' })).rejects.toThrow('1 to 32 bytes');
 });
 
-it('writes the advertised broker by default, and warns of one where the mesh does not listen', async () => {
+it('writes the advertised broker with TLS by default, and warns of one where the mesh does not listen', async () => {
   await loadSecrets(folder);
   await saveEndpoints(folder, {
     ...{ ready: true, gateways: [], console: '', username: '', password: '', site: 'home', dataDir: folder },
     store: { url: '', db: 'lattice', pid: 1 },
     brokers: [{ id: 'broker-1', host: '127.0.0.1', listen: '0.0.0.0', port: 1883, wsPort: 9001, pid: 1 }],
     advertise: 'fd00::5',
+    ca: 'PEM',
     deviceHosts: ['fd00::5'],
   });
   const options = { data: folder, name: 'kitchen', count: 1, user: 'pi' };
   const warn = vi.fn();
-  expect(await identitiesOf(options, prompter, warn)).toMatchObject([{ brokers: ['mqtt://[fd00::5]:1883'] }]);
+  expect(await identitiesOf(options, prompter, warn)).toMatchObject([
+    { brokers: ['mqtts://[fd00::5]:1883'], ca: 'PEM' },
+  ]);
+  expect(await identitiesOf({ ...options, tls: false }, prompter, warn)).toMatchObject([
+    { brokers: ['mqtt://[fd00::5]:1883'], ca: undefined },
+  ]);
   expect(warn).not.toHaveBeenCalled();
   await identitiesOf({ ...options, broker: ['mqtt://[fd00::5]:1999'] }, prompter, warn);
   expect(warn).toHaveBeenCalledWith(expect.stringContaining('does not listen at mqtt://[fd00::5]:1999'));
