@@ -1,6 +1,8 @@
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { ANONYMOUS } from './acl.ts';
+import { type ClientCertificate, certificateIdentity } from './client-certificate.ts';
 
 /** CONNACK return codes of MQTT 3.1.1, table 3.1. */
 const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
@@ -24,19 +26,28 @@ export interface Login {
   address: string;
   username: string | undefined;
   password: Buffer | undefined;
+  certificate?: ClientCertificate | undefined;
 }
 
 /** Finds out who a client is. Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
   readonly #allowAnonymous: boolean;
+  readonly #clock: Clock;
 
-  constructor(authenticator: Authenticator, allowAnonymous = false) {
+  constructor(authenticator: Authenticator, allowAnonymous = false, clock: Clock = systemClock) {
+    this.#clock = clock;
     this.#allowAnonymous = allowAnonymous;
     this.#authenticator = authenticator;
   }
 
-  async identify({ address, username, password }: Login): Promise<Identity> {
+  async identify({ address, username, password, certificate }: Login): Promise<Identity> {
+    // A bridge or a node may present a certificate that says nothing about the account whose password it sends.
+    const isOtherAccount = username && password !== undefined && username !== certificate?.device?.name;
+    const isAnonymous = this.#allowAnonymous && !username && certificate?.device === undefined;
+    if (certificate !== undefined && !isOtherAccount && !isAnonymous) {
+      return certificateIdentity(certificate, { address, username, nowMs: this.#clock.wallMs() }, this.#authenticator);
+    }
     if (this.#allowAnonymous && !username) return ANONYMOUS;
     if (username === undefined || username === '' || password === undefined) {
       throw new LatticeError('AUTH_REQUIRED', `The client at ${address} sent no username or no password.`);

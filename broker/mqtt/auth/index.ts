@@ -1,5 +1,6 @@
 export { ANONYMOUS, isReserved } from './acl.ts';
 export { ClientAuthenticator, connackCodeOf, type Login } from './client-authenticator.ts';
+export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
 export { type AccessPolicy, mayPublish, maySubscribe, Permissions } from './permissions.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';
 export { forbiddenShares, restrictStoredSessions, storedPermissions } from './stored-sessions.ts';

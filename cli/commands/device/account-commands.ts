@@ -1,22 +1,35 @@
 import { type Command, Option } from 'commander';
-import { run } from '../../../core/command/options.ts';
+import { run, whole } from '../../../core/command/options.ts';
 import { CONVENTIONS } from '../../../core/inputs/conventions.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Entered } from './lock-out.ts';
 
+function withCertificate(command: Command): Command {
+  return command
+    .option('--certificate', 'also issue a TLS client certificate, which logs in without a password', false)
+    .option('--valid-days <n>', 'validity of the certificate (default: 3650)', whole(1, 36_500))
+    .option(
+      '--out <dir>',
+      'folder for NAME.crt, NAME.key and NAME.ca.crt, or - to print them (default: the current folder)',
+    );
+}
+
 export function addDeviceAccountCommands(device: Command, entered: Entered): void {
-  withGrants(
-    define(
-      device,
-      'add <name>',
-      'create MQTT credentials for a device',
-      `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+  withCertificate(
+    withGrants(
+      define(
+        device,
+        'add <name>',
+        'create MQTT credentials for a device',
+        `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 
 Examples:
   $ lattice device add kitchen
   $ lattice device add kitchen --json
+  $ lattice device add meter --certificate --out certs
   $ lattice device add plug --kind tasmota
   $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`,
+      ),
     ),
   )
     .addOption(
@@ -41,11 +54,13 @@ Examples:
     "show a device's account and latest values",
     'Example:\n  $ lattice device show kitchen',
   ).action(run(async (options, name) => (await import('./list.ts')).deviceShow(name, options)));
-  define(
-    device,
-    'rotate <name>',
-    'issue a new password and revoke the earlier ones',
-    'The device is disconnected; its persistent session is kept.\n\nExample:\n  $ lattice device rotate kitchen',
+  withCertificate(
+    define(
+      device,
+      'rotate <name>',
+      'issue a new password and revoke the earlier passwords and certificates',
+      'The device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
+    ),
   ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, entered)));
   define(
     device,

@@ -1,18 +1,19 @@
 import type { Grants } from '../../../core/auth/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
-import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
-import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
-import { kindGrants, kindSetup } from './kinds.ts';
+import { type CertificateOptions, requestCertificate } from './certificate.ts';
+import { writeCertificateFiles } from './certificate-files.ts';
+import { type DeviceCredentials, describeCredentials } from './credentials.ts';
+import { kindGrants } from './kinds.ts';
 import { assertDevice } from './list.ts';
 import type { Entered } from './lock-out.ts';
 
 export function deviceAdd(
   device: string,
-  options: AccountOptions & Partial<Grants> & { kind?: Convention },
+  options: AccountOptions & CertificateOptions & Partial<Grants> & { kind?: Convention },
   entered: Entered,
 ): Promise<number> {
   const { kind } = options;
@@ -25,10 +26,14 @@ export function deviceAdd(
       directory.records.get(device)?.issuedSince ?? 0,
       directory.lockOuts.get(device) ?? 0,
     );
-    const act = { act: 'device.add', details: { site: endpoints.site, device, ...auditedGrants(acl) } };
+    const certificate = await requestCertificate(options, endpoints, { device, issue });
+    const act = {
+      act: 'device.add',
+      details: { site: endpoints.site, device, ...auditedGrants(acl), ...audited(certificate) },
+    };
     await entered(options.data, act, () => admin.write(device, { role: 'device', isRemoved: false, issue, acl }));
     await untilIssue(issue);
-    return credentials(admin, device, issue, `Added the device ${device}.${grantLines(acl)}`, kind);
+    return credentials(admin, issue, `Added the device ${device}.${grantLines(acl)}`, { device, certificate, kind });
   });
 }
 
@@ -39,13 +44,20 @@ export function deviceAcl(device: string, options: AclOptions, entered: Entered)
   });
 }
 
-export function deviceRotate(device: string, options: AccountOptions, entered: Entered): Promise<number> {
+export function deviceRotate(
+  device: string,
+  options: AccountOptions & CertificateOptions,
+  entered: Entered,
+): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     await assertDevice(admin, device);
-    const act = { act: 'device.rotate', details: { site: admin.endpoints.site, device } };
-    const issue = await entered(options.data, act, () => revoke(admin, device, false));
+    const issue = nextIssue(admin, device);
+    const certificate = await requestCertificate(options, admin.endpoints, { device, issue });
+    const act = { act: 'device.rotate', details: { site: admin.endpoints.site, device, ...audited(certificate) } };
+    await entered(options.data, act, () => revoke(admin, device, issue, false));
     await untilIssue(issue);
-    return credentials(admin, device, issue, `${device} has a new password; its earlier ones are revoked.`);
+    const headline = `${device} has a new password${certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
+    return credentials(admin, issue, headline, { device, certificate });
   });
 }
 
@@ -60,7 +72,8 @@ export function deviceRemove(
     if (admin.directory.records.get(device)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
     await entered(options.data, { act: 'device.remove', details: { site, device } }, async () => {
-      const issue = await revoke(admin, device, true);
+      const issue = nextIssue(admin, device);
+      await revoke(admin, device, issue, true);
       const retained = await admin.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
       const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
       await Promise.all([...topics].map((topic) => admin.publish(topic, '', true)));
@@ -72,12 +85,18 @@ export function deviceRemove(
   });
 }
 
-/** Revokes every password issued so far; resolves with the first valid issue number. */
-async function revoke(admin: AccountAdmin, device: string, isRemoved: boolean): Promise<number> {
-  const { records, lockOuts } = admin.directory;
-  const issue = Math.max(nowS(), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
+/** An issue number above that of every password and certificate so far. */
+function nextIssue({ directory: { records, lockOuts } }: AccountAdmin, device: string): number {
+  return Math.max(nowS(), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
+}
+
+/** Revokes the passwords and certificates with a lower issue number. */
+async function revoke(admin: AccountAdmin, device: string, issue: number, isRemoved: boolean): Promise<void> {
   await admin.write(device, { role: 'device', isRemoved, issue, issuedSince: issue });
-  return issue;
+}
+
+function audited(certificate: DeviceCredentials['certificate']): Record<string, string> {
+  return certificate === undefined ? {} : { certificateExpiresAt: certificate.expiresAt };
 }
 
 function nowS(): number {
@@ -91,36 +110,12 @@ function untilIssue(issue: number): Promise<void> {
 
 async function credentials(
   { endpoints, keys }: AccountAdmin,
-  device: string,
   issue: number,
   headline: string,
-  kind?: Convention,
+  issued: Omit<DeviceCredentials, 'password'>,
 ): Promise<{ json: unknown; text: string }> {
-  const { site } = endpoints;
+  const { device, certificate } = issued;
   const password = await keys.devicePassword(device, issue);
-  const urls = deviceBrokerUrls(endpoints);
-  const url = urls[0] as string;
-  const [host, port] = [hostOf(url), Number(new URL(url).port)];
-  const topic = meshTopic(site, device, 'state');
-  const hint = isLoopback(host)
-    ? '\n\nOnly this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.'
-    : '';
-  const json = { site, device, username: device, password, url, urls, host, port, topic };
-  const login = `${headline}
-
-  Broker      ${urls.join('   ')}
-  Username    ${device}
-  Password    ${password}
-  Client id   any`;
-  if (kind !== undefined) {
-    const { settings, text } = kindSetup(kind, json);
-    return { json: { ...json, kind, settings }, text: `${login}\n\n${text}${hint}` };
-  }
-  const text = `${login}
-  Topic       ${topic}
-
-Publish a reading:
-
-  mosquitto_pub -h ${host} -p ${port} -u ${device} -P ${password} -q 1 -t ${topic} -m '{"temperature":21.5}'${hint}`;
-  return { json, text };
+  if (certificate?.files) await writeCertificateFiles(certificate.files, certificate);
+  return describeCredentials(endpoints, headline, { ...issued, password });
 }

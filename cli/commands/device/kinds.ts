@@ -7,6 +7,8 @@ export interface Login {
   port: number;
   username: string;
   password: string;
+  /** The mesh accepts no plaintext. */
+  isTls?: boolean;
 }
 
 interface Kind {
@@ -33,9 +35,9 @@ const KINDS: Record<Convention, Kind> = {
     publish: ['zigbee2mqtt/#', 'homeassistant/#'],
     subscribe: ['zigbee2mqtt/#', 'homeassistant/#'],
     place: "Add this to zigbee2mqtt's configuration.yaml",
-    settings: ({ address, username, password }) => [
+    settings: ({ address, username, password, isTls }) => [
       'mqtt:',
-      `  server: mqtt://${address}`,
+      `  server: ${isTls ? 'mqtts' : 'mqtt'}://${address}`,
       `  user: '${username}'`,
       `  password: '${password}'`,
       'availability:',
@@ -77,8 +79,8 @@ const KINDS: Record<Convention, Kind> = {
     publish: ['rtl_433/#'],
     subscribe: [],
     place: 'Start the receiver with',
-    settings: ({ address, username, password }) => [
-      `rtl_433 -M time:unix:usec -F 'mqtt://${address},user=${username},pass=${password},events'`,
+    settings: ({ address, username, password, isTls }) => [
+      `rtl_433 -M time:unix:usec -F '${isTls ? 'mqtts' : 'mqtt'}://${address},user=${username},pass=${password},events'`,
     ],
     isHub: true,
   },
@@ -100,9 +102,9 @@ const KINDS: Record<Convention, Kind> = {
     publish: ['application/#'],
     subscribe: ['application/#'],
     place: 'Add this to chirpstack.toml (version 3: [application_server.integration.mqtt], without json)',
-    settings: ({ address, username, password }) => [
+    settings: ({ address, username, password, isTls }) => [
       '[integration.mqtt]',
-      `server = "tcp://${address}"`,
+      `server = "${isTls ? 'ssl' : 'tcp'}://${address}"`,
       `username = "${username}"`,
       `password = "${password}"`,
       'json = true',
@@ -142,5 +144,6 @@ export function kindSetup(kind: Convention, login: Login): { settings: string; t
   const { place, settings, isHub } = KINDS[kind];
   const lines = settings({ ...login, address: hostPort(login.host, login.port) });
   const naming = isHub ? `\n\nIts devices appear as ${login.username}.NAME.` : '';
-  return { settings: lines.join('\n'), text: `${place}:\n\n  ${lines.join('\n  ')}${naming}` };
+  const tls = login.isTls ? '\n\nThis mesh accepts only TLS: also turn it on in the firmware, and give it the CA.' : '';
+  return { settings: lines.join('\n'), text: `${place}:\n\n  ${lines.join('\n  ')}${naming}${tls}` };
 }

@@ -47,7 +47,7 @@ export async function deviceLockOut(device: string, options: LockOutOptions, ent
     await lockOut(target, issuedSince, entered);
   }
   const told = undo
-    ? `${device} may connect again with its existing passwords.`
+    ? `${device} may connect again with its existing passwords and certificates.`
     : `${device} is locked out. To restore access, flash a new card or use --undo.`;
   process.stdout.write(`${json ? JSON.stringify({ site, device, isLockedOut: !undo }) : told}\n`);
   return EXIT.ok;

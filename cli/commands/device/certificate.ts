@@ -1,0 +1,58 @@
+import { X509Certificate } from 'node:crypto';
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { generateKeys } from '../../../core/tls/index.ts';
+import { issueDeviceCertificate } from '../../../gateway/admin/device-certificates.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { type CertificateFiles, prepareCertificateFiles } from './certificate-files.ts';
+
+export interface CertificateOptions {
+  data: string;
+  certificate?: boolean;
+  validDays?: number;
+  /** A folder, or `-` to print. */
+  out?: string;
+}
+
+export interface DeviceCertificate {
+  cert: string;
+  key: string;
+  ca: string;
+  expiresAt: string;
+  /** Where to write them; undefined to print them. */
+  files: CertificateFiles | undefined;
+}
+
+/** Devices cannot renew a certificate themselves. */
+const VALID_DAYS = 3_650;
+
+/** Issues a certificate if the options ask for one. Call it before changing the account, so that a failure changes nothing. */
+export async function requestCertificate(
+  { data, certificate, validDays, out }: CertificateOptions,
+  endpoints: Endpoints,
+  { device, issue }: { device: string; issue: number },
+): Promise<DeviceCertificate | undefined> {
+  if (!certificate) {
+    if (validDays === undefined && out === undefined) return undefined;
+    throw new LatticeError('USAGE', '--valid-days and --out need --certificate.');
+  }
+  const { ca } = endpoints;
+  if (ca === undefined) {
+    throw new LatticeError(
+      'USAGE',
+      'This mesh has no site CA. `lattice up` and `lattice serve` create one when they start.',
+    );
+  }
+  const files = out === '-' ? undefined : await prepareCertificateFiles(out ?? '.', device);
+  // The private key never leaves this machine.
+  const { publicKey, privateKey } = generateKeys();
+  const request = { device, issue, publicKey, validDays: validDays ?? VALID_DAYS };
+  const { cert } = isContext(data)
+    ? z.object({ cert: z.string() }).parse(await askGateways(endpoints, '/v1/admin/device-certificates', request))
+    : await issueDeviceCertificate(resolve(data), request, systemClock.wallMs());
+  return { cert, key: privateKey, ca, expiresAt: new X509Certificate(cert).validToDate.toISOString(), files };
+}
