@@ -336,7 +336,7 @@ class RunningBroker implements Broker {
         config: this.#config,
         clock,
         log,
-        serve: (stream, address) => this.#server.serve(stream, address),
+        serve: (stream, address, certificate) => this.#server.serve(stream, address, certificate),
         onSocket: (socket) => this.#traffic.watch(socket),
         onRefused: () => {
           this.#counters.refused += 1;

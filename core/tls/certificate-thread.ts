@@ -16,6 +16,8 @@ export interface CertificateRequest {
   /** The subject's DNS names and IP addresses. Default: a node's name, and none for others. */
   hosts?: readonly string[];
   publicKey: string;
+  /** A device's issue number, by which its certificate is revoked. */
+  issue?: number;
   /** Default: it never expires. */
   notAfterMs?: number;
 }
@@ -25,6 +27,8 @@ const USAGES = { nodes: [serverAuth, clientAuth], servers: [serverAuth], devices
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 /** A machine without a real-time clock may boot with any date. The end is "no expiration" (RFC 5280, 4.1.2.5). */
 const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:59Z') };
+/** The OID of the subject attribute `serialNumber`. */
+const SERIAL_NUMBER = '2.5.4.5';
 const ISSUER = 'CN=Lattice site CA';
 
 const request = workerData as CertificateRequest;
@@ -63,7 +67,11 @@ const ca =
 const { unit = 'nodes', name, hosts = unit === 'nodes' ? [name] : [] } = request;
 const altNames = hosts.map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
 const cert = await sign(
-  [{ OU: [unit] }, { CN: [name] }],
+  [
+    { OU: [unit] },
+    { CN: [name] },
+    ...(request.issue === undefined ? [] : [{ [SERIAL_NUMBER]: [String(request.issue)] }]),
+  ],
   request.publicKey,
   [
     new x509.BasicConstraintsExtension(false, undefined, true),

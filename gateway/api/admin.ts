@@ -10,8 +10,10 @@ import type { Clock } from '../../core/time/index.ts';
 import {
   type AdminConfig,
   accountChangeSchema,
+  certificateRequestSchema,
   changeAccount,
   describeSite,
+  issueDeviceCertificate,
   listAccounts,
   localSiteKeys,
   passwordRequestSchema,
@@ -91,6 +93,13 @@ export function adminRoutes(api: AdminApi): FastifyPluginAsync {
       const { device, issue } = checked(passwordRequestSchema, request.body);
       return { password: await keys.devicePassword(device, issue) };
     });
+    scope.post('/device-certificates', async (request) =>
+      issueDeviceCertificate(
+        authorize(request).meshDir,
+        checked(certificateRequestSchema, request.body),
+        clock.wallMs(),
+      ),
+    );
     scope.post('/signatures', LARGE, async (request) => {
       authorize(request);
       return keys.signRelease(checked(unsignedReleaseSchema, request.body));

@@ -66,7 +66,15 @@ it('refuses a reader every operation that uses the site key', async () => {
     .toContain('viewer');
   const ask = (path: string, body?: object) =>
     gatewayRequest(`${urlOf(8181)}/v1/admin/${path}`, { account: reader, body });
-  for (const path of ['authors', 'device-passwords', 'signatures', 'accounts', 'built-in-users', 'snapshot']) {
+  for (const path of [
+    'authors',
+    'device-passwords',
+    'device-certificates',
+    'signatures',
+    'accounts',
+    'built-in-users',
+    'snapshot',
+  ]) {
     expect((await ask(path, {})).status, path).toBe(403);
   }
   expect((await ask('accounts')).status).toBe(403);

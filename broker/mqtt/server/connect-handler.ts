@@ -74,11 +74,11 @@ export class ConnectHandler {
   /** Throws what keeps the client out. Its kept session, if it wants one, is there and durable afterwards. */
   async admit(connection: Connection, credentials: Credentials): Promise<void> {
     const { store, config, claim } = this.#options;
-    const { client, address } = connection;
+    const { client, address, certificate } = connection;
     const clientId = client.id;
     // Closing a connection touches the session under its id, so an unauthenticated one gets a key of no account.
     client.id = sessionKey('', clientId);
-    const identity = await this.#clientAuthenticator.identify({ address, ...credentials });
+    const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
     connection.identity = identity;
     const { directory } = this.#options.authenticator;
     const permissions = new Permissions({ site: config.site, acl: config.acl, directory }, identity, clientId);

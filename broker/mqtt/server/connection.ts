@@ -1,7 +1,7 @@
 import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Permissions } from '../auth/index.ts';
+import type { ClientCertificate, Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { SessionSender } from './session-sender.ts';
@@ -14,6 +14,7 @@ export interface Connection {
   /** No other connection in the life of this process has it. */
   readonly number: number;
   readonly address: string;
+  readonly certificate: ClientCertificate | undefined;
   identity: Identity | undefined;
   permissions: Permissions | undefined;
   sender: SessionSender | undefined;
@@ -43,12 +44,13 @@ export class Connections {
   readonly #connections = new WeakMap<object, Connection>();
   #opened = 0;
 
-  open(client: AedesClient, stream: StrictStream, address: string): Connection {
+  open(client: AedesClient, stream: StrictStream, address: string, certificate?: ClientCertificate): Connection {
     const connection: Connection = {
       client,
       stream,
       number: this.#opened++,
       address,
+      certificate,
       identity: undefined,
       permissions: undefined,
       sender: undefined,

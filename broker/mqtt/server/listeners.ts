@@ -9,6 +9,7 @@ import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
+import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
 import { type StrictStream, strictDuplex, TurnEnd, type ViolationContext } from '../validation/index.ts';
 import { Admission } from './admission.ts';
 import { type SharedRead, sharedReader } from './shared-read.ts';
@@ -19,7 +20,7 @@ export interface ListenersOptions {
   clock: Clock;
   log: Logger;
   /** Serves MQTT on a stream that carries nothing but valid packets. */
-  serve: (stream: StrictStream, address: string) => void;
+  serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => void;
   onSocket?: (socket: net.Socket) => void;
   /** Told of each connection that was refused or cut off before Aedes saw it. */
   onRefused: () => void;
@@ -41,6 +42,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   const { host, port, wsPort, tlsPort } = config.listen;
   const { limits } = config;
   const throttled = new ThrottledLog(log, clock);
+  const certificateOf = clientCertificateReader(config.tls);
   const turnEnd = new TurnEnd();
   const admission = new Admission({ limits, log: throttled, onRefused: options.onRefused });
 
@@ -61,7 +63,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       onClient();
     };
     const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, turnEnd, onChunk };
-    options.serve(strictDuplex(stream, bounds, onViolation), address);
+    options.serve(strictDuplex(stream, bounds, onViolation), address, certificateOf(socket));
   };
 
   const tls = TlsAcceptor.of(config.tls, {

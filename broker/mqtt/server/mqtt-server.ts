@@ -7,7 +7,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { forbiddenShares } from '../auth/index.ts';
+import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
@@ -159,9 +159,9 @@ export class MqttServer {
   }
 
   /** Serves MQTT on a stream. */
-  serve(stream: StrictStream, address: string): void {
+  serve(stream: StrictStream, address: string, certificate?: ClientCertificate): void {
     const client = this.#aedes.handle(stream);
-    const connection = this.#connections.open(client, stream, address);
+    const connection = this.#connections.open(client, stream, address, certificate);
     // Synchronous, unlike the original: a takeover must not wait for the old client to read.
     client.disconnect = ({ reasonCode }, done) => {
       disconnect(connection, reasonCode);
@@ -205,9 +205,9 @@ export class MqttServer {
     const { authenticator, log } = this.#options;
     const { identity, address } = this.#connections.of(client) ?? {};
     if (identity === undefined || authenticator.isCurrent(identity)) return;
-    log.info({ username: identity.username, address }, 'disconnected a client whose password was revoked');
+    log.info({ username: identity.username, address }, 'disconnected a client whose credentials were revoked');
     // A removed device's will would recreate its live state.
     if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
-    disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password was revoked.');
+    disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password or certificate was revoked.');
   }
 }

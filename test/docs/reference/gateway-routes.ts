@@ -262,6 +262,11 @@ export const GATEWAY: Api = {
       body: admin.passwordRequestSchema,
       response: z.object({ password: z.string() }),
     },
+    'POST /v1/admin/device-certificates': {
+      summary: "Sign a device's client certificate with the site CA.",
+      body: admin.certificateRequestSchema,
+      response: z.object({ cert: z.string() }),
+    },
     'POST /v1/admin/signatures': {
       summary: "Sign a release with the site's key.",
       body: admin.unsignedReleaseSchema,
