@@ -1,10 +1,11 @@
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { INSTALL_TIMEOUT_MS, installLattice } from '../support/installed-package.ts';
 import { describeOnLan, LAN, Lan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 
 describeOnLan('a first device, with the installed package', () => {
-  it('publishes under its own client id beside the replayed motes, and a shim completes a rollout', {
+  it('publishes under its own client id beside the replayed motes, and a shim completes a rollout over TLS', {
     timeout: INSTALL_TIMEOUT_MS + TEST_TIMEOUT_MS,
   }, async () => {
     const lan = new Lan();
@@ -32,7 +33,9 @@ describeOnLan('a first device, with the installed package', () => {
       expect(devices).toContain('"mote-1"');
     });
 
-    const { username, password, url } = await add('pump');
-    await lan.rollOutTo('pump', { username, password, brokers: [url] });
+    const { username, password, tlsUrl, ca } = await add('pump');
+    const caFile = join(lan.folder, 'ca.crt');
+    writeFileSync(caFile, ca);
+    await lan.rollOutTo('pump', { username, password, brokers: [tlsUrl], caFile });
   });
 });
