@@ -25,6 +25,8 @@ export const recordSchema = z.looseObject({
   issuedSince: z.int().optional(),
   /** The issue number of the last password that a command printed. */
   issue: z.int().optional(),
+  /** The fingerprint of the device's client certificate. */
+  certificate: z.string().optional(),
   acl: grantsSchema.optional(),
   /** Imported from Mosquitto. */
   isImported: z.boolean().optional(),

@@ -92,11 +92,11 @@ describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'fake
     await eventually(() => expect(log()).toMatch(/CN=meter.*was revoked/));
   });
 
-  it('are refused with an expired certificate, a server certificate, or that of another site', TIMEOUT, async () => {
+  it("are refused with a certificate that is not on record, expired, a node's or another site's", TIMEOUT, async () => {
     const authority = readSiteAuthority(siteDirOf(mesh.dataDir));
     const device = { unit: 'devices', name: 'old', issue: 1 } as const;
     for (const [request, reason] of [
-      [{ ...authority, ...device }, 'connected'],
+      [{ ...authority, ...device }, "not the one in the device's account"],
       [{ ...authority, ...device, notAfterMs: 1e12 }, 'expired on 2001-09-09'],
       [{ ...authority, unit: 'nodes' }, 'not a device certificate'],
       [device, "not a valid client certificate of this site's CA"],

@@ -4,12 +4,13 @@ import { TLSSocket } from 'node:tls';
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { deviceOfCertificate, isSignedByAny, siteCasIn } from '../../../core/device/tls/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { readCas, type TlsConfig } from '../../../core/tls/index.ts';
+import { fingerprintOf, readCas, type TlsConfig } from '../../../core/tls/index.ts';
 
 export interface ClientCertificate {
   subject: string;
   /** Undefined unless the subject is that of a device certificate. */
   device: { name: string; issue: number } | undefined;
+  fingerprint: string;
   expiresMs: number;
   /** Why it does not verify against the site CA. */
   fault: string | undefined;
@@ -32,6 +33,7 @@ export function clientCertificateReader(
     return {
       subject: (certificate.subject ?? '').replaceAll('\n', ', '),
       device: deviceOfCertificate(certificate),
+      fingerprint: fingerprintOf(certificate.toString()),
       expiresMs: certificate.validToDate.getTime(),
       fault: !socket.authorized ? String(socket.authorizationError) : isOurs(certificate) ? undefined : 'another CA',
     };
@@ -40,9 +42,9 @@ export function clientCertificateReader(
 
 /** The device that a certificate proves. Throws AUTH_FAILED with the reason. */
 export function certificateIdentity(
-  { subject, device, expiresMs, fault }: ClientCertificate,
+  { subject, device, fingerprint, expiresMs, fault }: ClientCertificate,
   login: { address: string; username: string | undefined; nowMs: number },
-  authenticator: Pick<Authenticator, 'isCurrent'>,
+  authenticator: Pick<Authenticator, 'isCurrent' | 'directory'>,
 ): Identity {
   const refused = (reason: string): LatticeError =>
     new LatticeError('AUTH_FAILED', `The client certificate "${subject}" from ${login.address} ${reason}.`);
@@ -53,5 +55,8 @@ export function certificateIdentity(
   if (login.username && login.username !== device.name) throw refused(`is not for the username "${login.username}"`);
   const identity: Identity = { username: device.name, role: 'device', issue: device.issue };
   if (!authenticator.isCurrent(identity)) throw refused('was revoked');
+  // Every node has the CA key, so a signature alone would let the thief of one log in as any device.
+  if (authenticator.directory.records.get(device.name)?.certificate !== fingerprint)
+    throw refused("is not the one in the device's account");
   return identity;
 }

@@ -1,4 +1,4 @@
-import type { Grants } from '../../../core/auth/index.ts';
+import type { AccountRecord, Grants } from '../../../core/auth/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
@@ -31,7 +31,9 @@ export function deviceAdd(
       act: 'device.add',
       details: { site: endpoints.site, device, ...auditedGrants(acl), ...audited(certificate) },
     };
-    await entered(options.data, act, () => admin.write(device, { role: 'device', isRemoved: false, issue, acl }));
+    await entered(options.data, act, () =>
+      admin.write(device, { role: 'device', isRemoved: false, issue, acl, certificate: certificate?.fingerprint }),
+    );
     await untilIssue(issue);
     return credentials(admin, issue, `Added the device ${device}.${grantLines(acl)}`, { device, certificate, kind });
   });
@@ -54,7 +56,9 @@ export function deviceRotate(
     const issue = nextIssue(admin, device);
     const certificate = await requestCertificate(options, admin.endpoints, { device, issue });
     const act = { act: 'device.rotate', details: { site: admin.endpoints.site, device, ...audited(certificate) } };
-    await entered(options.data, act, () => revoke(admin, device, issue, false));
+    await entered(options.data, act, () =>
+      revoke(admin, device, issue, { isRemoved: false, certificate: certificate?.fingerprint }),
+    );
     await untilIssue(issue);
     const headline = `${device} has a new password${certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
     return credentials(admin, issue, headline, { device, certificate });
@@ -73,7 +77,7 @@ export function deviceRemove(
     await confirmRemoval(device, options.yes);
     await entered(options.data, { act: 'device.remove', details: { site, device } }, async () => {
       const issue = nextIssue(admin, device);
-      await revoke(admin, device, issue, true);
+      await revoke(admin, device, issue, { isRemoved: true, certificate: undefined });
       const retained = await admin.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
       const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
       await Promise.all([...topics].map((topic) => admin.publish(topic, '', true)));
@@ -91,8 +95,13 @@ function nextIssue({ directory: { records, lockOuts } }: AccountAdmin, device: s
 }
 
 /** Revokes the passwords and certificates with a lower issue number. */
-async function revoke(admin: AccountAdmin, device: string, issue: number, isRemoved: boolean): Promise<void> {
-  await admin.write(device, { role: 'device', isRemoved, issue, issuedSince: issue });
+async function revoke(
+  admin: AccountAdmin,
+  device: string,
+  issue: number,
+  change: Pick<AccountRecord, 'isRemoved' | 'certificate'>,
+): Promise<void> {
+  await admin.write(device, { ...change, role: 'device', issue, issuedSince: issue });
 }
 
 function audited(certificate: DeviceCredentials['certificate']): Record<string, string> {

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { generateKeys } from '../../../core/tls/index.ts';
+import { fingerprintOf, generateKeys } from '../../../core/tls/index.ts';
 import { issueDeviceCertificate } from '../../../gateway/admin/device-certificates.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
 import { isContext } from '../../clients/contexts.ts';
@@ -22,6 +22,7 @@ export interface DeviceCertificate {
   cert: string;
   key: string;
   ca: string;
+  fingerprint: string;
   expiresAt: string;
   /** Where to write them; undefined to print them. */
   files: CertificateFiles | undefined;
@@ -54,5 +55,6 @@ export async function requestCertificate(
   const { cert } = isContext(data)
     ? z.object({ cert: z.string() }).parse(await askGateways(endpoints, '/v1/admin/device-certificates', request))
     : await issueDeviceCertificate(resolve(data), request, systemClock.wallMs());
-  return { cert, key: privateKey, ca, expiresAt: new X509Certificate(cert).validToDate.toISOString(), files };
+  const expiresAt = new X509Certificate(cert).validToDate.toISOString();
+  return { cert, key: privateKey, ca, fingerprint: fingerprintOf(cert), expiresAt, files };
 }
