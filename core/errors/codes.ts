@@ -93,6 +93,19 @@ export const ERROR_CODES = {
     remedy:
       'The file was left unchanged. Run the version of Lattice that wrote it or a later one, or restore a backup; see docs/compatibility.md.',
   },
+  ENCRYPTION_KEY_MISSING: {
+    what: 'The encryption key was not given, or its file cannot be read.',
+    remedy:
+      'Nothing was changed. Name the key file with --encryption-key-file, `encryptionKeyFile` or LATTICE_ENCRYPTION_KEY_FILE, as a user who may read it; see docs/encryption.md.',
+  },
+  ENCRYPTION_KEY_WRONG: {
+    what: 'The file is not a key, or not the key that the data was encrypted with.',
+    remedy: 'Nothing was changed. Use the original key file; see docs/encryption.md.',
+  },
+  DATA_DAMAGED: {
+    what: 'An encrypted file failed authentication: it is truncated or was changed.',
+    remedy: 'Check the disk, and restore the file from a copy or the site from a backup.',
+  },
   JOURNAL_DAMAGED: {
     what: "The broker's journal or checkpoint is corrupt; the listed records are lost.",
     remedy:

@@ -36,6 +36,8 @@ export function exitCodeOf(error: unknown): number {
     case 'NODE_REMOVED':
     case 'DATA_LOCKED':
     case 'FORMAT_UNSUPPORTED':
+    case 'ENCRYPTION_KEY_MISSING':
+    case 'ENCRYPTION_KEY_WRONG':
     case 'ACCOUNT_EXISTS':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':
