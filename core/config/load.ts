@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import type { z } from 'zod';
 import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
+import { readProtectedFileSync } from '../files/index.ts';
 
 const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias contains itself.`;
 
@@ -12,8 +12,9 @@ const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias
 export function loadConfig<Schema extends z.ZodType>(file: string, schema: Schema, code?: ErrorCode): z.output<Schema> {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = readProtectedFileSync(file).toString();
   } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });
   }
   return parseConfig(text, schema, file, code);

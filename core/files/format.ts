@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { tryParseJson } from '../bytes/index.ts';
-import { codeOf, unsupportedFormat } from '../errors/index.ts';
+import { unsupportedFormat } from '../errors/index.ts';
+import { isRefusedData, readProtectedFile } from './protected-file.ts';
 
 /*
  * Format checks run before recovery and only read. Recovery truncates or replaces what it cannot parse, which is right for
@@ -10,19 +10,19 @@ import { codeOf, unsupportedFormat } from '../errors/index.ts';
 /** Describes what is unknown about the bytes, such as "version 2"; undefined when their format is known. */
 export type FormatCheck = (bytes: Buffer) => string | undefined;
 
-/** Rejects with FORMAT_UNSUPPORTED only: missing, unreadable and corrupt files are left to recovery. */
+/** Rejects only for an unknown format or a wrong or missing key: missing, unreadable and corrupt files are left to recovery. */
 export async function onlyFormatErrors(check: () => Promise<unknown>): Promise<void> {
   try {
     await check();
   } catch (error) {
-    if (codeOf(error) === 'FORMAT_UNSUPPORTED') throw error;
+    if (isRefusedData(error)) throw error;
   }
 }
 
 /** For a file that fits in memory. Rejects with FORMAT_UNSUPPORTED. */
 export function checkFileFormat(path: string, check: FormatCheck): Promise<void> {
   return onlyFormatErrors(async () => {
-    const unknown = check(await readFile(path));
+    const unknown = check(await readProtectedFile(path));
     if (unknown !== undefined) throw unsupportedFormat(path, unknown);
   });
 }

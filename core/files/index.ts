@@ -1,5 +1,32 @@
 export { makePrivateDirectory, removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
 export {
+  checkEncryptedHeader,
+  decryptBytes,
+  decryptStream,
+  ENCRYPTED_HEADER_BYTES,
+  encryptBytes,
+  encryptStream,
+  isEncrypted,
+} from './encrypted-file.ts';
+export {
+  CIPHER_OVERHEAD_BYTES,
+  EncryptionKey,
+  KEY_BYTES,
+  KEY_ID_BYTES,
+  missingKey,
+  requireKey,
+} from './encryption-key.ts';
+export {
+  credentialFile,
+  environmentKeyFile,
+  findKeyNote,
+  KEY_CREDENTIAL,
+  KEY_NOTE,
+  keyFor,
+  readKeyFile,
+  writeKeyNote,
+} from './folder-key.ts';
+export {
   checkFileFormat,
   checkJsonVersion,
   type FormatCheck,
@@ -11,3 +38,10 @@ export {
   unknownVersion,
 } from './format.ts';
 export { lockDirectory, machineBoot } from './lock.ts';
+export {
+  isRefusedData,
+  readProtectedFile,
+  readProtectedFileSync,
+  streamProtectedFile,
+  writeProtectedFile,
+} from './protected-file.ts';

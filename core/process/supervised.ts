@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { LatticeError, messageOf } from '../errors/index.ts';
+import { isRefusedData } from '../files/index.ts';
 import type { ChildMessage } from './host.ts';
 import { LogFile } from './log-file.ts';
 
@@ -115,7 +116,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
         reject(failure ?? new LatticeError('INTERNAL', `${this.name} ${reason}. Its log: ${this.#log.path}`));
         return;
       }
-      if (failure?.code === 'FORMAT_UNSUPPORTED') this.emit('fatal', failure);
+      if (failure !== undefined && isRefusedData(failure)) this.emit('fatal', failure);
       else this.#restartLater(failure?.message ?? reason, performance.now() - startedMs);
     };
     let child: ChildProcess;

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../files/index.ts';
 
 /*
  * A segment file is a header and then frames, one after the other. All numbers are little-endian.
@@ -9,26 +10,37 @@ import { crc32 } from 'node:zlib';
  * The marker is a random number that belongs to this log. It starts every frame, so that reading can find the next good
  * frame behind damage, and it seeds every CRC, so that bytes in a payload that look like a frame (of another log, or
  * made by somebody who knows the format but not the marker) are never taken for one.
+ *
+ * An encrypted segment has version 2, and the start of the key's id in place of the zero. Each payload is one AES-GCM message that also
+ * authenticates the marker and position. The position's top bit says so, because a frame must be readable without the segment's header.
  */
 export const SEGMENT_HEADER_BYTES = 32;
 export const FRAME_HEADER_BYTES = 20;
-export const FORMAT_VERSION = 1;
+const PLAIN_VERSION = 1;
+const ENCRYPTED_VERSION = 2;
+export const FORMAT_VERSIONS = [PLAIN_VERSION, ENCRYPTED_VERSION];
 
 const MAGIC = Buffer.from('LATTLOG\n', 'latin1');
 const TWO_POW_32 = 4_294_967_296;
+const FLAG_OFFSET = 19;
+const ENCRYPTED_FLAG = 0x80;
+const context = Buffer.alloc(12);
 
 export interface SegmentHeader {
   version: number;
   marker: number;
   base: number;
+  /** Of an encrypted segment. */
+  keyId: Buffer | undefined;
 }
 
-export function encodeSegmentHeader(base: number, marker: number): Buffer {
+export function encodeSegmentHeader(base: number, marker: number, key?: EncryptionKey): Buffer {
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
   MAGIC.copy(header);
-  header.writeUInt32LE(FORMAT_VERSION, 8);
+  header.writeUInt32LE(key === undefined ? PLAIN_VERSION : ENCRYPTED_VERSION, 8);
   header.writeUInt32LE(marker, 12);
   writePosition(header, 16, base);
+  key?.id.copy(header, 24, 0, 4);
   header.writeUInt32LE(crc32(header.subarray(0, 28)), 28);
   return header;
 }
@@ -37,7 +49,14 @@ export function encodeSegmentHeader(base: number, marker: number): Buffer {
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC)) return undefined;
   if (crc32(bytes.subarray(0, 28)) !== bytes.readUInt32LE(28)) return undefined;
-  return { version: bytes.readUInt32LE(8), marker: bytes.readUInt32LE(12), base: readPosition(bytes, 16) };
+  const version = bytes.readUInt32LE(8);
+  const keyId = version === ENCRYPTED_VERSION ? bytes.subarray(24, 28) : undefined;
+  return { version, marker: bytes.readUInt32LE(12), base: readPosition(bytes, 16), keyId };
+}
+
+/** The bytes that a frame adds to its record. */
+export function frameOverheadOf(key: EncryptionKey | undefined): number {
+  return key === undefined ? FRAME_HEADER_BYTES : FRAME_HEADER_BYTES + CIPHER_OVERHEAD_BYTES;
 }
 
 /** Writes one frame at the offset; returns the offset behind it. */
@@ -47,12 +66,17 @@ export function encodeFrame(
   marker: number,
   position: number,
   payload: Uint8Array,
+  key?: EncryptionKey,
 ): number {
-  const end = offset + FRAME_HEADER_BYTES + payload.length;
+  const end = offset + frameOverheadOf(key) + payload.length;
   into.writeUInt32LE(marker, offset);
-  into.writeUInt32LE(payload.length, offset + 8);
+  into.writeUInt32LE(end - offset - FRAME_HEADER_BYTES, offset + 8);
   writePosition(into, offset + 12, position);
-  into.set(payload, offset + FRAME_HEADER_BYTES);
+  if (key === undefined) into.set(payload, offset + FRAME_HEADER_BYTES);
+  else {
+    into[offset + FLAG_OFFSET] = ENCRYPTED_FLAG;
+    key.encryptInto(into, offset + FRAME_HEADER_BYTES, payload, contextOf(marker, position));
+  }
   into.writeUInt32LE(crc32(into.subarray(offset + 8, end), marker), offset + 4);
   return end;
 }
@@ -70,7 +94,24 @@ export function frameBytesAt(bytes: Buffer, offset: number, end: number, marker:
 }
 
 export function framePositionAt(bytes: Buffer, offset: number): number {
-  return readPosition(bytes, offset + 12);
+  return bytes.readUInt32LE(offset + 12) + (bytes.readUInt32LE(offset + 16) & 0x7fff_ffff) * TWO_POW_32;
+}
+
+export function isEncryptedFrame(bytes: Buffer, offset: number): boolean {
+  return bytes[offset + FLAG_OFFSET] === ENCRYPTED_FLAG;
+}
+
+/** The record in a good frame of `length` bytes; undefined when it fails authentication. */
+export function frameRecordAt(bytes: Buffer, offset: number, length: number, key?: EncryptionKey): Buffer | undefined {
+  const payload = bytes.subarray(offset + FRAME_HEADER_BYTES, offset + length);
+  if (key === undefined) return payload;
+  return key.decrypt(payload, contextOf(bytes.readUInt32LE(offset), framePositionAt(bytes, offset)));
+}
+
+function contextOf(marker: number, position: number): Buffer {
+  context.writeUInt32LE(marker, 0);
+  writePosition(context, 4, position);
+  return context;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
+import type { EncryptionKey } from '../files/index.ts';
 
 /**
  * The disk as the log sees it: the few calls that durability depends on, so that a test can put a disk in its place that
@@ -19,6 +20,8 @@ export interface LogFs {
   machineBoot(): Promise<string>;
   /** Takes the folder for this process alone. Rejects with DATA_LOCKED. Resolves with the call that gives it back. */
   lock(directory: string): Promise<() => Promise<void>>;
+  /** The key of an encrypted folder. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+  keyFor?(directory: string): EncryptionKey | undefined;
 }
 
 export interface LogFile {

@@ -24,6 +24,8 @@ export interface GroupOptions {
   groupDelayBytesMax: number;
   pendingBytesMax: number;
   adaptiveGroupDelay: boolean;
+  /** The bytes that a frame adds to its record. Default: those of a plain log. */
+  frameOverhead?: number;
 }
 
 export interface GroupCounters {
@@ -47,6 +49,7 @@ export class GroupCommit {
   readonly #sink: GroupSink;
   readonly #options: GroupOptions;
   readonly #clock: Clock;
+  readonly #frameOverhead: number;
   #queue: Entry[] = [];
   #head = 0;
   #pendingBytes = 0;
@@ -59,6 +62,7 @@ export class GroupCommit {
     this.#sink = sink;
     this.#options = options;
     this.#clock = clock;
+    this.#frameOverhead = options.frameOverhead ?? FRAME_HEADER_BYTES;
     this.#commitDelay = options.adaptiveGroupDelay ? new GroupCommitDelay() : undefined;
   }
 
@@ -74,7 +78,7 @@ export class GroupCommit {
 
   append(record: Uint8Array, waiter: AppendWaiter): void {
     if (this.#pendingBytes >= this.#options.pendingBytesMax && !this.#admit(waiter)) return;
-    this.#pendingBytes += FRAME_HEADER_BYTES + record.length;
+    this.#pendingBytes += this.#frameOverhead + record.length;
     this.#queue.push({ record, waiter });
     if (this.#running === undefined) this.#running = this.#run();
     else if (this.#gathering !== undefined && this.#isGathered(this.#gathering)) this.#gathering.ended.abort();
@@ -131,9 +135,9 @@ export class GroupCommit {
     let bytes = 0;
     let first: number;
     try {
-      const room = await this.#sink.room(FRAME_HEADER_BYTES + this.#queue[this.#head]!.record.length);
+      const room = await this.#sink.room(this.#frameOverhead + this.#queue[this.#head]!.record.length);
       taken = this.#peek(Math.min(room, this.#options.groupBytesMax));
-      bytes = bytesOf(taken);
+      bytes = bytesOf(taken, this.#frameOverhead);
       const records = taken.map((entry) => entry.record);
       const startMs = this.#clock.monotonicMs();
       first = await this.#sink.commit(records, bytes);
@@ -144,7 +148,7 @@ export class GroupCommit {
       this.counters.groups++;
     } catch (error) {
       if (taken.length === 0) taken = this.#peek(isRefusal(error, 'LOG_FULL') ? 0 : this.#options.groupBytesMax);
-      this.#drop(taken.length, bytesOf(taken));
+      this.#drop(taken.length, bytesOf(taken, this.#frameOverhead));
       this.counters.groupsFailed++;
       for (const { waiter } of taken) waiter.refused(error);
       return;
@@ -157,7 +161,7 @@ export class GroupCommit {
     let end = this.#head;
     let bytes = 0;
     while (end < this.#queue.length) {
-      bytes += FRAME_HEADER_BYTES + this.#queue[end]!.record.length;
+      bytes += this.#frameOverhead + this.#queue[end]!.record.length;
       if (bytes > bytesMax && end > this.#head) break;
       end++;
     }
@@ -175,9 +179,9 @@ export class GroupCommit {
   }
 }
 
-function bytesOf(entries: Entry[]): number {
+function bytesOf(entries: Entry[], frameOverhead: number): number {
   let bytes = 0;
-  for (const entry of entries) bytes += FRAME_HEADER_BYTES + entry.record.length;
+  for (const entry of entries) bytes += frameOverhead + entry.record.length;
   return bytes;
 }
 

@@ -1,3 +1,4 @@
+export { encryptSegments, plainSegments } from './encrypt.ts';
 export { checkLogFormat } from './format.ts';
 export { diskError, type LogFile, type LogFs } from './fs.ts';
 export type { GroupCounters } from './group-commit.ts';

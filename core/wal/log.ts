@@ -3,6 +3,7 @@ import { LatticeError } from '../errors/index.ts';
 import { type Random, systemRandom } from '../random/index.ts';
 import type { Clock } from '../time/index.ts';
 import { CursorSet } from './cursor-set.ts';
+import { encryptSegments } from './encrypt.ts';
 import { END_MARK_FILE, knownOnDiskTo, mayLackTail, readEndMark, writeEndMark } from './end-mark.ts';
 import { diskError, type LogFs } from './fs.ts';
 import type { Gaps } from './gaps.ts';
@@ -31,18 +32,21 @@ export interface LogDeps {
 /**
  * Opens the log in the folder, whatever state a crash or a damaged disk has left it in; what is lost is in `gaps`.
  * Rejects with DATA_LOCKED when another process has it open, and with DISK_FULL or DISK_FAILED when the folder cannot be
- * used at all.
+ * used at all. A wrong or missing key is refused before anything is changed.
  */
 export async function openLog(options: LogOptions, deps: LogDeps): Promise<SegmentedLog> {
   const { fs = nodeLogFs, clock, random = systemRandom() } = deps;
   const { directory } = options;
   try {
+    const key = fs.keyFor?.(directory);
     await fs.makeDirectory(directory);
     const unlock = await fs.lock(directory);
     try {
+      if (key !== undefined) await encryptSegments(fs, directory, key);
       const mark = await readEndMark(fs, directory);
       const machineBoot = await fs.machineBoot();
-      const recovered = await recover(fs, directory, random, knownOnDiskTo(mark, machineBoot), options.checkRecord);
+      const onDiskTo = knownOnDiskTo(mark, machineBoot);
+      const recovered = await recover(fs, directory, random, onDiskTo, options.checkRecord, key);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
       // A reader that was further than what is left has read records that are gone. Positions go on behind those, or it
@@ -56,7 +60,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const segmentBytes = Math.min(options.segmentBytes ?? 16 * MIB, bytesMax / 2, SEGMENT_BYTES_MAX);
       const atBound = options.atBound ?? 'reject';
       const growthBytes = growthBytesOf(segmentBytes, (options.groupDelayMs ?? 0) > 0);
-      const where = { fs, directory, segmentBytes, bytesMax, atBound, growthBytes };
+      const where = { fs, directory, segmentBytes, bytesMax, atBound, growthBytes, key };
       const store = new SegmentStore(where, recovered, end, cursors);
       // The mark vouches for what is before it.
       const { isDurable } = recovered;
@@ -134,6 +138,7 @@ export class SegmentedLog implements DurableLog {
       groupDelayBytesMax,
       pendingBytesMax,
       adaptiveGroupDelay,
+      frameOverhead: store.frameOverhead,
     };
     this.#groups = new GroupCommit(sink, bounds, clock);
     cursors.watch(() => store.end);

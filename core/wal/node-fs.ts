@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
-import { lockDirectory, machineBoot } from '../files/index.ts';
+import { keyFor, lockDirectory, machineBoot } from '../files/index.ts';
 import type { LogFile, LogFs } from './fs.ts';
 
 /** The real disk. Everything runs on libuv's thread pool, so a slow sync never holds up the event loop. */
@@ -22,6 +22,7 @@ export const nodeLogFs: LogFs = {
   },
   machineBoot,
   lock: lockDirectory,
+  keyFor,
 };
 
 /**

@@ -1,4 +1,4 @@
-import { FRAME_HEADER_BYTES, frameBytesAt, framePositionAt, resync } from './frame.ts';
+import { frameBytesAt, framePositionAt, frameRecordAt, resync } from './frame.ts';
 import { type LogFile, readTolerantly } from './fs.ts';
 import type { Gaps } from './gaps.ts';
 import type { FramePlace, Segment } from './segment.ts';
@@ -50,10 +50,13 @@ export async function readSegment(
     const at = offset - windowOffset;
     const length = frameBytesAt(window, at, window.length, segment.marker);
     if (length > 0 && framePositionAt(window, at) === position) {
-      const payload = window.subarray(at + FRAME_HEADER_BYTES, at + length);
-      if (position >= fromPosition && !batch.take(position, payload)) {
-        segment.noteReadEnd(place);
-        return undefined;
+      if (position >= fromPosition) {
+        const payload = frameRecordAt(window, at, length, segment.key);
+        if (payload === undefined) gaps.add({ fromPosition: position, toPosition: position, cause: 'damaged' });
+        else if (!batch.take(position, payload)) {
+          segment.noteReadEnd(place);
+          return undefined;
+        }
       }
       place = { position: position + 1, offset: offset + length };
       continue;

@@ -1,14 +1,15 @@
 import { join } from 'node:path';
 import { unsupportedFormat } from '../errors/index.ts';
-import { type FormatCheck, unknownVersion } from '../files/index.ts';
+import { type EncryptionKey, type FormatCheck, missingKey, requireKey, unknownVersion } from '../files/index.ts';
 import type { Random } from '../random/index.ts';
 import {
   decodeSegmentHeader,
-  FORMAT_VERSION,
-  FRAME_HEADER_BYTES,
+  FORMAT_VERSIONS,
   findMarker,
   frameBytesAt,
   framePositionAt,
+  frameRecordAt,
+  isEncryptedFrame,
   resync,
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
@@ -48,7 +49,7 @@ export interface Recovered {
 
 /**
  * Reads the folder. What is before `onDiskTo` is on disk for certain. Rejects only when the folder cannot be listed or was written by a later
- * version (FORMAT_UNSUPPORTED).
+ * version (FORMAT_UNSUPPORTED), or for a wrong or missing key. With a key, every segment must be encrypted.
  */
 export async function recover(
   fs: LogFs,
@@ -56,9 +57,10 @@ export async function recover(
   random: Random,
   onDiskTo: number,
   checkRecord?: FormatCheck,
+  key?: EncryptionKey,
 ): Promise<Recovered> {
   const foreign = new Set<number>();
-  const found = await findSegments(fs, directory, foreign);
+  const found = await findSegments(fs, directory, foreign, key);
   const gaps = new Gaps();
   const segments: Segment[] = [];
   let marker = found.find((file) => file.header !== undefined)?.header?.marker;
@@ -75,7 +77,7 @@ export async function recover(
       await readTolerantly(handle, bytes, 0);
       const own = file.header?.marker ?? marker ?? findMarker(bytes, bytes.length, file.base);
       marker ??= own;
-      const segment = new Segment(fs, directory, file.base, own ?? 0);
+      const segment = new Segment(fs, directory, file.base, own ?? 0, key);
       const doubtfulFrom = scan(segment, bytes, limit, gaps, onDiskTo, checkRecord);
       segments.push(segment);
       const isLast = index === found.length - 1;
@@ -105,14 +107,17 @@ export async function recover(
 
 /** The format checks of `recover`, without its writes. */
 export async function checkSegments(fs: LogFs, directory: string, checkRecord?: FormatCheck): Promise<void> {
-  const found = await findSegments(fs, directory, new Set());
+  const key = fs.keyFor?.(directory);
+  const found = await findSegments(fs, directory, new Set(), key);
   if (checkRecord === undefined) return;
   for (const { base, size, header } of found) {
     const bytes = Buffer.allocUnsafeSlow(size);
     await withFile(fs, join(directory, segmentName(base)), async (file) => {
       await readTolerantly(file, bytes, 0);
     });
-    const segment = new Segment(fs, directory, base, header?.marker ?? findMarker(bytes, size, base) ?? 0);
+    const marker = header?.marker ?? findMarker(bytes, size, base) ?? 0;
+    const isPlain = header !== undefined && header.keyId === undefined;
+    const segment = new Segment(fs, directory, base, marker, isPlain ? undefined : key);
     scan(segment, bytes, Number.POSITIVE_INFINITY, new Gaps(), 0, checkRecord);
   }
 }
@@ -129,14 +134,18 @@ function scan(
   onDiskTo: number,
   checkRecord?: FormatCheck,
 ): number {
-  const { marker } = segment;
+  const { marker, key } = segment;
   let offset = SEGMENT_HEADER_BYTES;
   let doubtfulFrom = offset;
   let expected = segment.base;
   while (offset < bytes.length && expected < limit) {
     const length = frameBytesAt(bytes, offset, bytes.length, marker);
     if (length > 0 && framePositionAt(bytes, offset) === expected) {
-      const unknown = checkRecord?.(bytes.subarray(offset + FRAME_HEADER_BYTES, offset + length));
+      if (key === undefined && isEncryptedFrame(bytes, offset)) throw missingKey(segment.path);
+      const record = frameRecordAt(bytes, offset, length, key);
+      // A frame with a valid CRC is not torn, so its position stays taken.
+      if (record === undefined) gaps.add({ fromPosition: expected, toPosition: expected, cause: 'damaged' });
+      const unknown = record && checkRecord?.(record);
       if (unknown !== undefined) throw unsupportedFormat(`Record ${expected} of ${segment.path}`, unknown);
       segment.note(expected, offset, length);
       expected++;
@@ -182,13 +191,18 @@ async function cutTail(file: LogFile, bytes: number): Promise<boolean> {
   }
 }
 
-interface FoundSegment {
+export interface FoundSegment {
   base: number;
   size: number;
   header: SegmentHeader | undefined;
 }
 
-async function findSegments(fs: LogFs, directory: string, foreign: Set<number>): Promise<FoundSegment[]> {
+export async function findSegments(
+  fs: LogFs,
+  directory: string,
+  foreign: Set<number>,
+  key: EncryptionKey | undefined,
+): Promise<FoundSegment[]> {
   const found: FoundSegment[] = [];
   for (const name of await fs.readDirectory(directory)) {
     const base = baseOfName(name);
@@ -200,8 +214,9 @@ async function findSegments(fs: LogFs, directory: string, foreign: Set<number>):
       await readTolerantly(file, head.subarray(0, Math.min(size, head.length)), 0);
     });
     const header = decodeSegmentHeader(head);
-    const unknown = header && unknownVersion(header.version, [FORMAT_VERSION]);
+    const unknown = header && unknownVersion(header.version, FORMAT_VERSIONS);
     if (unknown !== undefined) throw unsupportedFormat(join(directory, name), unknown);
+    if (header?.keyId !== undefined) requireKey(key, header.keyId, join(directory, name));
     // A whole header with another base: a copy that somebody gave this name. It is none of this log's business.
     if (header !== undefined && header.base !== base) foreign.add(base);
     else found.push({ base, size, header });
@@ -210,7 +225,7 @@ async function findSegments(fs: LogFs, directory: string, foreign: Set<number>):
 }
 
 /** A file that cannot be opened is no damage (too many open files, rights): taking it for one would lose it for good. */
-async function withFile(fs: LogFs, path: string, work: (file: LogFile) => Promise<void>): Promise<void> {
+export async function withFile(fs: LogFs, path: string, work: (file: LogFile) => Promise<void>): Promise<void> {
   let file: LogFile;
   try {
     file = await fs.open(path, 'existing');

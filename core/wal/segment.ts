@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { EncryptionKey } from '../files/index.ts';
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES } from './frame.ts';
 import type { LogFile, LogFs } from './fs.ts';
 
@@ -27,6 +28,7 @@ export class Segment {
   readonly base: number;
   readonly path: string;
   readonly marker: number;
+  readonly key: EncryptionKey | undefined;
   /** The position behind the last durable record. */
   end: number;
   /** Durable bytes, header included; what lies behind them in the file does not count. */
@@ -42,21 +44,28 @@ export class Segment {
   #file: Promise<LogFile> | undefined;
   #users = 0;
 
-  constructor(fs: LogFs, directory: string, base: number, marker: number) {
+  constructor(fs: LogFs, directory: string, base: number, marker: number, key?: EncryptionKey) {
     this.#fs = fs;
     this.base = base;
     this.end = base;
     this.marker = marker;
+    this.key = key;
     this.path = join(directory, segmentName(base));
   }
 
   /** Makes the file, durable with its name. A file of that name is emptied: it holds nothing that counts (see callers). */
-  static async create(fs: LogFs, directory: string, base: number, marker: number): Promise<Segment> {
-    const segment = new Segment(fs, directory, base, marker);
+  static async create(
+    fs: LogFs,
+    directory: string,
+    base: number,
+    marker: number,
+    key?: EncryptionKey,
+  ): Promise<Segment> {
+    const segment = new Segment(fs, directory, base, marker, key);
     const file = await fs.open(segment.path, 'create');
     try {
       await file.truncate(0);
-      await file.writev([encodeSegmentHeader(base, marker)], 0);
+      await file.writev([encodeSegmentHeader(base, marker, key)], 0);
       await file.datasync();
       await fs.syncDirectory(directory);
     } finally {

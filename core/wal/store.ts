@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
-import { encodeFrame, FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from './frame.ts';
+import type { EncryptionKey } from '../files/index.ts';
+import { encodeFrame, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
 import { diskError, isDiskFull, type LogFile, type LogFs } from './fs.ts';
 import type { GroupSink } from './group-commit.ts';
 import { paddingBehind } from './padding.ts';
@@ -16,6 +17,7 @@ export interface StoreOptions {
   atBound: 'reject' | 'drop-oldest';
   /** By how much a file grows; see padding.ts. */
   growthBytes: number;
+  key: EncryptionKey | undefined;
 }
 
 /** Who still has to read what, as the store sees it. */
@@ -62,6 +64,10 @@ export class SegmentStore implements GroupSink {
   /** The position behind the last durable record. */
   get end(): number {
     return this.#end;
+  }
+
+  get frameOverhead(): number {
+    return frameOverheadOf(this.#options.key);
   }
 
   get bytes(): number {
@@ -121,7 +127,7 @@ export class SegmentStore implements GroupSink {
     }
     let at = offset;
     for (let index = 0; index < records.length; index++) {
-      const length = FRAME_HEADER_BYTES + records[index]!.length;
+      const length = frameOverheadOf(active.key) + records[index]!.length;
       active.note(first + index, at, length);
       at += length;
     }
@@ -181,7 +187,7 @@ export class SegmentStore implements GroupSink {
         await fs.rename(path, `${path}.set-aside`);
         this.#foreign.delete(this.#end);
       }
-      const created = await Segment.create(fs, directory, this.#end, this.#marker);
+      const created = await Segment.create(fs, directory, this.#end, this.#marker, this.#options.key);
       const file = await created.hold();
       if (this.#file !== undefined) await this.#active?.release();
       // One of the same name had no durable record, and its file is now this one's.
@@ -243,9 +249,10 @@ export class SegmentStore implements GroupSink {
     const end = fileOffset + bytes;
     const length = end <= this.#fileBytes ? bytes : bytes + paddingBehind(end, this.#options.growthBytes);
     if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES_MIN, length));
+    const { marker, key } = this.#active!;
     let offset = 0;
     for (let index = 0; index < records.length; index++) {
-      offset = encodeFrame(this.#buffer, offset, this.#active!.marker, first + index, records[index]!);
+      offset = encodeFrame(this.#buffer, offset, marker, first + index, records[index]!, key);
     }
     return this.#buffer.fill(0, offset, length).subarray(0, length);
   }

@@ -7,9 +7,10 @@ import { type Import, siblingsOf } from './imports.ts';
 const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
     ['bytes', 'errors', 'random'],
-    ['command', 'config', 'files', 'protocol', 'time'],
+    ['files'],
+    ['command', 'config', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'inputs', 'process', 'wal'],
-    ['net'],
+    ['encryption', 'net'],
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],
     ['device', 'line-protocol', 'local-mesh'],

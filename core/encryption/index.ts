@@ -1,0 +1,2 @@
+export { encryptionKeyFileSchema } from './config.ts';
+export { useEncryption } from './enable.ts';

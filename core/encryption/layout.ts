@@ -1,0 +1,62 @@
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+/* What is encrypted in the data folder of a mesh or of one process. Any other file may be the user's, and is left alone. */
+const PART_FOLDER = /^((broker|gateway|store)(-\d+)?|console|shim)$/;
+
+const LOGS = [
+  ...['journal', 'buffer', 'dead-letters', 'standby', 'consensus/log', 'consensus/former', 'state/log'],
+  ...['log', 'readings', 'calls'],
+];
+const SET_ASIDE = /^\d{20}\.log\.set-aside$/;
+
+/** File names by folder. */
+const PART_FILES: Record<string, RegExp> = {
+  '.': /^(checkpoint|kv-seed|ledger\.key|(accounts|progress|taken-over|settings|sensor-names|under-way)\.json)$/,
+  consensus: /^snapshot$/,
+  'consensus/former': /^snapshot$/,
+  state: /^checkpoint$/,
+  artifacts: /^[0-9a-f]{64}$/,
+};
+const MESH_FILES: Record<string, RegExp> = {
+  '.': /^(secrets\.json|mesh\.json|operator\.key)$/,
+  config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
+  node: /^(.+\.key|node\.json|tokens\.json)$/,
+  'audit-pending': /\.json$/,
+};
+/** What an interrupted write leaves after a file's name. */
+const LEFTOVER = /(\.[0-9a-f-]{36})?((\.\d+-\d+)?\.tmp)?$/;
+
+export interface FolderContents {
+  /** The folder itself, and those of a mesh's processes. */
+  parts: string[];
+  logs: string[];
+  /** Files that are written whole. */
+  files: string[];
+}
+
+export function contentsOf(dataDir: string): FolderContents {
+  const isMesh = ['secrets.json', 'layout.json', 'node'].some((name) => existsSync(join(dataDir, name)));
+  const parts = [dataDir, ...(isMesh ? pathsIn(dataDir, (name) => PART_FOLDER.test(name)).filter(isFolder) : [])];
+  const logs = parts.flatMap((part) => LOGS.map((log) => join(part, log))).filter(isFolder);
+  const files = [
+    ...(isMesh ? filesIn(dataDir, MESH_FILES) : []),
+    ...parts.flatMap((part) => filesIn(part, PART_FILES)),
+    ...logs.flatMap((log) => pathsIn(log, (name) => SET_ASIDE.test(name))),
+  ];
+  return { parts, logs, files };
+}
+
+function filesIn(root: string, names: Record<string, RegExp>): string[] {
+  return Object.entries(names)
+    .flatMap(([folder, pattern]) => pathsIn(join(root, folder), (name) => pattern.test(name.replace(LEFTOVER, ''))))
+    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+}
+
+function pathsIn(folder: string, isWanted: (name: string) => boolean): string[] {
+  return (isFolder(folder) ? readdirSync(folder) : []).filter(isWanted).map((name) => join(folder, name));
+}
+
+function isFolder(path: string): boolean {
+  return existsSync(path) && statSync(path).isDirectory();
+}

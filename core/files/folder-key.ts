@@ -1,0 +1,108 @@
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { tryParseJson } from '../bytes/index.ts';
+import { codeOf, LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
+import { writeFileAtomic } from './atomic-write.ts';
+import { EncryptionKey, requireKey } from './encryption-key.ts';
+
+/*
+ * Encryption is a property of a folder: a key note in it names the key of everything below. So whoever has a path has its key, in
+ * every process, thread and command, and no caller can forget to pass one on.
+ */
+export const KEY_NOTE = 'lattice-encryption.json';
+export const KEY_CREDENTIAL = 'lattice-encryption-key';
+const KEY_VARIABLE = 'LATTICE_ENCRYPTION_KEY_FILE';
+const STICKY_BIT = 0o1000;
+
+export interface KeyNote {
+  folder: string;
+  keyId: string;
+  /** Absent if the key has only ever come from a systemd credential. */
+  keyFile?: string;
+}
+
+/** By key id. Worker threads inherit them, so a process reads its key file only once. */
+const secrets = (getEnvironmentData(KEY_NOTE) ?? new Map()) as Map<string, { secret: Uint8Array; file: string }>;
+setEnvironmentData(KEY_NOTE, secrets);
+const keys = new Map<string, EncryptionKey>();
+
+/** Throws ENCRYPTION_KEY_MISSING, or ENCRYPTION_KEY_WRONG if the file holds no key. */
+export function readKeyFile(path: string): EncryptionKey {
+  const file = resolve(path);
+  let text: string;
+  try {
+    text = readFileSync(file, 'latin1').trim();
+  } catch (cause) {
+    throw new LatticeError('ENCRYPTION_KEY_MISSING', `Cannot read the key file: ${messageOf(cause)}.`, { cause });
+  }
+  if (!/^[0-9a-f]{64}$/i.test(text)) {
+    throw new LatticeError('ENCRYPTION_KEY_WRONG', `${file} is not a key file, which holds 64 hexadecimal digits.`);
+  }
+  const secret = new Uint8Array(Buffer.from(text, 'hex'));
+  const key = new EncryptionKey(secret, file);
+  secrets.set(key.id.toString('hex'), { secret, file });
+  keys.set(key.id.toString('hex'), key);
+  return key;
+}
+
+/** The key that systemd passed to this service, if it did. */
+export function credentialFile(): string | undefined {
+  const directory = process.env['CREDENTIALS_DIRECTORY'];
+  return directory && existsSync(join(directory, KEY_CREDENTIAL)) ? join(directory, KEY_CREDENTIAL) : undefined;
+}
+
+/** The key file that the environment names for data that is already encrypted. */
+export function environmentKeyFile(): string | undefined {
+  return process.env[KEY_VARIABLE] || credentialFile();
+}
+
+/** The key of a file or folder; undefined outside encrypted folders. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+export function keyFor(path: string): EncryptionKey | undefined {
+  const note = findKeyNote(path);
+  if (note === undefined) return undefined;
+  const inherited = secrets.get(note.keyId);
+  if (inherited !== undefined) {
+    if (!keys.has(note.keyId)) keys.set(note.keyId, new EncryptionKey(inherited.secret, inherited.file));
+    return keys.get(note.keyId);
+  }
+  const file = environmentKeyFile() ?? note.keyFile;
+  try {
+    return requireKey(file === undefined ? undefined : readKeyFile(file), Buffer.from(note.keyId, 'hex'), note.folder);
+  } catch (cause) {
+    if (file === undefined || codeOf(cause) !== 'ENCRYPTION_KEY_MISSING') throw cause;
+    throw new LatticeError('ENCRYPTION_KEY_MISSING', `${note.folder} is encrypted. ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** The nearest note at or above the path. Throws ENCRYPTION_KEY_MISSING if it is unreadable, FORMAT_UNSUPPORTED. */
+export function findKeyNote(path: string): KeyNote | undefined {
+  for (let folder = resolve(path); ; folder = dirname(folder)) {
+    // Anyone can put a file into a shared folder such as /tmp.
+    if (existsSync(join(folder, KEY_NOTE)) && (statSync(folder).mode & STICKY_BIT) === 0) return readKeyNote(folder);
+    if (folder === dirname(folder)) return undefined;
+  }
+}
+
+function readKeyNote(folder: string): KeyNote {
+  const path = join(folder, KEY_NOTE);
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (cause) {
+    throw new LatticeError('ENCRYPTION_KEY_MISSING', `${folder} is encrypted: ${messageOf(cause)}.`, { cause });
+  }
+  const { version = 1, keyId, keyFile } = tryParseJson<Record<string, unknown> | null>(text) ?? {};
+  if (version !== 1) throw unsupportedFormat(path, `version ${JSON.stringify(version)} (supported: 1)`);
+  if (typeof keyId !== 'string' || !/^[0-9a-f]{16}$/.test(keyId)) {
+    throw new LatticeError('ENCRYPTION_KEY_MISSING', `${path} is damaged. Delete it, and start with the key file.`);
+  }
+  return { folder, keyId, ...(typeof keyFile === 'string' && { keyFile }) };
+}
+
+export function writeKeyNote({ folder, keyId, keyFile }: KeyNote): Promise<void> {
+  if ((statSync(folder).mode & STICKY_BIT) !== 0) {
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${folder} is a shared folder; encrypt a folder of its own.`);
+  }
+  return writeFileAtomic(join(folder, KEY_NOTE), `${JSON.stringify({ version: 1, keyId, keyFile }, null, 2)}\n`);
+}
