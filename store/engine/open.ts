@@ -2,14 +2,14 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
-import { changeCatalogue, checkCatalogueFormat, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
-import { checkChunkFormat } from './chunks/index.ts';
+import { changeCatalogue, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
 import { Compactor } from './compactor.ts';
+import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
 import { ColumnarEngine } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
 import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
-import { chunkFileId, chunkPath, type Helper, HelperThread, type Places } from './maintenance/index.ts';
+import { chunkFileId, chunkPath, type Helper, HelperThread, type Places, placesOf } from './maintenance/index.ts';
 import { openFile } from './points.ts';
 import { StoreState } from './state.ts';
 import { takeOverRows } from './takeover.ts';
@@ -48,12 +48,9 @@ const REPLAY_BYTES = 4 * MIB;
 /** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, and REFUSED_FOR_SAFETY without its catalogue. */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
   const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new HelperThread(clock) } = options;
-  const places: Places = { catalogue: `${dataDir}/catalogue.db`, chunks: `${dataDir}/chunks` };
+  const places = placesOf(dataDir);
   mkdirSync(places.chunks, { recursive: true, mode: 0o700 });
-  await checkCatalogueFormat(places.catalogue);
-  for (const name of readdirSync(places.chunks)) {
-    if (chunkFileId(name) !== undefined) await checkChunkFormat(`${places.chunks}/${name}`);
-  }
+  await checkStoreFormats(places);
   await checkLogFormat(`${dataDir}/log`);
   // Its lock is that of the whole folder.
   const log = await openLog(
@@ -68,6 +65,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     { clock, ...(options.fs === undefined ? {} : { fs: options.fs }) },
   );
   try {
+    await encryptStoreFiles(places);
     const state = new StoreState(limits);
     const { position, seenMs } = load(state, places, log);
     const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });

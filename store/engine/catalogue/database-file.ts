@@ -1,11 +1,12 @@
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
-import { checkFileFormat, unknownVersion } from '../../../core/files/index.ts';
+import { checkFileFormat, encryptBytes, isEncrypted, keyFor, unknownVersion } from '../../../core/files/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
+import { openImage, readImage, writeImage } from './encrypted-image.ts';
 
 /*
  * What the store knows beside the points themselves: names, ids, which chunk files count, and from which position on the log
@@ -133,15 +134,17 @@ export async function checkCatalogueFormat(path: string): Promise<void> {
       ? unknownForm(bytes.readInt32BE(USER_VERSION_OFFSET))
       : undefined;
   await checkFileFormat(path, check);
+  if (isEncryptedFile(`${path}.copy`)) await checkFileFormat(`${path}.copy`, check);
   const unknown = check(readCopy(path)?.bytes);
   if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
 }
 
 /** Opens the file, which it makes if need be. Throws FORMAT_UNSUPPORTED on one of a later form. */
-function open(path: string): DatabaseSync {
-  const db = new DatabaseSync(path);
+function open(path: string, inMemory?: DatabaseSync): DatabaseSync {
+  const db = inMemory ?? new DatabaseSync(path);
   try {
-    db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2048');
+    if (inMemory === undefined)
+      db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2048');
     const form = formOf(db);
     const unknown = unknownForm(form);
     if (unknown !== undefined) throw unsupportedFormat(path, unknown);
@@ -160,11 +163,50 @@ function formOf(db: DatabaseSync): number {
 /** Whether neither the file nor its copy is there; to be asked before it is read, which makes a new one. */
 export function isCatalogueLost(path: string): boolean {
   const isMade = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
-  return !isMade && readCopy(path) === undefined;
+  return !isMade && readCopy(path) === undefined && !isEncryptedFile(`${path}.copy`);
 }
 
 /** What the file holds; `isRestored` when it was damaged and came back from its copy. Throws DISK_FAILED without one. */
-export function readCatalogue(path: string): StoredCatalogue & { isRestored: boolean } {
+export function readCatalogue(path: string, key = keyFor(path)): StoredCatalogue & { isRestored: boolean } {
+  if (key === undefined) return readPlainCatalogue(path);
+  const image = readImage(path, key);
+  if (image?.isRestored) writeImage(path, key, image.bytes);
+  return { ...read(path, openImage(image?.bytes)), isRestored: image?.isRestored ?? false };
+}
+
+/** Rewrites a plain catalogue in an encrypted folder. It also finishes a rewrite that was interrupted. */
+export function encryptCatalogue(path: string): void {
+  const key = keyFor(path);
+  if (key === undefined || isCatalogueLost(path)) return;
+  const isPlain = !isEncryptedFile(path) && !isEncryptedFile(`${path}.copy`);
+  // This moves SQLite's log into the file, or repairs the file from its copy.
+  if (isPlain) readPlainCatalogue(path);
+  if (isPlain || (existsSync(`${path}.copy`) && !isEncryptedFile(`${path}.copy`))) {
+    const db = isPlain ? open(path) : openImage(readImage(path, key)?.bytes);
+    let bytes: Uint8Array;
+    try {
+      // Throws, before anything is replaced, if this Node.js cannot open an image.
+      openImage(undefined).close();
+      bytes = db.serialize();
+    } finally {
+      db.close();
+    }
+    writeImage(path, key, bytes);
+  }
+  const damaged = `${path}.damaged`;
+  if (existsSync(damaged) && !isEncryptedFile(damaged))
+    writeFileSync(damaged, encryptBytes(key, readFileSync(damaged)));
+}
+
+function isEncryptedFile(path: string): boolean {
+  try {
+    return isEncrypted(readFileSync(path));
+  } catch {
+    return false;
+  }
+}
+
+export function readPlainCatalogue(path: string): StoredCatalogue & { isRestored: boolean } {
   const copy = readCopy(path);
   const first = copy === undefined || isAsCopied(path, copy) ? undefined : tryRead(path);
   // A crash between a change and its copy leaves the file newer; one of the same version must have the same bytes.
@@ -200,8 +242,8 @@ function tryRead(path: string): StoredCatalogue | undefined {
   }
 }
 
-function read(path: string): StoredCatalogue {
-  const db = open(path);
+function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
+  const db = open(path, inMemory);
   try {
     const [found] = db.prepare('PRAGMA quick_check(1)').all() as { quick_check: string }[];
     if (found?.quick_check !== 'ok') throw new Error(found?.quick_check);
@@ -219,7 +261,8 @@ function read(path: string): StoredCatalogue {
 /** Makes the changes in one transaction, which is on disk when this returns, and mostly so is the copy. What it throws has changed nothing. */
 export function changeCatalogue(path: string, changes: readonly CatalogueChange[]): void {
   if (changes.length === 0) return;
-  const db = open(path);
+  const key = keyFor(path);
+  const db = open(path, key && openImage(readImage(path, key)?.bytes));
   let version: number;
   try {
     const statements = new Map<string, ReturnType<DatabaseSync['prepare']>>();
@@ -231,9 +274,10 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
       statement.run(...values);
     }
     db.exec('COMMIT');
+    if (key !== undefined) writeImage(path, key, db.serialize());
   } finally {
     // Closing rolls back what was not committed, and moves the rest from SQLite's log into the file.
     db.close();
   }
-  renewCopy(path, version);
+  if (key === undefined) renewCopy(path, version);
 }

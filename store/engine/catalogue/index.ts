@@ -9,6 +9,7 @@ export {
   type CatalogueChange,
   changeCatalogue,
   checkCatalogueFormat,
+  encryptCatalogue,
   isCatalogueLost,
   readCatalogue,
 } from './database-file.ts';

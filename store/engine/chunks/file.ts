@@ -1,9 +1,25 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { unsupportedFormat } from '../../../core/errors/index.ts';
-import { onlyFormatErrors, unknownVersion } from '../../../core/files/index.ts';
+import {
+  type EncryptionKey,
+  KEY_ID_BYTES,
+  keyFor,
+  onlyFormatErrors,
+  requireKey,
+  unknownVersion,
+} from '../../../core/files/index.ts';
 import { Chunk } from '../codec/index.ts';
-import { Entries, FILE_VERSION, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
+import {
+  ENCRYPTED_FILE_VERSION,
+  ENCRYPTED_FRAME_MAGIC,
+  Entries,
+  FILE_VERSION,
+  FOOTER_BYTES,
+  FOOTER_MAGIC,
+  FRAME_MAGIC,
+  HEADER_BYTES,
+} from './frame.ts';
 
 /** Chunks of one measurement and era, which stand together: from entry `start` up to and without `end`. */
 export interface Group {
@@ -21,6 +37,7 @@ export class ChunkFile {
   /** Bytes between frames that hold no whole frame, found when the index had to be rebuilt. */
   readonly lostBytes: number;
   readonly #file: number;
+  readonly #key: EncryptionKey | undefined;
   readonly #groups = new Map<number, Group[]>();
   readonly #damaged = new Set<number>();
 
@@ -28,6 +45,7 @@ export class ChunkFile {
   constructor(id: number, path: string) {
     this.id = id;
     this.path = path;
+    this.#key = keyFor(path);
     this.#file = openSync(path, 'r');
     this.bytes = fstatSync(this.#file).size;
     const index = readIndex(this.#file, this.bytes);
@@ -67,7 +85,7 @@ export class ChunkFile {
   /** Reads a chunk; undefined when it is damaged. */
   read(at: number): Chunk | undefined {
     if (this.#damaged.has(at)) return undefined;
-    const frame = readFrame(this.#file, this.entries.offset(at), this.entries.payloadBytes(at));
+    const frame = this.packed(at);
     if (frame !== undefined) {
       try {
         return new Chunk(this.entries.era(at), frame);
@@ -77,6 +95,16 @@ export class ChunkFile {
     }
     this.#damaged.add(at);
     return undefined;
+  }
+
+  /** The bytes of a chunk, decrypted; undefined when they are damaged. */
+  packed(at: number, mayBePlain = this.#key === undefined): Uint8Array | undefined {
+    const frame = readFrame(this.#file, this.entries.offset(at), this.entries.payloadBytes(at));
+    if (frame === undefined) return undefined;
+    const payload = frame.subarray(HEADER_BYTES);
+    if (frame.readUInt32LE(0) === FRAME_MAGIC) return mayBePlain ? payload : undefined;
+    // The header from the index, since that is the one that queries use.
+    return this.#key?.decrypt(payload.subarray(KEY_ID_BYTES), this.entries.header(at).subarray(8));
   }
 
   get damagedChunks(): number {
@@ -100,25 +128,47 @@ export class ChunkFile {
   }
 }
 
-/** The payload of a frame when its CRC fits, else undefined. */
-function readFrame(file: number, offset: number, payloadBytes: number): Uint8Array | undefined {
+const isFrameMagic = (magic: number): boolean => magic === FRAME_MAGIC || magic === ENCRYPTED_FRAME_MAGIC;
+
+/** A frame when its CRC fits, else undefined. */
+function readFrame(file: number, offset: number, payloadBytes: number): Buffer | undefined {
   const frame = Buffer.allocUnsafeSlow(HEADER_BYTES + payloadBytes);
-  if (!readFully(file, frame, offset) || frame.readUInt32LE(0) !== FRAME_MAGIC) return undefined;
-  return crc32(frame.subarray(8)) === frame.readUInt32LE(4) ? frame.subarray(HEADER_BYTES) : undefined;
+  if (!readFully(file, frame, offset) || !isFrameMagic(frame.readUInt32LE(0))) return undefined;
+  return crc32(frame.subarray(8)) === frame.readUInt32LE(4) ? frame : undefined;
 }
 
-/** Rejects with FORMAT_UNSUPPORTED. */
+/** Rejects with FORMAT_UNSUPPORTED, ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
 export function checkChunkFormat(path: string): Promise<void> {
   return onlyFormatErrors(async () => {
     const file = openSync(path, 'r');
     try {
-      const footer = readFooter(file, fstatSync(file).size);
-      const unknown = footer && unknownVersion(footer.readUInt32LE(12), [FILE_VERSION]);
+      const { size } = fstatSync(file);
+      const footer = readFooter(file, size);
+      const unknown = footer && unknownVersion(footer.readUInt32LE(12), [FILE_VERSION, ENCRYPTED_FILE_VERSION]);
       if (unknown !== undefined) throw unsupportedFormat(path, unknown);
+      const start = Buffer.alloc(HEADER_BYTES + KEY_ID_BYTES);
+      if (!readFully(file, start, 0) || start.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC) return;
+      const [key, keyId, payloadBytes] = [keyFor(path), start.subarray(HEADER_BYTES), start.readUInt32LE(8)];
+      // Another id is damage unless the frame's CRC fits.
+      if (!key?.id.equals(keyId) && payloadBytes < size && readFrame(file, 0, payloadBytes))
+        requireKey(key, keyId, path);
     } finally {
       closeSync(file);
     }
   });
+}
+
+/** Whether the file was written without encryption. */
+export function isPlainChunkFile(path: string): boolean {
+  const file = openSync(path, 'r');
+  try {
+    const footer = readFooter(file, fstatSync(file).size);
+    if (footer !== undefined) return footer.readUInt32LE(12) === FILE_VERSION;
+    const start = Buffer.alloc(4);
+    return !readFully(file, start, 0) || start.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC;
+  } finally {
+    closeSync(file);
+  }
 }
 
 function readFooter(file: number, size: number): Buffer | undefined {
@@ -156,7 +206,7 @@ function scanFrames(file: number, size: number): { entries: Entries; lostBytes: 
     }
     const at = offset - windowOffset;
     const payloadBytes = window.readUInt32LE(at + 8);
-    const isFrame = window.readUInt32LE(at) === FRAME_MAGIC && offset + HEADER_BYTES + payloadBytes <= size;
+    const isFrame = isFrameMagic(window.readUInt32LE(at)) && offset + HEADER_BYTES + payloadBytes <= size;
     if (isFrame && readFrame(file, offset, payloadBytes) !== undefined) {
       const header = Buffer.from(window.subarray(at, at + HEADER_BYTES));
       header.writeDoubleLE(offset, 0);

@@ -7,12 +7,17 @@
  *                  8 payload bytes u32   12 measurement u32   16 rows u32   20 era i32
  *                  24 first series u32   28 last series u32   32 first stamp f64   40 last stamp f64 (ns in the era)
  *   footer         0 magic u32   4 CRC of the index u32   8 entries u32   12 version u32   16 offset of the index f64
+ *
+ * In an encrypted file (version 2) frames have another magic, and the payload is the key's id and one AES-GCM message, which also
+ * authenticates bytes 8..47 of the header.
  */
 export const FRAME_MAGIC = 0x4b4e_4843;
+export const ENCRYPTED_FRAME_MAGIC = 0x454e_4843;
 export const FOOTER_MAGIC = 0x5844_4e49;
 export const HEADER_BYTES = 48;
 export const FOOTER_BYTES = 24;
 export const FILE_VERSION = 1;
+export const ENCRYPTED_FILE_VERSION = 2;
 
 const WORDS = HEADER_BYTES / 4;
 const DOUBLES = HEADER_BYTES / 8;
@@ -32,6 +37,10 @@ export class Entries {
     this.#u32 = new Uint32Array(bytes.buffer, bytes.byteOffset, this.count * WORDS);
     this.#i32 = new Int32Array(bytes.buffer, bytes.byteOffset, this.count * WORDS);
     this.#f64 = new Float64Array(bytes.buffer, bytes.byteOffset, this.count * DOUBLES);
+  }
+
+  header(at: number): Buffer {
+    return Buffer.from(this.bytes.buffer, this.bytes.byteOffset + at * HEADER_BYTES, HEADER_BYTES);
   }
 
   offset(at: number): number {

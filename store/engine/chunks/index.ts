@@ -1,3 +1,3 @@
 export { ChunkCache } from './cache.ts';
-export { ChunkFile, checkChunkFormat } from './file.ts';
+export { ChunkFile, checkChunkFormat, isPlainChunkFile } from './file.ts';
 export { ChunkFileWriter } from './writer.ts';

@@ -1,9 +1,19 @@
 import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/files/index.ts';
 import { SectionWriter, writeChunk } from '../codec/index.ts';
 import { ColumnBuilder, type Run } from '../columns.ts';
-import { encodeHeader, FILE_VERSION, FOOTER_BYTES, FOOTER_MAGIC, HEADER_BYTES } from './frame.ts';
+import {
+  ENCRYPTED_FILE_VERSION,
+  ENCRYPTED_FRAME_MAGIC,
+  encodeHeader,
+  FILE_VERSION,
+  FOOTER_BYTES,
+  FOOTER_MAGIC,
+  FRAME_MAGIC,
+  HEADER_BYTES,
+} from './frame.ts';
 
 /** Enough that packing pays and few enough that one series' last minutes are read quickly. */
 const CHUNK_ROWS = 8_192;
@@ -12,6 +22,7 @@ const CHUNK_ROWS = 8_192;
 export class ChunkFileWriter {
   readonly #path: string;
   readonly #file: number;
+  readonly #key: EncryptionKey | undefined;
   readonly #section = new SectionWriter();
   readonly #entries: Buffer[] = [];
   readonly #timesNs = new Float64Array(CHUNK_ROWS);
@@ -29,6 +40,7 @@ export class ChunkFileWriter {
   /** A file of that name was left by a process that was killed, and is replaced. */
   constructor(path: string) {
     this.#path = path;
+    this.#key = keyFor(path);
     this.#file = openSync(path, 'w', 0o600);
   }
 
@@ -59,17 +71,34 @@ export class ChunkFileWriter {
     }
   }
 
-  /** Makes the file durable. */
-  finish(): void {
+  /** Adds a packed chunk, and completes its header. Without `packed` the frame stands for a damaged chunk, and has no valid CRC. */
+  addFrame(header: Buffer, packed: Uint8Array | undefined): void {
+    const key = this.#key;
+    let payload = packed ?? new Uint8Array(0);
+    header.writeUInt32LE(key === undefined ? FRAME_MAGIC : ENCRYPTED_FRAME_MAGIC, 0);
+    header.writeUInt32LE(payload.length + (key === undefined ? 0 : KEY_ID_BYTES + CIPHER_OVERHEAD_BYTES), 8);
+    if (key !== undefined) payload = Buffer.concat([key.id, key.encrypt(payload, header.subarray(8))]);
+    const crc = crc32(payload, crc32(header.subarray(8)));
+    header.writeUInt32LE(packed === undefined ? ~crc >>> 0 : crc, 4);
+    const entry = Buffer.from(header);
+    entry.writeDoubleLE(this.#offset, 0);
+    this.#entries.push(entry);
+    this.#write(header);
+    this.#write(payload);
+    this.#offset += HEADER_BYTES + payload.length;
+  }
+
+  /** Makes the file durable. With `hasLostFrames` its index is invalid, so that readers go on reporting the damage. */
+  finish(hasLostFrames = false): void {
     this.#flush();
     const index = Buffer.concat(this.#entries);
     const footer = Buffer.alloc(FOOTER_BYTES);
     footer.writeUInt32LE(FOOTER_MAGIC, 0);
     footer.writeUInt32LE(crc32(index), 4);
     footer.writeUInt32LE(this.#entries.length, 8);
-    footer.writeUInt32LE(FILE_VERSION, 12);
+    footer.writeUInt32LE(this.#key === undefined ? FILE_VERSION : ENCRYPTED_FILE_VERSION, 12);
     footer.writeDoubleLE(this.#offset, 16);
-    this.#write(index);
+    this.#write(hasLostFrames ? Buffer.alloc(index.length + HEADER_BYTES) : index);
     this.#write(footer);
     fdatasyncSync(this.#file);
     this.#close();
@@ -133,13 +162,7 @@ export class ChunkFileWriter {
       },
       payload.length,
     );
-    header.writeUInt32LE(crc32(payload, crc32(header.subarray(8))), 4);
-    const entry = Buffer.from(header);
-    entry.writeDoubleLE(this.#offset, 0);
-    this.#entries.push(entry);
-    this.#write(header);
-    this.#write(payload);
-    this.#offset += HEADER_BYTES + payload.length;
+    this.addFrame(header, payload);
     this.#rowsBefore += rows;
     this.#columns = [];
     this.#series = [];

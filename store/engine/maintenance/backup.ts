@@ -10,8 +10,9 @@ import {
   statSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { keyFor } from '../../../core/files/index.ts';
 import { readCopy, restoreCopy } from '../catalogue/copy.ts';
-import { readCatalogue } from '../catalogue/database-file.ts';
+import { readCatalogue, readPlainCatalogue } from '../catalogue/database-file.ts';
 import { type BackupJob, chunkPath, type JobResult } from './jobs.ts';
 
 /**
@@ -25,10 +26,13 @@ export function backup({ places, directory }: BackupJob): JobResult {
   const result: JobResult = { files: [], chunks: 0, damaged: 0, bytes: 0 };
   try {
     mkdirSync(target.chunks, { recursive: true, mode: 0o700 });
-    const copy = readCopy(places.catalogue);
-    if (copy === undefined) throw new Error(`${places.catalogue} has no intact copy`);
-    restoreCopy(target.catalogue, copy);
-    for (const { id } of readCatalogue(target.catalogue).files) {
+    const key = keyFor(places.catalogue);
+    if (key === undefined) {
+      const copy = readCopy(places.catalogue);
+      if (copy === undefined) throw new Error(`${places.catalogue} has no intact copy`);
+      restoreCopy(target.catalogue, copy);
+    } else copyFileSync(places.catalogue, target.catalogue);
+    for (const { id } of (key ? readCatalogue(target.catalogue, key) : readPlainCatalogue(target.catalogue)).files) {
       const path = chunkPath(target, id);
       copyFileSync(chunkPath(places, id), path, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
       sync(path);

@@ -6,6 +6,7 @@ export {
   type Job,
   type JobResult,
   type Places,
+  placesOf,
   type SealJob,
 } from './jobs.ts';
 export { perform } from './perform.ts';

@@ -62,6 +62,10 @@ export interface JobResult {
   bytes: number;
 }
 
+export function placesOf(dataDir: string): Places {
+  return { catalogue: `${dataDir}/catalogue.db`, chunks: `${dataDir}/chunks` };
+}
+
 export function chunkPath(places: Places, id: number): string {
   return `${places.chunks}/${String(id).padStart(12, '0')}.chunks`;
 }

@@ -1,0 +1,79 @@
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  decryptBytes,
+  type EncryptionKey,
+  encryptBytes,
+  isEncrypted,
+  isRefusedData,
+} from '../../../core/files/index.ts';
+
+/*
+ * SQLite cannot encrypt its file. An encrypted catalogue is therefore opened in memory, and its image is written whole after each
+ * change, to the file and then to its copy. Authentication takes the place of the copy's CRC.
+ */
+export interface Image {
+  bytes: Buffer;
+  /** The file is damaged or missing, and these are the bytes of its copy. */
+  isRestored: boolean;
+}
+
+/** Undefined for a new store. Throws DISK_FAILED when both files are damaged. */
+export function readImage(path: string, key: EncryptionKey): Image | undefined {
+  for (const name of [path, `${path}.copy`]) {
+    try {
+      const stored = readFileSync(name);
+      if (isEncrypted(stored)) return { bytes: decryptBytes(stored, () => key, name), isRestored: name !== path };
+    } catch (error) {
+      if (isRefusedData(error)) throw error;
+    }
+  }
+  if (!statSync(path, { throwIfNoEntry: false })?.size && !existsSync(`${path}.copy`)) return undefined;
+  throw new LatticeError('DISK_FAILED', `${path} is damaged and has no intact copy.`);
+}
+
+export function openImage(bytes: Buffer | undefined): DatabaseSync {
+  const db = new DatabaseSync(':memory:');
+  if (typeof db.deserialize !== 'function') {
+    throw new LatticeError('USAGE', `An encrypted store needs Node.js 24.16 or later; this is ${process.version}.`);
+  }
+  // Bytes 18 and 19 of the header select SQLite's write-ahead log, which a database in memory cannot have.
+  if (bytes !== undefined) db.deserialize(Buffer.from(bytes).fill(1, 18, 20));
+  db.exec('PRAGMA temp_store = MEMORY');
+  return db;
+}
+
+/** Durable when it returns. As with a plain catalogue, a copy that cannot be renewed is removed. */
+export function writeImage(path: string, key: EncryptionKey, bytes: Uint8Array): void {
+  const encrypted = encryptBytes(key, bytes);
+  replace(path, encrypted);
+  try {
+    replace(`${path}.copy`, encrypted);
+  } catch {
+    rmSync(`${path}.copy`, { force: true });
+  }
+}
+
+function replace(path: string, bytes: Buffer): void {
+  try {
+    writeFileSync(`${path}.tmp`, bytes, { mode: 0o600, flush: true });
+    renameSync(`${path}.tmp`, path);
+  } finally {
+    rmSync(`${path}.tmp`, { force: true });
+  }
+  const directory = openSync(dirname(path), 'r');
+  fsyncSync(directory);
+  closeSync(directory);
+}
