@@ -1,8 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
 import type { Link } from '../core/device/link/index.ts';
 import { errnoOf, LatticeError } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../core/time/index.ts';
 import { messageFor } from './packs.ts';
 import type { Timestamps } from './time/index.ts';
@@ -66,7 +65,7 @@ export class LiveReadings {
   static async open(options: LiveReadingsOptions): Promise<LiveReadings> {
     const { path, onFault } = options;
     try {
-      return new LiveReadings(options, savedSchema.parse(JSON.parse(await readFile(path, 'utf8'))));
+      return new LiveReadings(options, savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())));
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') onFault(error);
       return new LiveReadings(options, []);
@@ -111,7 +110,7 @@ export class LiveReadings {
     await this.#keeping;
     try {
       if (this.#waiting.length > 0) await keep(this.#waiting);
-      await writeFileAtomic(path, JSON.stringify(this.#sent.map(({ payload }) => payload)));
+      await writeProtectedFile(path, JSON.stringify(this.#sent.map(({ payload }) => payload)));
     } catch (error) {
       onFault(error);
     }
@@ -162,7 +161,7 @@ export class LiveReadings {
     const due = link.isUp ? payloads.filter((payload) => this.#saved.includes(payload)) : payloads;
     if (due.join() === this.#saved.join()) return;
     try {
-      await writeFileAtomic(path, JSON.stringify(due));
+      await writeProtectedFile(path, JSON.stringify(due));
       this.#saved = due;
     } catch (error) {
       onFault(error);

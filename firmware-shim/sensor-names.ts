@@ -1,7 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import { READING_LIMITS } from '../core/protocol/index.ts';
 
 const savedSchema = z.array(z.tuple([z.string(), z.string()]));
@@ -25,7 +24,7 @@ export class SensorNames {
   /** A file that cannot be read counts as none. */
   static async open(path: string, onDamaged: (reason: string) => void): Promise<SensorNames> {
     try {
-      return new SensorNames(savedSchema.parse(JSON.parse(await readFile(path, 'utf8'))), path);
+      return new SensorNames(savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())), path);
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') onDamaged(messageOf(error));
       return new SensorNames([], path);
@@ -58,7 +57,7 @@ export class SensorNames {
     if (this.#isSaved || this.#path === undefined) return;
     this.#isSaved = true;
     try {
-      await writeFileAtomic(this.#path, `${JSON.stringify([...this.#names])}\n`);
+      await writeProtectedFile(this.#path, `${JSON.stringify([...this.#names])}\n`);
     } catch (error) {
       this.#isSaved = false;
       throw error;

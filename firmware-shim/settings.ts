@@ -1,8 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
 import type { Refusal } from '../core/device/link/index.ts';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import {
   isObject,
   isSame,
@@ -81,7 +80,7 @@ export class SettingsFile {
   /** A file that cannot be read counts as none: the shadow says all of it again. */
   static async open(path: string, onDamaged: (reason: string) => void): Promise<SettingsFile> {
     try {
-      return new SettingsFile(path, savedSchema.parse(JSON.parse(await readFile(path, 'utf8'))));
+      return new SettingsFile(path, savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())));
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') onDamaged(messageOf(error));
       return new SettingsFile(path, {});
@@ -96,7 +95,7 @@ export class SettingsFile {
   async apply(desired: ShadowState): Promise<Refusal[]> {
     const { settings, refused } = applied(this.#current, desired);
     if (!isSame(settings as ShadowState, this.#current as ShadowState)) {
-      await writeFileAtomic(this.#path, `${JSON.stringify(settings)}\n`);
+      await writeProtectedFile(this.#path, `${JSON.stringify(settings)}\n`);
       this.#current = settings;
     }
     return refused;

@@ -1,9 +1,15 @@
-import { createReadStream } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { errnoOf, unsupportedFormat } from '../../../core/errors/index.ts';
-import { onlyFormatErrors, unknownKind, unknownVersion } from '../../../core/files/index.ts';
+import { codeOf, errnoOf, unsupportedFormat } from '../../../core/errors/index.ts';
+import {
+  encryptStream,
+  keyFor,
+  onlyFormatErrors,
+  streamProtectedFile,
+  unknownKind,
+  unknownVersion,
+} from '../../../core/files/index.ts';
 import type { BrokerState } from '../state/index.ts';
 import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/index.ts';
 
@@ -30,22 +36,13 @@ const KINDS = Object.keys({
 export async function writeCheckpoint(directory: string, state: BrokerState): Promise<number> {
   await mkdir(directory, { recursive: true });
   const temporary = join(directory, `${NAME}.tmp`);
+  const key = keyFor(directory);
   const fromPosition = state.position + 1;
   const file = await open(temporary, 'w', 0o600);
   try {
-    let chunk: Buffer[] = [];
-    let chunkBytes = 0;
-    for (const frame of snapshotFrames(state)) {
-      const encoded = encodeFrame(frame);
-      chunk.push(encoded);
-      chunkBytes += encoded.length;
-      if (chunkBytes < CHUNK_BYTES) continue;
-      // Not writev(), which resolves with less than all of it when the disk is full.
-      await file.writeFile(Buffer.concat(chunk));
-      chunk = [];
-      chunkBytes = 0;
-    }
-    await file.writeFile(Buffer.concat(chunk));
+    const chunks = encodeChunks(state);
+    // Not writev(), which resolves with less than all of it when the disk is full.
+    for await (const chunk of key === undefined ? chunks : encryptStream(key, chunks)) await file.writeFile(chunk);
     await file.datasync();
   } catch (error) {
     await file.close();
@@ -58,6 +55,21 @@ export async function writeCheckpoint(directory: string, state: BrokerState): Pr
   await folder.sync();
   await folder.close();
   return fromPosition;
+}
+
+function* encodeChunks(state: BrokerState): Generator<Buffer> {
+  let chunk: Buffer[] = [];
+  let chunkBytes = 0;
+  for (const frame of snapshotFrames(state)) {
+    const encoded = encodeFrame(frame);
+    chunk.push(encoded);
+    chunkBytes += encoded.length;
+    if (chunkBytes < CHUNK_BYTES) continue;
+    yield Buffer.concat(chunk);
+    chunk = [];
+    chunkBytes = 0;
+  }
+  yield Buffer.concat(chunk);
 }
 
 /** What became of reading a checkpoint: `damaged` leaves the state half filled, so it must be thrown away. */
@@ -83,12 +95,12 @@ async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void)
   };
   let rest: Buffer = Buffer.alloc(0);
   try {
-    for await (const chunk of createReadStream(path, { highWaterMark: 1_024 * 1_024 })) {
+    for await (const chunk of streamProtectedFile(path)) {
       rest = addFrames(add, rest.length === 0 ? (chunk as Buffer) : Buffer.concat([rest, chunk as Buffer]));
     }
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return 'none';
-    if (error instanceof DamagedFrame) return 'damaged';
+    if (error instanceof DamagedFrame || codeOf(error) === 'DATA_DAMAGED') return 'damaged';
     throw error;
   }
   return rest.length === 0 ? 'loaded' : 'damaged';

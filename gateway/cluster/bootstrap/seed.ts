@@ -1,6 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
+import { readProtectedFileSync, removeIfThere, writeProtectedFile } from '../../../core/files/index.ts';
 import type { KeyValue } from '../coordination/index.ts';
 import { snapshotPieces } from '../coordination/state/index.ts';
 
@@ -13,14 +13,14 @@ const REVISION_BUMP = 100_000_000;
 export function writeSeed(dataDir: string, settled: readonly KeyValue[], backupRevision: number): Promise<void> {
   const revision = backupRevision + REVISION_BUMP;
   const header = { index: 0, outcomeHash: 0, revision, compactedRevision: revision };
-  return writeFileAtomic(
+  return writeProtectedFile(
     seedPath(dataDir),
     Buffer.concat([...snapshotPieces(header, { settled, history: [], leases: [], clients: [] })]),
   );
 }
 
 export function readSeed(dataDir: string): Buffer | undefined {
-  return existsSync(seedPath(dataDir)) ? readFileSync(seedPath(dataDir)) : undefined;
+  return existsSync(seedPath(dataDir)) ? readProtectedFileSync(seedPath(dataDir)) : undefined;
 }
 
 /** Call once the group's first snapshot is durable. That snapshot overrides a seed which could not be removed. */

@@ -2,7 +2,14 @@ import { open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
+import {
+  decryptBytes,
+  encryptBytes,
+  keyFor,
+  makePrivateDirectory,
+  removeIfThere,
+  syncDirectory,
+} from '../../../core/files/index.ts';
 
 const CHUNK_NAME = /^[0-9a-f]{64}$/;
 
@@ -57,13 +64,16 @@ export class ChunkFiles {
   /** Undefined for a chunk that is not held. One that is damaged is not held any more, and counted. */
   async read(chunk: string): Promise<Buffer | undefined> {
     if (!this.has(chunk)) return undefined;
-    let bytes: Buffer | undefined;
+    const path = this.#pathOf(chunk);
     try {
-      bytes = await readFile(this.#pathOf(chunk));
+      const stored = await readFile(path);
+      // The hash comes first, because an artifact can itself be an encrypted file.
+      if (chunkHash(stored) === chunk) return stored;
+      const bytes = decryptBytes(stored, () => keyFor(path), path);
+      if (chunkHash(bytes) === chunk) return bytes;
     } catch (error) {
-      if (errnoOf(error) !== 'ENOENT' && errnoOf(error) !== 'EIO') throw error;
+      if (!['ENOENT', 'EIO', 'DATA_DAMAGED'].includes(errnoOf(error) ?? '')) throw error;
     }
-    if (bytes !== undefined && chunkHash(bytes) === chunk) return bytes;
     // It may have been removed meanwhile.
     if (this.has(chunk)) this.counters.damaged++;
     await this.remove(chunk);
@@ -86,8 +96,10 @@ export class ChunkFiles {
     await removeIfThere(this.#pathOf(chunk));
   }
 
-  async #write(chunk: string, bytes: Uint8Array): Promise<void> {
+  async #write(chunk: string, plain: Uint8Array): Promise<void> {
     const { directory, bytesMax } = this.#options;
+    const key = keyFor(directory);
+    const bytes = key === undefined ? plain : encryptBytes(key, plain);
     if (this.#bytes + bytes.length > bytesMax) {
       this.counters.refusedFull++;
       throw new LatticeError('ARTIFACT_STORE_FULL', `${this.#bytes} of ${bytesMax} bytes are in use.`);

@@ -1,7 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
 import { dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
@@ -55,7 +54,7 @@ export type FirstProgress = z.output<typeof firstProgressSchema>;
 /** Resolves with its length. */
 export async function saveProgress(path: string, progress: GatewayProgress): Promise<number> {
   const text = JSON.stringify(progress);
-  await writeFileAtomic(path, text);
+  await writeProtectedFile(path, text);
   return text.length;
 }
 
@@ -63,9 +62,10 @@ export async function saveProgress(path: string, progress: GatewayProgress): Pro
 export async function loadProgress(path: string): Promise<GatewayProgress | FirstProgress | undefined> {
   let text: string;
   try {
-    text = await readFile(path, 'utf8');
+    text = (await readProtectedFile(path)).toString();
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return undefined;
+    if (codeOf(error) === 'DATA_DAMAGED') throw new LatticeError('PROGRESS_DAMAGED', messageOf(error));
     throw error;
   }
   try {

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
-import { readFile, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
-import { unknownVersion } from '../../../core/files/index.ts';
+import { readProtectedFile, unknownVersion } from '../../../core/files/index.ts';
 import { identityOf, parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { openLog } from '../../../core/wal/index.ts';
@@ -32,7 +32,7 @@ export async function migrateStandbyLog(options: StandbyMigrationOptions): Promi
   const { dataDir, clock, dedupIndex, owns, take } = options;
   const [directory, takenOverFile] = [join(dataDir, 'standby'), join(dataDir, 'taken-over.json')];
   if (!existsSync(directory)) return;
-  const takenOver = new Map(tryParseJson(await readFile(takenOverFile, 'utf8').catch(() => '[]'), takenOverSchema));
+  const takenOver = new Map(tryParseJson(await readProtectedFile(takenOverFile).catch(() => '[]'), takenOverSchema));
   const takeRecord = async (position: number, bytes: Buffer): Promise<void> => {
     const shard = bytes[1] as number;
     if (bytes.length < HEAD_BYTES || position < (takenOver.get(shard) ?? 0)) return;

@@ -1,3 +1,4 @@
+import type { EncryptionKey } from '../../../../core/files/index.ts';
 import type { LogFile, LogFs } from '../../../../core/wal/index.ts';
 
 /** What would not be given back, by disk and folder. */
@@ -18,6 +19,7 @@ export class FailStopFs implements LogFs {
 
   makeDirectory = (path: string): Promise<void> => this.#fs.makeDirectory(path);
   readDirectory = (path: string): Promise<string[]> => this.#fs.readDirectory(path);
+  keyFor = (directory: string): EncryptionKey | undefined => this.#fs.keyFor?.(directory);
   machineBoot = (): Promise<string> => this.#fs.machineBoot();
   syncDirectory = (path: string): Promise<void> => this.#fs.syncDirectory(path);
   rename = (from: string, to: string): Promise<void> => this.#change(() => this.#fs.rename(from, to));

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { errnoOf } from '../../../../core/errors/index.ts';
-import { unknownMagicVersion } from '../../../../core/files/index.ts';
+import { codeOf, errnoOf } from '../../../../core/errors/index.ts';
+import { decryptBytes, encryptBytes, unknownMagicVersion } from '../../../../core/files/index.ts';
 import { diskError, type LogFs } from '../../../../core/wal/index.ts';
 import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../codec/index.ts';
 import type { Snapshot } from '../raft/index.ts';
@@ -19,12 +19,14 @@ export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata
   header.writeUInt32BE(MAGIC, 0);
   header.writeUInt32BE(encoded.length, 8);
   header.writeUInt32BE(crc32(data, crc32(encoded, crc32(header.subarray(8)))), 4);
+  const key = fs.keyFor?.(directory);
+  const plain = [header, encoded, data];
   const temporary = join(directory, `${SNAPSHOT_FILE}.tmp`);
   try {
     const file = await fs.open(temporary, 'create');
     try {
       await file.truncate(0);
-      await file.writev([header, encoded, data], 0);
+      await file.writev(key === undefined ? plain : [encryptBytes(key, Buffer.concat(plain))], 0);
       await file.datasync();
     } finally {
       await file.close();
@@ -40,8 +42,13 @@ export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata
 
 /** Undefined when there is none. Rejects with RAFT_STORAGE_DAMAGED. */
 export async function readSnapshotFile(fs: LogFs, directory: string): Promise<Snapshot | undefined> {
-  const bytes = await readWhole(fs, join(directory, SNAPSHOT_FILE));
-  return bytes && decodeSnapshotFile(bytes);
+  const path = join(directory, SNAPSHOT_FILE);
+  const bytes = await readWhole(fs, path);
+  try {
+    return bytes && decodeSnapshotFile(decryptBytes(bytes, () => fs.keyFor?.(directory), path));
+  } catch (error) {
+    throw codeOf(error) === 'DATA_DAMAGED' ? damaged('the snapshot failed authentication') : error;
+  }
 }
 
 export function unknownSnapshotVersion(file: Buffer): string | undefined {

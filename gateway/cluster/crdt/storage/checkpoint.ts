@@ -1,8 +1,12 @@
-import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
-import { unknownMagicVersion, writeFileAtomic } from '../../../../core/files/index.ts';
+import {
+  isRefusedData,
+  readProtectedFile,
+  unknownMagicVersion,
+  writeProtectedFile,
+} from '../../../../core/files/index.ts';
 import {
   readEntries,
   readFloor,
@@ -58,7 +62,7 @@ export async function writeCheckpoint(
   { turn, beforeEnd }: { turn: () => Promise<void>; beforeEnd: () => Promise<void> },
 ): Promise<number> {
   let bytes = 0;
-  await writeFileAtomic(
+  await writeProtectedFile(
     path,
     (async function* () {
       for await (const frame of frames(state, header, turn)) {
@@ -74,15 +78,8 @@ export async function writeCheckpoint(
 
 /** Undefined when there is none. Rejects with STATE_DAMAGED when it is not whole. */
 export async function readCheckpoint(path: string): Promise<Checkpoint | undefined> {
-  let file: Awaited<ReturnType<typeof open>>;
   try {
-    file = await open(path);
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
-  try {
-    const contents = await file.readFile();
+    const contents = await readProtectedFile(path);
     const bodies = [...cut(contents)];
     const header = readHeader(bodies[0]);
     const entries: DeltaEntry[] = [];
@@ -96,10 +93,10 @@ export async function readCheckpoint(path: string): Promise<Checkpoint | undefin
     end.expectEnd();
     return { ...header, floor, entries, bytes: contents.length };
   } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return undefined;
+    if (isRefusedData(error)) throw error;
     if (error instanceof LatticeError && error.code !== 'STATE_DAMAGED') throw damaged(error.message);
     throw error;
-  } finally {
-    await file.close();
   }
 }
 
