@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { makePrivateDirectory, removeIfThere, writeFileAtomic } from '../../core/files/index.ts';
+import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import {
@@ -52,7 +52,7 @@ export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Prom
     const performedMs = Math.round(systemClock.wallMs());
     const directory = join(site.dataDir, PENDING_DIRECTORY);
     await makePrivateDirectory(directory);
-    await writeFileAtomic(
+    await writeProtectedFile(
       join(directory, `${performedMs}-${process.pid}.json`),
       JSON.stringify({ ...act, details: { ...act.details, performedMs } }),
     );
@@ -74,7 +74,7 @@ export async function enterPending(site: Site): Promise<void> {
   const directory = join(site.dataDir, PENDING_DIRECTORY);
   if (!existsSync(directory)) return;
   for (const name of (await readdir(directory)).filter((each) => each.endsWith('.json')).sort()) {
-    await append(site, JSON.parse(await readFile(join(directory, name), 'utf8')));
+    await append(site, JSON.parse((await readProtectedFile(join(directory, name))).toString()));
     await removeIfThere(join(directory, name));
   }
 }

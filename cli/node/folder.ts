@@ -1,9 +1,15 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../../core/config/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { checkJsonVersion, makePrivateDirectory, writeFileAtomic } from '../../core/files/index.ts';
+import {
+  checkJsonVersion,
+  makePrivateDirectory,
+  readProtectedFileSync,
+  writeFileAtomic,
+  writeProtectedFile,
+} from '../../core/files/index.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';
 
 /* The files under node/ in the data folder. */
@@ -38,7 +44,7 @@ export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T
 }
 
 export function writeJson(path: string, value: object): Promise<void> {
-  return writeFileAtomic(path, `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`);
+  return writeProtectedFile(path, `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`);
 }
 
 export function readState(dataDir: string): Promise<NodeState | undefined> {
@@ -60,8 +66,9 @@ export function credentialFile(dataDir: string, name: keyof Credentials): string
 /** Throws CONFIG_UNREADABLE. */
 export function readCredential(dataDir: string, name: keyof Credentials): string {
   try {
-    return readFileSync(credentialFile(dataDir, name), 'utf8');
+    return readProtectedFileSync(credentialFile(dataDir, name)).toString();
   } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${messageOf(cause)}.`, { cause });
   }
 }
@@ -73,6 +80,7 @@ export function readAuthority(dataDir: string): Pick<Credentials, 'ca' | 'caKey'
 export async function saveCredentials(dataDir: string, credentials: Credentials): Promise<void> {
   await makePrivateDirectory(nodeFile(dataDir, ''));
   for (const [name, file] of Object.entries(CREDENTIAL_FILES)) {
-    await writeFileAtomic(nodeFile(dataDir, file), credentials[name as keyof Credentials]);
+    const write = file.endsWith('.key') ? writeProtectedFile : writeFileAtomic;
+    await write(nodeFile(dataDir, file), credentials[name as keyof Credentials]);
   }
 }

@@ -1,10 +1,17 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { z } from 'zod';
 import { derivedPassword } from '../auth/index.ts';
 import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
-import { jsonFields, makePrivateDirectory, unknownVersion, writeFileAtomic } from '../files/index.ts';
+import {
+  isRefusedData,
+  jsonFields,
+  makePrivateDirectory,
+  readProtectedFileSync,
+  unknownVersion,
+  writeProtectedFile,
+} from '../files/index.ts';
 import { meshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
@@ -48,7 +55,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
       .then(async () => {
         isSaveQueued = false;
         await makePrivateDirectory(dataDir);
-        await writeFileAtomic(join(dataDir, CACHE_FILE), JSON.stringify({ version: 1, messages }));
+        await writeProtectedFile(join(dataDir, CACHE_FILE), JSON.stringify({ version: 1, messages }));
       })
       .catch((error: unknown) => log?.warn({ reason: messageOf(error) }, 'could not save the account cache'));
   };
@@ -93,12 +100,12 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
 function readCache(file: string): Record<string, string> {
   try {
     if (!existsSync(file)) return {};
-    const cache = jsonFields(readFileSync(file));
+    const cache = jsonFields(readProtectedFileSync(file));
     const unknown = unknownVersion(cache['version'] ?? 1, [1]);
     if (unknown !== undefined) throw unsupportedFormat(file, unknown);
     return cacheSchema.parse(cache).messages;
   } catch (cause) {
-    if (cause instanceof LatticeError) throw cause;
+    if (isRefusedData(cause)) throw cause;
     const detail = `${file} is not a readable account cache. Delete it to reload the accounts from the brokers.`;
     throw new LatticeError('CONFIG_UNREADABLE', detail, { cause });
   }

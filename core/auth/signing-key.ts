@@ -7,10 +7,10 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { link, readFile, stat } from 'node:fs/promises';
+import { link, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { removeIfThere, syncDirectory, writeFileAtomic } from '../files/index.ts';
+import { readProtectedFile, removeIfThere, syncDirectory, writeProtectedFile } from '../files/index.ts';
 
 /** An Ed25519 key (RFC 8032). */
 export interface SigningKey {
@@ -35,7 +35,7 @@ export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> 
     if ((mode & 0o077) !== 0) {
       throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
     }
-    const key = createPrivateKey(await readFile(file, 'utf8'));
+    const key = createPrivateKey((await readProtectedFile(file)).toString());
     if (key.asymmetricKeyType !== 'ed25519')
       throw new Error(`the key type is ${key.asymmetricKeyType}, expected ed25519`);
     return signingKey(key);
@@ -47,13 +47,13 @@ export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> 
   }
   const { privateKey } = generateKeyPairSync('ed25519');
   const draft = `${file}.${randomUUID()}`;
-  await writeFileAtomic(draft, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+  await writeProtectedFile(draft, privateKey.export({ type: 'pkcs8', format: 'pem' }));
   try {
     // Unlike a rename, a link fails if another process was first.
     await link(draft, file);
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
-    return signingKey(createPrivateKey(await readFile(file, 'utf8')));
+    return signingKey(createPrivateKey((await readProtectedFile(file)).toString()));
   } finally {
     await removeIfThere(draft);
   }

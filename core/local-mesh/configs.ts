@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { type Account, derivedPassword } from '../auth/index.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
+import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
 import { siteCaFile, type TlsConfig, tlsUrl } from '../tls/index.ts';
@@ -210,6 +210,6 @@ export async function writeConfig(dataDir: string, { name, config }: ProcessConf
   const directory = join(dataDir, 'config');
   await makePrivateDirectory(directory);
   const path = join(directory, `${name}.yaml`);
-  await writeFileAtomic(path, `${WRITTEN_ANEW}${stringify(config)}`);
+  await writeProtectedFile(path, `${WRITTEN_ANEW}${stringify(config)}`);
   return path;
 }

@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { writeFileAtomic } from '../files/index.ts';
+import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { hostPort } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
 
@@ -88,13 +87,13 @@ function endpointsPath(dataDir: string): string {
 
 /** Saves the endpoints for the other commands, readable by the owner alone. */
 export async function saveEndpoints(dataDir: string, endpoints: Endpoints): Promise<void> {
-  await writeFileAtomic(endpointsPath(dataDir), `${JSON.stringify(endpoints, null, 2)}\n`);
+  await writeProtectedFile(endpointsPath(dataDir), `${JSON.stringify(endpoints, null, 2)}\n`);
 }
 
 /** The endpoints of the mesh in a data folder, ready to connect to. Throws UNREACHABLE when no mesh has run there, CONFIG_UNREADABLE. */
 export function loadEndpoints(dataDir: string): Endpoints {
   try {
-    const endpoints = endpointsSchema.parse(JSON.parse(readFileSync(endpointsPath(dataDir), 'utf8')));
+    const endpoints = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
     trustEndpoints(endpoints);
     return endpoints;
   } catch (cause) {

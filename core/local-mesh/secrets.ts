@@ -1,9 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { generatePassword, hashPassword, verifyPassword } from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { writeFileAtomic } from '../files/index.ts';
+import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { systemClock } from '../time/index.ts';
 
 const accountSchema = z.object({
@@ -30,8 +30,9 @@ export type MeshSecrets = z.infer<typeof secretsSchema>;
 export function readSecrets(dataDir: string): MeshSecrets | undefined {
   const path = secretsPath(dataDir);
   try {
-    return secretsSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+    return secretsSchema.parse(JSON.parse(readProtectedFileSync(path).toString()));
   } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
     if (errnoOf(cause) === 'ENOENT') return undefined;
     // New secrets would lock out every device that holds the old ones, so they are never made over a damaged file.
     throw new LatticeError('CONFIG_UNREADABLE', `${path}: ${messageOf(cause)}`, { cause });
@@ -67,7 +68,7 @@ export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
 
 /** Readable by the owner only. */
 export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
-  await writeFileAtomic(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+  await writeProtectedFile(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
 }
 
 async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join, resolve, sep } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
 import { LatticeError } from '../errors/index.ts';
+import { keyFor } from '../files/index.ts';
 import { inputsSchema } from '../inputs/index.ts';
 import { type TlsSettings, tlsSettingsSchema } from '../tls/index.ts';
 import type { ProcessConfig } from './configs.ts';
@@ -54,8 +55,16 @@ export function withSettings(
       inputs && (kind === 'broker' || kind === 'gateway') ? { ...config, inputs } : config,
       sections[kind] ?? {},
     );
-    return { ...process, config: name === kind ? byKind : merged(byKind, sections[name] ?? {}) };
+    return { ...process, config: withMeshKey(dataDir, name === kind ? byKind : merged(byKind, sections[name] ?? {})) };
   });
+}
+
+/** A process whose folder the settings move out of an encrypted mesh keeps the mesh's key. */
+function withMeshKey(meshDir: string, config: Settings): Settings {
+  const { dataDir } = config;
+  if (typeof dataDir !== 'string' || resolve(dataDir).startsWith(resolve(meshDir) + sep)) return config;
+  const key = keyFor(meshDir);
+  return key === undefined ? config : { encryptionKeyFile: key.file, ...config };
 }
 
 /** The sections of settings.yaml, if there is one. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */

@@ -1,7 +1,8 @@
 import { execFile } from 'node:child_process';
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
+import { readProtectedFileSync } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import type { ShardsView } from '../../../core/protocol/index.ts';
 import { gatewayShards } from '../../clients/gateway-api.ts';
@@ -55,7 +56,7 @@ export async function assertShardsBalanced({ endpoints }: LocalMesh): Promise<vo
 
 /** The documented procedure for a gateway that lost its disk. */
 export async function readmitGateway(mesh: LocalMesh, name: string): Promise<void> {
-  const { listen } = parse(readFileSync(join(mesh.dataDir, 'config', `${name}.yaml`), 'utf8')).agreement;
+  const { listen } = parse(readProtectedFileSync(join(mesh.dataDir, 'config', `${name}.yaml`)).toString()).agreement;
   for (const args of [
     ['remove', name],
     ['add', name, `${listen.host}:${listen.port}`],
