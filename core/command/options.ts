@@ -24,6 +24,11 @@ export const factor =
 export const dataOption = (): Option => new Option('--data <dir>', 'data folder of the mesh').default('.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);
 export const meshOptions = (command: Command): Command => command.addOption(dataOption()).addOption(jsonOption());
+export const encryptionOption = (): Option =>
+  new Option(
+    '--encryption-key-file <file>',
+    'encrypt the data folder, including existing data, with this key; see `lattice encryption` (default: last used, else no encryption)',
+  );
 export const configOption = (): Option => new Option('--config <file>', 'YAML configuration').makeOptionMandatory();
 
 /** Options of the commands that are a client of one broker. */

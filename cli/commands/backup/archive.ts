@@ -4,11 +4,17 @@ import { pipeline } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { z } from 'zod';
 import { splitLines, tryParseJson } from '../../../core/bytes/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import {
+  decryptStream,
+  type EncryptionKey,
+  encryptStream,
+  isRefusedData,
+  writeFileAtomic,
+} from '../../../core/files/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 
-/* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. */
+/* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
 
 const recordSchema = z.discriminatedUnion('type', [
@@ -25,7 +31,7 @@ const recordSchema = z.discriminatedUnion('type', [
 export type BackupRecord = z.infer<typeof recordSchema>;
 
 /** The file appears only when it is complete and durable. */
-export function writeArchive(file: string, records: AsyncIterable<BackupRecord>): Promise<void> {
+export function writeArchive(file: string, records: AsyncIterable<BackupRecord>, key?: EncryptionKey): Promise<void> {
   async function* lines(): AsyncGenerator<string> {
     const hash = createHash('sha256');
     const line = (value: object): string => {
@@ -38,18 +44,19 @@ export function writeArchive(file: string, records: AsyncIterable<BackupRecord>)
     yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
   }
   // pipeline() passes a failure on to the reader of its last stream.
-  return writeFileAtomic(
-    file,
-    pipeline(lines, createGzip(), () => {}),
-  );
+  const compressed = pipeline(lines, createGzip(), () => {});
+  return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
 }
 
-/** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, or USAGE for an unreadable file. */
-export async function* readArchive(file: string): AsyncGenerator<BackupRecord> {
+/** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, USAGE for an unreadable file, and for a wrong or missing key. */
+export async function* readArchive(
+  file: string,
+  keyOf: () => EncryptionKey | undefined = () => undefined,
+): AsyncGenerator<BackupRecord> {
   const hash = createHash('sha256');
   let version: number | undefined;
   let isComplete = false;
-  for await (const line of linesOf(file)) {
+  for await (const line of linesOf(file, keyOf)) {
     if (version === undefined) {
       version = tryParseJson(line, z.object({ format: z.literal(FORMAT.format), version: z.number() }))?.version;
       if (version === undefined) throw damaged(file, 'it has no backup header');
@@ -68,10 +75,13 @@ export async function* readArchive(file: string): AsyncGenerator<BackupRecord> {
   if (!isComplete) throw damaged(file, 'it is truncated');
 }
 
-async function* linesOf(file: string): AsyncGenerator<string> {
+async function* linesOf(file: string, keyOf: () => EncryptionKey | undefined): AsyncGenerator<string> {
   try {
-    yield* splitLines(pipeline(createReadStream(file), createGunzip(), () => {}));
+    yield* splitLines(pipeline(decryptStream(createReadStream(file), keyOf, file), createGunzip(), () => {}));
   } catch (cause) {
+    if (isRefusedData(cause)) throw cause;
+    if (codeOf(cause) === 'DATA_DAMAGED')
+      throw damaged(file, 'it failed authentication, so it was truncated or changed');
     if (errnoOf(cause)?.startsWith('Z_')) throw damaged(file, messageOf(cause));
     throw new LatticeError('USAGE', `Cannot read the backup file ${file}: ${messageOf(cause)}.`, { cause });
   }

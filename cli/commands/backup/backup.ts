@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { splitLines } from '../../../core/bytes/index.ts';
 import { bytes } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { keyFor, readKeyFile } from '../../../core/files/index.ts';
 import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -12,8 +13,16 @@ import { type BackupRecord, writeArchive } from './archive.ts';
 import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';
 import { Summary } from './summary.ts';
 
+interface BackupOptions {
+  data: string;
+  json: boolean;
+  force: boolean;
+  encryptionKeyFile?: string;
+  unencrypted?: boolean;
+}
+
 /** Exit code 1 when the backup is usable but incomplete. */
-export async function backup(path: string, options: { data: string; json: boolean; force: boolean }): Promise<number> {
+export async function backup(path: string, options: BackupOptions): Promise<number> {
   const file = resolve(path);
   const existing = statSync(file, { throwIfNoEntry: false });
   if (path === '-' || existing?.isFile() === false || !existsSync(dirname(file))) {
@@ -21,7 +30,9 @@ export async function backup(path: string, options: { data: string; json: boolea
   }
   if (existing !== undefined && !options.force)
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
+  const given = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
   const endpoints = loadEndpoints(resolve(options.data));
+  const key = options.unencrypted ? undefined : (given ?? keyFor(options.data));
   const missing = new Set(await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
   const summary = new Summary();
   await withStores(resolve(options.data), async ([store]) => {
@@ -40,16 +51,20 @@ export async function backup(path: string, options: { data: string; json: boolea
       }
       yield* exportStore(endpoints, store);
     }
-    await writeArchive(file, summary.track('Backing up', records())).catch((cause: unknown) => {
+    await writeArchive(file, summary.track('Backing up', records()), key).catch((cause: unknown) => {
       if (cause instanceof LatticeError) throw cause;
       throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
     });
   });
   const { size } = statSync(file);
   for (const what of missing) process.stderr.write(`Warning: the backup lacks ${what}.\n`);
-  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\nThe file holds the site key; keep it private.`;
+  const advice =
+    key === undefined
+      ? 'The file is not encrypted and holds the site key; keep it private.'
+      : `The file is encrypted; restoring it needs the key in ${key.file}.`;
+  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${advice}`;
   process.stdout.write(
-    `${options.json ? JSON.stringify({ file, bytes: size, ...summary, missing: [...missing] }) : text}\n`,
+    `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
   );
   return missing.size === 0 ? EXIT.ok : EXIT.failed;
 }

@@ -1,24 +1,36 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
 
 export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
     .description('back up a running site into one file')
     .option('--force', 'replace the file if it exists', false)
+    .option(
+      '--encryption-key-file <file>',
+      'encrypt the backup with this key (default: the key of an encrypted data folder)',
+    )
+    .addOption(
+      new Option('--unencrypted', 'do not encrypt the backup of an encrypted data folder').conflicts(
+        'encryptionKeyFile',
+      ),
+    )
     .addHelpText(
       'after',
       `
 Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. The file holds the
-site key and is not encrypted. Exit code 1 if the file was written but lacks something; a warning says what.
+site key. From a login context, it is encrypted only with --encryption-key-file. Exit code 1 if the file was written
+but lacks something; a warning says what.
 
-Example:
-  $ lattice backup site.backup`,
+Examples:
+  $ lattice backup site.backup
+  $ lattice backup site.backup --encryption-key-file backup.key`,
     )
     .action(run(async (options, file) => (await import('./backup.ts')).backup(file, options)));
   meshOptions(program.command('restore <file>'))
     .description('restore a backup into an empty data folder')
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
+    .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
     .addHelpText(
       'after',
       `

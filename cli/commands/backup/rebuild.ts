@@ -4,7 +4,7 @@ import { brokerConfigSchema } from '../../../broker/config/config.ts';
 import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
 import { planMesh, readCounts, readSecrets, SITE, saveCounts } from '../../../core/local-mesh/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
@@ -17,6 +17,8 @@ import type { BackupRecord } from './archive.ts';
 type RecordOf<Type> = Extract<BackupRecord, { type: Type }>;
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
+/** These stay plain in an encrypted folder. */
+const READABLE_FILE = /^(settings\.yaml|layout\.json|network\.json|.*\.crt)$/;
 const COMMITS_IN_FLIGHT = 200;
 const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 
@@ -31,7 +33,7 @@ export async function rebuildFolder(
 ): Promise<void> {
   const write = async (name: string, data: Buffer): Promise<void> => {
     await makePrivateDirectory(dirname(join(dataDir, name)));
-    await writeFileAtomic(join(dataDir, name), data);
+    await (READABLE_FILE.test(name) ? writeFileAtomic : writeProtectedFile)(join(dataDir, name), data);
   };
   const retained: Buffer[] = [];
   const state: Buffer[] = [];

@@ -1,9 +1,17 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { useEncryption } from '../../../core/encryption/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { lockDirectory, makePrivateDirectory, syncDirectory } from '../../../core/files/index.ts';
+import {
+  type EncryptionKey,
+  lockDirectory,
+  makePrivateDirectory,
+  readKeyFile,
+  syncDirectory,
+} from '../../../core/files/index.ts';
 import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+import { keyToRead } from '../encryption/encryption.ts';
 import { readArchive } from './archive.ts';
 import { rebuildFolder } from './rebuild.ts';
 import { Summary } from './summary.ts';
@@ -13,21 +21,26 @@ interface RestoreOptions {
   dryRun: boolean;
   singleNode: boolean;
   json: boolean;
+  encryptionKeyFile?: string;
 }
 
 /** Verifies the whole backup before it writes anything. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
   const [file, dataDir] = [resolve(path), resolve(options.data)];
+  // The folder gets the key that was named, or else the one that an encrypted backup needed.
+  let key = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
+  const keyOf = (): EncryptionKey | undefined => (key ??= keyToRead(file));
   const summary = new Summary();
-  for await (const _record of summary.track('Verifying', readArchive(file)));
+  for await (const _record of summary.track('Verifying', readArchive(file, keyOf)));
   const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}`;
   if (options.dryRun) {
     process.stdout.write(`${options.json ? JSON.stringify(summary) : `The backup is intact. It holds ${contents}.`}\n`);
     return EXIT.ok;
   }
-  await fillFolder(dataDir, (staging) =>
-    rebuildFolder(staging, new Summary().track('Restoring', readArchive(file)), options.singleNode),
-  ).catch((cause: unknown) => {
+  await fillFolder(dataDir, async (staging) => {
+    if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
+    await rebuildFolder(staging, new Summary().track('Restoring', readArchive(file, keyOf)), options.singleNode);
+  }).catch((cause: unknown) => {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
   });

@@ -19,6 +19,10 @@ export function addServiceCommands(program: Command, entry: string): void {
     .option('--listen <address>', 'passed to `lattice serve` (default: last used)')
     .option('--port-base <n>', 'passed to `lattice serve`, 1024 to 65000 (default: last used)', whole(1_024, 65_000))
     .option('--config <file>', 'settings file (default: settings.yaml in the data folder)')
+    .option(
+      '--encryption-key-file <file>',
+      'encrypt the data folder with this key, which systemd passes as a credential (default: last used)',
+    )
     .option('--output <file>', 'unit file to write', '/etc/systemd/system/lattice.service')
     .option('--force', 'replace a unit file with other content', false)
     .option('--dry-run', 'print the unit and change nothing', false)

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { findKeyNote, readKeyFile, requireKey, writeFileAtomic } from '../../../core/files/index.ts';
 import { unitText } from './unit.ts';
 
 export interface InstallOptions {
@@ -22,6 +22,7 @@ export interface InstallOptions {
   listen?: string;
   portBase?: number;
   config?: string;
+  encryptionKeyFile?: string;
   output: string;
   force: boolean;
   dryRun: boolean;
@@ -57,10 +58,18 @@ async function install(options: InstallOptions): Promise<void> {
   const dataDir = existsSync(options.data) ? realpathSync(options.data) : resolve(options.data);
   const user = serviceUser(options.user, dataDir);
   const config = options.config === undefined ? undefined : realpathSync(options.config);
-  const flags = Object.entries({ '--data': dataDir, '--listen': listen, '--port-base': portBase, '--config': config });
+  const keyFile = serviceKeyFile(dataDir, options.encryptionKeyFile);
+  const flags = Object.entries({
+    '--data': dataDir,
+    '--listen': listen,
+    '--port-base': portBase,
+    '--config': config,
+    '--encryption-key-file': keyFile,
+  });
   const unit = unitText({
     user: user.name,
     dataDir,
+    keyFile,
     command: [
       process.execPath,
       resolve(packageRoot(entry), 'bin/lattice.js'),
@@ -102,6 +111,15 @@ function libraryFolders(): string[] {
   const { sharedObjects } = process.report.getReport() as { sharedObjects: string[] };
   const libraries = sharedObjects.filter((path) => /^\/(?!(usr|lib|lib64)\/)/.test(path));
   return [...new Set(libraries.map((path) => resolve(dirname(path))))].sort();
+}
+
+/** A service with the wrong key would not start. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+function serviceKeyFile(dataDir: string, named: string | undefined): string | undefined {
+  const note = findKeyNote(dataDir);
+  const file = named ?? note?.keyFile;
+  const key = file === undefined ? undefined : readKeyFile(file);
+  if (note !== undefined && key !== undefined) requireKey(key, Buffer.from(note.keyId, 'hex'), note.folder);
+  return key?.file;
 }
 
 function packageRoot(entry: string): string {

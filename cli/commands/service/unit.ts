@@ -1,23 +1,30 @@
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { KEY_CREDENTIAL } from '../../../core/files/index.ts';
 
 export interface UnitOptions {
   user: string;
   /** The program and its arguments. */
   command: readonly string[];
   dataDir: string;
+  /** The encryption key. systemd reads it, so the service's user needs no access. */
+  keyFile?: string | undefined;
   /** Paths that the service reads. They stay visible even in a home or temporary folder. */
   readOnlyPaths: readonly string[];
 }
 
 /** The text of the systemd unit; see systemd.exec(5). Throws USAGE. */
-export function unitText({ user, command, dataDir, readOnlyPaths }: UnitOptions): string {
-  const unsafe = [...command, ...readOnlyPaths, dataDir].find((word) => /[\p{Cc}"'\\$]|^\/.*:/u.test(word));
+export function unitText({ user, command, dataDir, keyFile, readOnlyPaths }: UnitOptions): string {
+  const unsafe = [...command, ...readOnlyPaths, dataDir, keyFile ?? ''].find((word) =>
+    /[\p{Cc}"'\\$]|^\/.*:/u.test(word),
+  );
   if (unsafe !== undefined) {
     throw new LatticeError(
       'USAGE',
       `${JSON.stringify(unsafe)} cannot be used in a unit: avoid quotes, colons, \\, $ and control characters.`,
     );
   }
+  // LoadCredential= takes the rest of the line as the path, without quotes.
+  const credential = keyFile === undefined ? '' : `LoadCredential=${KEY_CREDENTIAL}:${keyFile.replaceAll('%', '%%')}\n`;
   return `# Written by \`lattice service install\`. Put changes in a drop-in, with \`systemctl edit\`.
 [Unit]
 Description=Lattice node
@@ -30,7 +37,7 @@ StartLimitIntervalSec=0
 Type=exec
 User=${user}
 ExecStart=${command.map(quoted).join(' ')}
-SyslogIdentifier=lattice
+${credential}SyslogIdentifier=lattice
 Restart=always
 RestartSec=5
 # The node was removed from its site, or refuses its data folder.

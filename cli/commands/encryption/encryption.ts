@@ -1,0 +1,47 @@
+import { randomBytes } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import {
+  decryptStream,
+  type EncryptionKey,
+  environmentKeyFile,
+  KEY_BYTES,
+  keyFor,
+  readKeyFile,
+  syncDirectory,
+} from '../../../core/files/index.ts';
+
+/** Throws REFUSED_FOR_SAFETY, USAGE. */
+export async function generateKey(path: string, { json }: { json: boolean }): Promise<number> {
+  const file = resolve(path);
+  try {
+    await writeFile(file, `${randomBytes(KEY_BYTES).toString('hex')}\n`, { flag: 'wx', mode: 0o600, flush: true });
+    await syncDirectory(dirname(file));
+  } catch (cause) {
+    if (errnoOf(cause) !== 'EEXIST') throw new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists, and data may depend on it; choose another name.`);
+  }
+  const text = `Wrote a new key to ${file}. Keep a copy elsewhere: without it, the data cannot be recovered.
+Use it with: lattice serve --encryption-key-file ${file}`;
+  process.stdout.write(`${json ? JSON.stringify({ file, keyId: readKeyFile(file).id.toString('hex') }) : text}\n`);
+  return EXIT.ok;
+}
+
+/** A file that is not encrypted is printed as it is. */
+export async function decryptFile(path: string, options: { encryptionKeyFile?: string }): Promise<number> {
+  const file = resolve(path);
+  const plain = decryptStream(createReadStream(file), () => keyToRead(file, options.encryptionKeyFile), file);
+  await pipeline(plain, process.stdout, { end: false }).catch((cause: unknown) => {
+    if (errnoOf(cause) === 'EPIPE') return;
+    throw cause instanceof LatticeError ? cause : new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
+  });
+  return EXIT.ok;
+}
+
+/** The key for an encrypted file that may be outside any data folder. */
+export function keyToRead(path: string, keyFile = environmentKeyFile()): EncryptionKey | undefined {
+  return keyFile === undefined ? keyFor(path) : readKeyFile(keyFile);
+}
