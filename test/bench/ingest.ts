@@ -1,3 +1,5 @@
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SITE } from '../../core/local-mesh/index.ts';
@@ -47,6 +49,7 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
   --rate N         only this rate, for Lattice alone
   --brokers N      brokers of the mesh (default: 1)
   --gateways N     gateways of the mesh (default: 1)
+  --encrypt        with encryption at rest
   --profile DIR    where CPU profiles of our processes go
   --json           ends in one line of figures
   --help           this text
@@ -58,6 +61,7 @@ Examples:
 
 const options = readOptions(HELP, {
   ...{ quick: FLAG, case: TEXTS, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
+  encrypt: FLAG,
 });
 checkCases(options.case, KINDS);
 const rate = options.rate === undefined ? undefined : wholeNumber('rate', options.rate, 1);
@@ -77,11 +81,17 @@ await runIn(tmpdir(), 'bench-ingest', compare);
 
 async function compare(folder: string): Promise<void> {
   const nodeRed = hasPeer ? await nodeRedFolder(say) : undefined;
+  const keyFile = options.encrypt ? join(folder, 'encryption.key') : undefined;
+  if (keyFile !== undefined) writeFileSync(keyFile, randomBytes(32).toString('hex'), { mode: 0o600 });
   const [processor] = cpus();
   say(`${cpus().length} cores (${processor?.model ?? 'unknown'}), for the load generator too.`);
   const figures: ReturnType<typeof figuresOf> = [];
   for (const kind of options.case ?? KINDS) {
-    const ours = await trialsOf(await startLattice(counts, { folder, profileTo: options.profile }), first.ours, kind);
+    const ours = await trialsOf(
+      await startLattice(counts, { folder, profileTo: options.profile, keyFile }),
+      first.ours,
+      kind,
+    );
     const peers =
       nodeRed === undefined || kind === 'tasmota'
         ? undefined

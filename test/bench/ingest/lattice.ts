@@ -10,7 +10,12 @@ const PROFILE_MS_MAX = 60_000;
 /** A mesh as `lattice up` or `lattice serve` makes it, without devices. `profileTo`: a folder for the CPU profiles of its processes. */
 export async function startLattice(
   counts: { brokers: number; gateways: number } | 'serve',
-  { folder, profileTo, settings }: { folder: string; profileTo?: string | undefined; settings?: object },
+  {
+    folder,
+    profileTo,
+    settings,
+    keyFile,
+  }: { folder: string; profileTo?: string | undefined; settings?: object; keyFile?: string | undefined },
 ): Promise<Side> {
   const mesh = await TestMesh.prepare(folder);
   if (settings !== undefined) mesh.configure(settings);
@@ -19,11 +24,20 @@ export async function startLattice(
     mkdirSync(directory, { recursive: true });
     mesh.env = { NODE_OPTIONS: `--cpu-prof --cpu-prof-dir=${directory}` };
   }
+  const encryption = keyFile === undefined ? [] : ['--encryption-key-file', keyFile];
   if (counts === 'serve') {
     // As an installation runs it: from the build, if there is one.
     Object.assign(mesh, { command: 'serve', entry: resolve(import.meta.dirname, '../../../bin/lattice.js') });
-    await mesh.up();
-  } else await mesh.up('--no-demo', '--brokers', String(counts.brokers), '--gateways', String(counts.gateways));
+    await mesh.up(...encryption);
+  } else
+    await mesh.up(
+      '--no-demo',
+      '--brokers',
+      String(counts.brokers),
+      '--gateways',
+      String(counts.gateways),
+      ...encryption,
+    );
   const forget = endWithParent(mesh.pid);
   const { endpoints } = mesh;
   return {
