@@ -15,6 +15,7 @@ import { addDeviceCommands } from './commands/device/command.ts';
 import type { Entered } from './commands/device/lock-out.ts';
 import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';
+import { addEncryptionCommands } from './commands/encryption/command.ts';
 import { addFlashCommand } from './commands/flash.ts';
 import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
@@ -97,6 +98,7 @@ export function createProgram(entry: string): Command {
   addConfigCommands(program);
   addLoginCommands(program);
   addBackupCommands(program);
+  addEncryptionCommands(program);
   addUserCommands(program, entered);
   addCaCommands(program);
   addAuditCommands(program);

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
 import { isTlsUrl } from '../core/device/tls/index.ts';
+import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
@@ -45,6 +46,7 @@ export const shimConfigSchema = z
       .describe('PEM file of a client certificate, which logs in without a password.'),
     keyFile: z.string().min(1).optional().describe("PEM file of the client certificate's private key."),
     dataDir: z.string().min(1).describe('Directory for buffered readings and state.'),
+    encryptionKeyFile: encryptionKeyFileSchema,
     intervalMs: z.int().min(100).max(86_400_000).default(5_000).describe('Sensor sampling interval.'),
     sysfsRoot: z.string().default('/').describe('Directory that contains sys/ and proc/.'),
     socketPath: z.string().min(1).optional().describe('Unix socket for readings from local programs.'),

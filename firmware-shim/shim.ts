@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { derivedPassword } from '../core/auth/index.ts';
 import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device/link/index.ts';
 import { isTlsUrl, readDeviceTls } from '../core/device/tls/index.ts';
+import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
@@ -60,6 +61,7 @@ export async function startShim(
   const { log: logger, clock = systemClock, random = systemRandom(), recentLog = () => [] } = deps;
   const fs = nodeSensorFs(config.sysfsRoot);
   const { bytesMax } = config.buffer;
+  await useEncryption(config);
   const tls = config.brokers.some(isTlsUrl) ? readDeviceTls(config) : undefined;
   await checkShimFormats(config.dataDir);
   const log = await openLog(

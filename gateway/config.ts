@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { accountSchema, derivedPassword } from '../core/auth/index.ts';
+import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { tlsSchema } from '../core/tls/index.ts';
@@ -23,6 +24,7 @@ export const gatewayConfigSchema = z.strictObject({
   id: meshName.describe('Gateway id, unique in the site.'),
   site: meshName.describe('Site name, as used in topics.'),
   dataDir: z.string().min(1).describe("Directory for this gateway's buffer and state."),
+  encryptionKeyFile: encryptionKeyFileSchema,
   http: z
     .strictObject({
       host: z.string().default('127.0.0.1').describe('Address to bind.'),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator, derivedPassword } from '../core/auth/index.ts';
+import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import { hostPort } from '../core/net/index.ts';
@@ -56,6 +57,7 @@ export interface GatewayService extends Service {
 /** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
 export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
   const config = withStoreAccount(given);
+  await useEncryption(config);
   trustConfigured(config.tls);
   await makePrivateDirectory(config.dataDir);
   await checkGatewayFormats(config);

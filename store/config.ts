@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { accountSchema } from '../core/auth/index.ts';
+import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
 import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
 import { tlsSchema } from '../core/tls/index.ts';
@@ -44,6 +45,7 @@ export type StoreLimits = z.output<typeof storeLimitsSchema>;
 export const storeConfigSchema = z.strictObject({
   site: z.string().min(1).max(64).describe('Site whose accounts may log in.'),
   dataDir: z.string().min(1).describe("Directory for this store's data."),
+  encryptionKeyFile: encryptionKeyFileSchema,
   listen: z
     .strictObject({
       host: z.string().default('127.0.0.1').describe('Address to bind.'),

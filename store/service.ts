@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net';
 import type { FastifyBaseLogger } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
+import { useEncryption } from '../core/encryption/index.ts';
 import { messageOf } from '../core/errors/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import { type Clock, repeat } from '../core/time/index.ts';
@@ -27,6 +28,7 @@ export async function startStore(
   const { clock, log } = deps;
   const { host, port } = config.listen;
   const { durationHours, checkIntervalMs } = config.retention;
+  await useEncryption(config);
   trustConfigured(config.tls);
   const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
   const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
 import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
+import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
 import { keyPinSchema } from '../../core/net/links/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
@@ -163,6 +164,7 @@ export const brokerConfigSchema = z.strictObject({
   id: meshName.describe('Broker id, unique in the mesh.'),
   site: meshName.describe('Site name, as used in topics.'),
   dataDir: z.string().min(1).describe("Directory for this broker's journal and checkpoint."),
+  encryptionKeyFile: encryptionKeyFileSchema,
   listen: z
     .strictObject({
       host: z.string().default('127.0.0.1').describe('Address to bind.'),

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { Authenticator } from '../../core/auth/index.ts';
+import { useEncryption } from '../../core/encryption/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
@@ -45,6 +46,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   const { limits, journal } = config;
   const openJournal = deps.openJournal ?? ((options: LogOptions) => openLog(options, { clock }));
   const directory = join(config.dataDir, 'journal');
+  await useEncryption(config);
   await checkCheckpointFormat(config.dataDir);
   await checkLogFormat(directory);
   const durableLog = await openJournal({

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { accountSchema } from '../../core/auth/index.ts';
+import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
 
@@ -30,6 +31,7 @@ export const consoleConfigSchema = z.strictObject({
     .min(1)
     .describe('Brokers to monitor.'),
   dataDir: z.string().min(1).optional().describe('Folder for the account cache, used while no broker is reachable.'),
+  encryptionKeyFile: encryptionKeyFileSchema,
   tls: tlsSchema,
   gateways: z
     .array(

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator, derivedPassword } from '../../core/auth/index.ts';
+import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -25,6 +26,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const { site, siteKey, listen, tls } = config;
   trustConfigured(tls);
   const { clock, log } = ports;
+  if (config.dataDir !== undefined) await useEncryption({ ...config, dataDir: config.dataDir });
   const password = derivedPassword(siteKey, 'console', 'console');
   const model = new MeshModel({
     site,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { encryptionOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { parseRoles, ROLES } from '../../arguments/roles.ts';
 
 export function addServeCommand(program: Command): void {
@@ -21,6 +21,7 @@ export function addServeCommand(program: Command): void {
     )
     .option('--roles <list>', `parts to run (default: last used, else ${ROLES.join()})`, parseRoles)
     .option('--force-layout', 'take over a `lattice up` folder that has several brokers or gateways', false)
+    .addOption(encryptionOption())
     .addHelpText(
       'after',
       `

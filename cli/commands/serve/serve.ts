@@ -17,6 +17,7 @@ import { inDataFolder, untilToldToEnd } from '../up/lifecycle.ts';
 interface ServeOptions extends NodeChoice {
   data: string;
   json: boolean;
+  encryptionKeyFile?: string | undefined;
 }
 
 const JOIN_WAIT_MS = 30_000;
@@ -28,7 +29,7 @@ export async function serve(options: ServeOptions): Promise<number> {
   const dataDir = resolve(options.data);
   const existed = existsSync(dataDir);
   try {
-    await inDataFolder(dataDir, () => runNode(dataDir, options));
+    await inDataFolder(dataDir, () => runNode(dataDir, options), options.encryptionKeyFile);
     return EXIT.ok;
   } catch (error) {
     // Succeeds only for an empty folder.

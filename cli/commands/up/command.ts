@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { dataOption, encryptionOption, jsonOption, run, whole } from '../../../core/command/options.ts';
 
 /** `lattice up`; `entry` is the file that its processes are started from. What carries it out is loaded when it is called. */
 export function addUpCommand(program: Command, entry: string): void {
@@ -31,6 +31,7 @@ export function addUpCommand(program: Command, entry: string): void {
       'retention of raw readings; minute rollups are kept 2 years, hourly ones forever (default: last used, else forever)',
       whole(1, 36_500),
     )
+    .addOption(encryptionOption())
     .addOption(jsonOption())
     .addHelpText(
       'after',

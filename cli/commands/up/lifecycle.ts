@@ -1,11 +1,13 @@
 import { join } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 
-/** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED. */
-export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>): Promise<T> {
+/** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED, and for a wrong or missing key. */
+export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, encryptionKeyFile?: string): Promise<T> {
   const unlock = await takeDirectory(dataDir);
   try {
+    await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
     return await work();
   } finally {

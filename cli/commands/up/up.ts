@@ -27,6 +27,7 @@ export interface UpOptions
     NetworkChoice {
   data: string;
   json: boolean;
+  encryptionKeyFile?: string | undefined;
   /** The program's entry, lattice.ts. */
   entry: string;
 }
@@ -39,7 +40,7 @@ export async function up(options: UpOptions): Promise<number> {
   if (existsSync(join(dataDir, 'node', 'node.json'))) {
     throw new LatticeError('REFUSED_FOR_SAFETY', `${dataDir} belongs to a node; start it with \`lattice serve\`.`);
   }
-  return inDataFolder(dataDir, () => runMesh(options, dataDir));
+  return inDataFolder(dataDir, () => runMesh(options, dataDir), options.encryptionKeyFile);
 }
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
