@@ -100,7 +100,11 @@ export class EncryptionKey {
 export function requireKey(key: EncryptionKey | undefined, id: Uint8Array, path: string): EncryptionKey {
   if (key === undefined) throw missingKey(path);
   if (key.id.subarray(0, id.length).equals(id)) return key;
-  throw new LatticeError('ENCRYPTION_KEY_WRONG', `${path} is encrypted with another key than the one in ${key.file}.`);
+  throw wrongKey(key, path);
+}
+
+export function wrongKey(key: EncryptionKey, path: string): LatticeError {
+  return new LatticeError('ENCRYPTION_KEY_WRONG', `${path} is encrypted with another key than the one in ${key.file}.`);
 }
 
 export function missingKey(path: string): LatticeError {

@@ -15,6 +15,7 @@ export {
   KEY_ID_BYTES,
   missingKey,
   requireKey,
+  wrongKey,
 } from './encryption-key.ts';
 export {
   credentialFile,

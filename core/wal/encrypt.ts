@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../files/index.ts';
+import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, wrongKey } from '../files/index.ts';
 import {
   encodeFrame,
   encodeSegmentHeader,
@@ -7,11 +7,12 @@ import {
   findMarker,
   frameBytesAt,
   framePositionAt,
+  frameRecordAt,
   isEncryptedFrame,
   resync,
   SEGMENT_HEADER_BYTES,
 } from './frame.ts';
-import type { LogFs } from './fs.ts';
+import { type LogFs, readTolerantly } from './fs.ts';
 import { isPadding } from './padding.ts';
 import { type FoundSegment, findSegments, withFile } from './recovery.ts';
 import { segmentName } from './segment.ts';
@@ -31,14 +32,20 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
     if (header?.keyId !== undefined) continue;
     const path = join(directory, segmentName(base));
     const plain = Buffer.alloc(size);
-    // A read error must not become a permanent gap.
-    await withFile(fs, path, async (file) => void (await file.pread(plain, 0)));
+    await withFile(fs, path, async (file) => {
+      // A read error must not become a permanent gap, nor may a bad first sector keep the log from opening.
+      if (header === undefined) await readTolerantly(file, plain, 0);
+      else await file.pread(plain, 0);
+    });
     const own = header?.marker ?? marker ?? findMarker(plain, size, base);
     marker ??= own;
-    const frames = own === undefined ? undefined : encryptFrames(plain, base, own, key);
+    if (own === undefined) continue;
+    const { pieces, records } = encryptFrames(plain, base, own, key);
     // Without a header or a plain frame, it may be an encrypted segment that is damaged.
-    if (own === undefined || frames === undefined || (header === undefined && frames.records === 0)) continue;
-    await replace(fs, directory, path, Buffer.concat([encodeSegmentHeader(base, own, key), ...frames.pieces]));
+    if (header === undefined && records.plain === 0) {
+      const isKeyKnown = records.authentic > 0 || found.some((segment) => segment.header?.keyId !== undefined);
+      if (records.encrypted > 0 && !isKeyKnown) throw wrongKey(key, path);
+    } else await replace(fs, directory, path, Buffer.concat([encodeSegmentHeader(base, own, key), ...pieces]));
   }
 }
 
@@ -48,19 +55,25 @@ function encryptFrames(
   base: number,
   marker: number,
   key: EncryptionKey,
-): { pieces: Buffer[]; records: number } | undefined {
+): { pieces: Buffer[]; records: Record<'plain' | 'encrypted' | 'authentic', number> } {
   const pieces: Buffer[] = [];
-  let records = 0;
+  const records = { plain: 0, encrypted: 0, authentic: 0 };
   let offset = SEGMENT_HEADER_BYTES;
   let position = base;
   while (offset < plain.length) {
     const length = frameBytesAt(plain, offset, plain.length, marker);
     if (length > 0 && framePositionAt(plain, offset) === position) {
-      if (isEncryptedFrame(plain, offset)) return undefined;
-      const frame = Buffer.allocUnsafe(length + CIPHER_OVERHEAD_BYTES);
-      encodeFrame(frame, 0, marker, position++, plain.subarray(offset + FRAME_HEADER_BYTES, offset + length), key);
-      pieces.push(frame);
-      records++;
+      if (isEncryptedFrame(plain, offset)) {
+        pieces.push(plain.subarray(offset, offset + length));
+        records.encrypted++;
+        if (frameRecordAt(plain, offset, length, key) !== undefined) records.authentic++;
+      } else {
+        const frame = Buffer.allocUnsafe(length + CIPHER_OVERHEAD_BYTES);
+        encodeFrame(frame, 0, marker, position, plain.subarray(offset + FRAME_HEADER_BYTES, offset + length), key);
+        pieces.push(frame);
+        records.plain++;
+      }
+      position++;
       offset += length;
       continue;
     }

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { unsupportedFormat } from '../errors/index.ts';
+import { LatticeError, unsupportedFormat } from '../errors/index.ts';
 import { type EncryptionKey, type FormatCheck, missingKey, requireKey, unknownVersion } from '../files/index.ts';
 import type { Random } from '../random/index.ts';
 import {
@@ -61,6 +61,9 @@ export async function recover(
 ): Promise<Recovered> {
   const foreign = new Set<number>();
   const found = await findSegments(fs, directory, foreign, key);
+  if (key !== undefined && found.some(({ header }) => header !== undefined && header.keyId === undefined)) {
+    throw new LatticeError('DISK_FAILED', `A segment in ${directory} could not be read for encryption.`);
+  }
   const gaps = new Gaps();
   const segments: Segment[] = [];
   let marker = found.find((file) => file.header !== undefined)?.header?.marker;
