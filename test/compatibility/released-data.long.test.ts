@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { filesWith, newKeyFile } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { extractData, releases } from './releases.ts';
@@ -34,7 +35,10 @@ function rowsOf(device: Device): unknown[][] {
   ]);
 }
 
-describe.each(releases())('a data folder of %s, killed mid-flow', (release) => {
+const CASES = releases().flatMap((release) => ['plain', 'encrypted'].map((mode) => [release, mode] as const));
+
+describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release, mode) => {
+  const encryptionKeyFile = mode === 'encrypted' ? newKeyFile(afterAll) : undefined;
   let mesh: TestMesh;
   let recorded: Recorded;
 
@@ -42,7 +46,7 @@ describe.each(releases())('a data folder of %s, killed mid-flow', (release) => {
     mesh = await TestMesh.prepare();
     extractData(release, mesh.dataDir);
     recorded = JSON.parse(readFileSync(join(mesh.dataDir, 'recorded.json'), 'utf8'));
-    await mesh.up('--no-demo');
+    await mesh.up('--no-demo', ...(encryptionKeyFile ? ['--encryption-key-file', encryptionKeyFile] : []));
   }, 3 * TIMEOUT_MS);
 
   afterAll(() => mesh.destroy());
@@ -70,7 +74,14 @@ describe.each(releases())('a data folder of %s, killed mid-flow', (release) => {
     const file = join(alone.dataDir, 'store.yaml');
     writeFileSync(
       file,
-      JSON.stringify({ site: 'home', siteKey, accounts, listen, dataDir: join(alone.dataDir, 'store') }),
+      JSON.stringify({
+        site: 'home',
+        siteKey,
+        accounts,
+        listen,
+        encryptionKeyFile,
+        dataDir: join(alone.dataDir, 'store'),
+      }),
     );
     const store = fork(alone.entry, ['store', '--config', file], { execArgv: [], silent: true });
     const exited = once(store, 'exit');
@@ -177,5 +188,13 @@ describe.each(releases())('a data folder of %s, killed mid-flow', (release) => {
     expect(entries.slice(0, before.length)).toEqual(before);
     expect(entries.slice(before.length)).toContainEqual(expect.objectContaining({ act: 'device.lock-out' }));
     await command(mesh, 'audit', 'verify');
+  });
+
+  it('shows readings, values and passwords in its files only without encryption', async () => {
+    await mesh.interrupt();
+    for (const text of ['Küche', 'value killed', ARTIFACT, account('operator').password, '-----BEGIN PRIVATE KEY']) {
+      const files = filesWith(mesh.dataDir, text).filter((name) => !/^(recorded\.json$|cache\/)/.test(name));
+      expect(files.length > 0, `${text} in ${files}`).toBe(mode === 'plain');
+    }
   });
 });

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { EncryptionKey } from '../../core/files/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { LogFile, LogFs } from '../../core/wal/index.ts';
 
@@ -37,6 +38,16 @@ export class PowerCutFs implements LogFs {
   /** What was there, all of it synced, when the journal began. */
   #before = { names: new Map<string, number>(), files: new Map<number, Buffer>() };
   readonly #locked = new Set<string>();
+  /** Logs on this disk are encrypted with it. */
+  key: EncryptionKey | undefined;
+
+  constructor(key?: EncryptionKey) {
+    this.key = key;
+  }
+
+  keyFor(): EncryptionKey | undefined {
+    return this.key;
+  }
 
   async makeDirectory(): Promise<void> {}
 
@@ -116,7 +127,7 @@ export class PowerCutFs implements LogFs {
 
   /** The same files, nothing unsynced, nobody's lock. */
   clone(): PowerCutFs {
-    const copy = new PowerCutFs();
+    const copy = new PowerCutFs(this.key);
     copy.boot = this.boot;
     for (const [path, file] of this.#names) copy.setContent(path, this.#files[file]!);
     copy.#beginJournal();
@@ -159,7 +170,7 @@ export class PowerCutFs implements LogFs {
         isTorn ? { ...change, bytes: change.bytes.subarray(0, random.below(change.bytes.length)) } : change,
       );
     }
-    const after = new PowerCutFs();
+    const after = new PowerCutFs(this.key);
     after.boot = this.boot + 1;
     for (const [path, file] of names) after.setContent(path, files.get(file) ?? Buffer.alloc(0));
     after.#beginJournal();

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
+import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
 import { endOfFrames, payloadOf, readAll } from './support.ts';
 
@@ -17,8 +18,8 @@ const FRAME_HEADER_BYTES = 20;
 const open = (fs: PowerCutFs): Promise<SegmentedLog> =>
   openLog({ directory: '/log', segmentBytes: SEGMENT_BYTES }, { clock: new VirtualClock(), fs });
 
-it('keeps what lies before the cut, whole, and goes on behind it', { timeout: 1_800_000 }, async () => {
-  const fs = new PowerCutFs();
+it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, async ({ key }) => {
+  const fs = new PowerCutFs(key);
   const log = await open(fs);
   const texts: string[] = [];
   while (log.bytes < MEGABYTE + 2 * SEGMENT_BYTES) {
@@ -39,7 +40,7 @@ it('keeps what lies before the cut, whole, and goes on behind it', { timeout: 1_
     const first = Number(path.slice(-24, -4));
     for (let cut = content.length - (cuts % STRIDE); cut >= 0 && content.length - cut < bytesLeft; cut -= STRIDE) {
       cuts++;
-      const after = new PowerCutFs();
+      const after = new PowerCutFs(key);
       after.setContent(before, fs.contentOf(before));
       after.setContent(path, content.subarray(0, cut));
       // It was written when the log was opened, and says nothing of these positions.

@@ -2,17 +2,20 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog } from '../../../core/wal/index.ts';
+import { newKey } from '../../support/encryption.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { payloadOf, positionsOf, readAll } from './support.ts';
 
 it.each([
   { form: 'many segments', segmentBytes: 600 },
   { form: 'one segment, which grows ahead', segmentBytes: undefined },
-])('has every acknowledged record after a power cut at any step ($form)', async ({ segmentBytes }) => {
+  { form: 'many segments, encrypted', segmentBytes: 900, key: newKey() },
+  { form: 'one segment, encrypted', segmentBytes: undefined, key: newKey() },
+])('has every acknowledged record after a power cut at any step ($form)', async ({ segmentBytes, key }) => {
   const options = { directory: '/log', ...(segmentBytes === undefined ? {} : { segmentBytes }) };
   const seed = process.env['TEST_SEED'] ?? 'power cut';
   const random = seededRandom(seed);
-  const fs = new PowerCutFs();
+  const fs = new PowerCutFs(key);
   const clock = new VirtualClock();
   const log = await openLog(options, { clock, fs });
   const acknowledged: { position: number; text: string; step: number }[] = [];

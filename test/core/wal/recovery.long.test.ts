@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { EncryptionKey } from '../../../core/files/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { encodeFrame } from '../../../core/wal/frame.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
+import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
 import { endOfFrames, payloadOf, positionsOf, readAll } from './support.ts';
 
@@ -15,8 +17,12 @@ function open(fs: PowerCutFs, segmentBytes = 100_000): Promise<SegmentedLog> {
 }
 
 /** What is there when the process is killed, or was closed cleanly. */
-async function written(segmentBytes: number, ending: 'killed' | 'closed' = 'killed'): Promise<PowerCutFs> {
-  const fs = new PowerCutFs();
+async function written(
+  key: EncryptionKey | undefined,
+  segmentBytes: number,
+  ending: 'killed' | 'closed' = 'killed',
+): Promise<PowerCutFs> {
+  const fs = new PowerCutFs(key);
   const log = await open(fs, segmentBytes);
   for (let index = 0; index < RECORDS; index++) await log.append(payloadOf(index, 10 + (index % 7) * 9));
   const killed = fs.clone();
@@ -46,9 +52,9 @@ const textOf = (position: number) => payloadOf(position, 10 + (position % 7) * 9
 const FLIPS = Number(process.env['LATTICE_BIT_FLIPS'] ?? 1500);
 const MS_PER_FLIP_MAX = 50;
 
-describe('recovery', () => {
+describe.each(KEYS)('recovery, $mode', ({ key }) => {
   it('keeps exactly the whole frames when the last segment is cut at any byte', async () => {
-    const original = await written(1500);
+    const original = await written(key, 1500);
     const path = original.pathsLike(SEGMENT_PATH).at(-1)!;
     const content = Buffer.from(original.contentOf(path));
     const frames = framesOf(original);
@@ -85,7 +91,7 @@ describe('recovery', () => {
     async ({ segmentBytes }) => {
       const seed = process.env['TEST_SEED'] ?? 'bit flips';
       const random = seededRandom(seed);
-      const original = await written(segmentBytes);
+      const original = await written(key, segmentBytes);
       const frames = framesOf(original);
       let flips = 0;
       let gapsSeen = 0;
@@ -129,7 +135,7 @@ describe('recovery', () => {
   );
 
   it('knows a cut behind a clean close for what it is: a gap, whose positions are not given again', async () => {
-    const original = await written(100_000, 'closed');
+    const original = await written(key, 100_000, 'closed');
     const frames = framesOf(original);
     const whole = await open(original.clone());
     expect([whole.isTailCut, whole.gaps]).toEqual([false, []]);
@@ -148,7 +154,7 @@ describe('recovery', () => {
   });
 
   it('does not vouch for its end when the machine stopped, since a disk may have lost what it called synced', async () => {
-    const killed = await written(100_000);
+    const killed = await written(key, 100_000);
     const sameBoot = await open(killed.clone());
     expect(sameBoot.isTailCut).toBe(false);
     await sameBoot.close();
@@ -166,7 +172,7 @@ describe('recovery', () => {
   });
 
   it('opens on a full disk, and then does not trust the mark of an earlier close', async () => {
-    const fs = await written(100_000, 'closed');
+    const fs = await written(key, 100_000, 'closed');
     fs.failing.writes = 1;
     await open(fs);
     const log = await open(fs.clone());
@@ -175,7 +181,7 @@ describe('recovery', () => {
   });
 
   it('does not take good frames behind damage in the last segment for a torn tail', async () => {
-    const fs = await written(100_000);
+    const fs = await written(key, 100_000);
     const frame = framesOf(fs)[20]!;
     fs.contentOf(frame.path).fill(0xee, frame.start - 3, frame.end + 3);
     const log = await open(fs);
@@ -186,7 +192,7 @@ describe('recovery', () => {
   });
 
   it('records a missing segment in the middle as a gap, and goes on without the first and last one', async () => {
-    const fs = await written(500);
+    const fs = await written(key, 500);
     const paths = fs.pathsLike(SEGMENT_PATH);
     const bases = paths.map((path) => Number(path.slice(-24, -4)));
     fs.remove(paths[0]!);
@@ -201,7 +207,7 @@ describe('recovery', () => {
   });
 
   it('reads a lone segment whose header is destroyed', async () => {
-    const fs = await written(100_000);
+    const fs = await written(key, 100_000);
     const [path] = fs.pathsLike(SEGMENT_PATH);
     fs.contentOf(path!).fill(0, 0, SEGMENT_HEADER_BYTES + 5);
     const log = await open(fs);
@@ -212,7 +218,7 @@ describe('recovery', () => {
   });
 
   it('opens on garbage, empty files and files of others, and leaves the latter alone', async () => {
-    const fs = new PowerCutFs();
+    const fs = new PowerCutFs(key);
     const random = seededRandom('garbage');
     fs.setContent('/log/00000000000000000000.log', Buffer.from(Array.from({ length: 5000 }, () => random.below(256))));
     fs.setContent('/log/00000000000000000900.log', Buffer.alloc(0));
@@ -231,7 +237,7 @@ describe('recovery', () => {
   });
 
   it('sets a renamed copy of a segment aside instead of writing over it', async () => {
-    const fs = await written(100_000);
+    const fs = await written(key, 100_000);
     const [path] = fs.pathsLike(SEGMENT_PATH);
     const copy = Buffer.from(fs.contentOf(path!));
     fs.setContent(`/log/${String(RECORDS).padStart(20, '0')}.log`, copy);
@@ -244,7 +250,7 @@ describe('recovery', () => {
   });
 
   it('does not take frames inside a payload for frames of the log', async () => {
-    const fs = new PowerCutFs();
+    const fs = new PowerCutFs(key);
     const log = await open(fs);
     for (let index = 0; index < 5; index++) await log.append(payloadOf(index));
     const ownMarker = fs.contentOf(fs.pathsLike(SEGMENT_PATH)[0]!).readUInt32LE(12);
@@ -275,7 +281,7 @@ describe('recovery', () => {
   });
 
   it('skips damage that is only found by reading, and records it', async () => {
-    const fs = await written(500);
+    const fs = await written(key, 500);
     const log = await open(fs, 500);
     const frames = framesOf(fs);
     const lastOfFirst = frames.filter((frame) => frame.path === frames[0]!.path).at(-1)!;
@@ -290,7 +296,7 @@ describe('recovery', () => {
   });
 
   it('syncs what a killed process left in the page cache before it counts as durable', async () => {
-    const killed = await written(100_000);
+    const killed = await written(key, 100_000);
     const fs = killed.clone();
     const log = await open(fs);
     expect(log.durablePosition).toBe(RECORDS);
@@ -299,7 +305,7 @@ describe('recovery', () => {
   });
 
   it('opens over sectors that cannot be read', async () => {
-    const fs = await written(100_000);
+    const fs = await written(key, 100_000);
     fs.failing.reads = 3;
     const log = await open(fs);
     expect(log.nextPosition).toBeGreaterThanOrEqual(0);
@@ -308,10 +314,10 @@ describe('recovery', () => {
   });
 
   it('refuses a log of a later version instead of starting over', async () => {
-    const fs = await written(100_000);
+    const fs = await written(key, 100_000);
     const { crc32 } = await import('node:zlib');
     const content = fs.contentOf(fs.pathsLike(SEGMENT_PATH)[0]!);
-    content.writeUInt32LE(2, 8);
+    content.writeUInt32LE(3, 8);
     content.writeUInt32LE(crc32(content.subarray(0, 28)), 28);
     await expect(open(fs)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
   });

@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { useEncryption } from '../../../core/encryption/index.ts';
 import { codeOf } from '../../../core/errors/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { type Job, perform } from '../../../store/engine/maintenance/index.ts';
+import { newKeyFile } from '../../support/encryption.ts';
 import { eventually } from '../../support/eventually.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { tempFolder } from '../servers.ts';
@@ -56,58 +58,63 @@ function numbersIn(model: Model): Set<number> {
 }
 
 describe('a store whose files were damaged', () => {
-  test(`opens after flipped bits, and counts what it lost (seed ${SEED})`, {
-    timeout: 60_000 + FLIPS * MS_PER_FLIP_MAX,
-  }, async () => {
-    const random = seededRandom(SEED);
-    const whole = join(folder.path, 'whole');
-    engine = await openHere(whole);
-    await engine.createDatabase('db');
-    for (let part = 0; part < 3; part++) {
-      await write(engine, part * 1_000, 1_000);
-      await engine.check();
-    }
-    for (let part = 30; part < 40; part++) await write(engine, part * 100, 100);
-    await engine.close();
-    const files = readdirSync(whole, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => join(entry.parentPath, entry.name).slice(whole.length))
-      .filter((path) => statSync(whole + path).size > 0);
-    let losses = 0;
-    for (let flip = 0; flip < FLIPS; flip++) {
-      const copy = join(folder.path, 'copy');
-      cpSync(whole, copy, { recursive: true });
-      const path = files[random.below(files.length)] as string;
-      const content = readFileSync(copy + path);
-      const bit = random.below(content.length * 8);
-      content[bit >> 3] = (content[bit >> 3] as number) ^ (1 << (bit & 7));
-      writeFileSync(copy + path, content);
-      // No checksum covers these version fields, so a flipped bit in one reads as another format.
-      const isOtherVersion = path.endsWith('.chunks')
-        ? content.readUInt32LE(content.length - 12) !== 1
-        : path.endsWith('.db') && content.readInt32BE(60) > 2;
-      if (isOtherVersion) {
-        await expect(openHere(copy)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
-        rmSync(copy, { recursive: true });
-        continue;
+  test.each([false, true])(
+    `opens after flipped bits, and counts what it lost (encrypted: %s, seed ${SEED})`,
+    {
+      timeout: 60_000 + FLIPS * MS_PER_FLIP_MAX,
+    },
+    async (isEncrypted) => {
+      if (isEncrypted) await useEncryption({ dataDir: folder.path, encryptionKeyFile: newKeyFile() });
+      const random = seededRandom(SEED);
+      const whole = join(folder.path, 'whole');
+      engine = await openHere(whole);
+      await engine.createDatabase('db');
+      for (let part = 0; part < 3; part++) {
+        await write(engine, part * 1_000, 1_000);
+        await engine.check();
       }
-      engine = await openHere(copy);
-      const found = numbersIn(contentsOf(engine));
-      const { damaged } = engine.stats();
-      const where = `bit ${bit} of ${path}: ${found.size} points, ${damaged} damaged`;
-      if (found.size < 4_000) {
-        losses++;
-        expect(damaged, where).toBeGreaterThan(0);
-      }
-      // A bit costs a chunk or a record of the log at most.
-      expect(found.size, where).toBeGreaterThanOrEqual(3_000);
-      await write(engine, 5_000, 1);
-      expect(numbersIn(contentsOf(engine)).has(5_000), where).toBe(true);
+      for (let part = 30; part < 40; part++) await write(engine, part * 100, 100);
       await engine.close();
-      rmSync(copy, { recursive: true });
-    }
-    expect(losses).toBeGreaterThan(0);
-  });
+      const files = readdirSync(whole, { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile())
+        .map((entry) => join(entry.parentPath, entry.name).slice(whole.length))
+        .filter((path) => statSync(whole + path).size > 0);
+      let losses = 0;
+      for (let flip = 0; flip < FLIPS; flip++) {
+        const copy = join(folder.path, 'copy');
+        cpSync(whole, copy, { recursive: true });
+        const path = files[random.below(files.length)] as string;
+        const content = readFileSync(copy + path);
+        const bit = random.below(content.length * 8);
+        content[bit >> 3] = (content[bit >> 3] as number) ^ (1 << (bit & 7));
+        writeFileSync(copy + path, content);
+        // No checksum covers these version fields, so a flipped bit in one reads as another format.
+        const isOtherVersion = path.endsWith('.chunks')
+          ? content.readUInt32LE(content.length - 12) !== (isEncrypted ? 2 : 1)
+          : !isEncrypted && path.endsWith('.db') && content.readInt32BE(60) > 2;
+        if (isOtherVersion) {
+          await expect(openHere(copy)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
+          rmSync(copy, { recursive: true });
+          continue;
+        }
+        engine = await openHere(copy);
+        const found = numbersIn(contentsOf(engine));
+        const { damaged } = engine.stats();
+        const where = `bit ${bit} of ${path}: ${found.size} points, ${damaged} damaged`;
+        if (found.size < 4_000) {
+          losses++;
+          expect(damaged, where).toBeGreaterThan(0);
+        }
+        // A bit costs a chunk or a record of the log at most.
+        expect(found.size, where).toBeGreaterThanOrEqual(3_000);
+        await write(engine, 5_000, 1);
+        expect(numbersIn(contentsOf(engine)).has(5_000), where).toBe(true);
+        await engine.close();
+        rmSync(copy, { recursive: true });
+      }
+      expect(losses).toBeGreaterThan(0);
+    },
+  );
 
   test('keeps its points when somebody looks into its catalogue while it works', async () => {
     const path = join(folder.path, 'data');

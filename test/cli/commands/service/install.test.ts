@@ -4,7 +4,9 @@ import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type InstallOptions, installService } from '../../../../cli/commands/service/install.ts';
+import { useEncryption } from '../../../../core/encryption/index.ts';
 import { tempFolder } from '../../../store/servers.ts';
+import { newKeyFile } from '../../../support/encryption.ts';
 import { ENTRY } from '../../../support/mesh.ts';
 import { outputOf } from '../../../support/output-of.ts';
 
@@ -43,7 +45,7 @@ test('writes the unit and a private data folder', async () => {
 test.runIf(existsSync('/usr/bin/systemd-analyze'))(
   'systemd accepts the unit and rates its exposure below 3',
   async () => {
-    await install();
+    await install({ encryptionKeyFile: newKeyFile() });
     const analyze = (...args: string[]) => spawnSync('systemd-analyze', [...args, output], { encoding: 'utf8' });
     expect(analyze('verify')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('lattice.service') });
     expect(analyze('security', '--offline=true', '--threshold=29').status).toBe(0);
@@ -58,6 +60,18 @@ test.runIf(existsSync('/usr/bin/ldd'))("keeps Node.js's own libraries visible to
   const libraries = [...stdout.matchAll(/=> (\/.*) \(/g)].map(([, path]) => resolve(path as string));
   expect(libraries).not.toEqual([]);
   expect(libraries.filter((path) => !visible.some((parent) => path.startsWith(`${parent}/`)))).toEqual([]);
+});
+
+test('passes the encryption key as a credential, and refuses another key', async () => {
+  const encryptionKeyFile = newKeyFile();
+  await install({ encryptionKeyFile });
+  const unit = readFileSync(output, 'utf8');
+  expect(unit).toContain(
+    ` --encryption-key-file ${encryptionKeyFile}\nLoadCredential=lattice-encryption-key:${encryptionKeyFile}\n`,
+  );
+  await useEncryption({ dataDir: data, encryptionKeyFile });
+  expect((await install({ dryRun: true })).stdout).toBe(unit);
+  await expect(install({ encryptionKeyFile: newKeyFile() })).rejects.toMatchObject({ code: 'ENCRYPTION_KEY_WRONG' });
 });
 
 test('replaces a different unit only with --force', async () => {
