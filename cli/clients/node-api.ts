@@ -6,6 +6,7 @@ import { tryParseJson } from '../../core/bytes/index.ts';
 import { duration, oneLine } from '../../core/command/output.ts';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { pinnedTo } from '../../core/net/links/index.ts';
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 const errorSchema = z.object({ code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]), detail: z.string().optional() });
@@ -54,15 +55,16 @@ export async function askNodes<T>(endpoints: Endpoints, path: string, options: N
   }
   const headers = { authorization: basicAuthHeader(username, password) };
   const reasons: string[] = [];
-  for (const { name: servername, url } of nodes) {
+  for (const { url, keyPin } of nodes) {
+    const trust = { ca, ...pinnedTo(keyPin) };
     try {
-      await nodeRequest(`${url}/v1/ca`, { ca, servername, schema: z.unknown() });
+      await nodeRequest(`${url}/v1/ca`, { ...trust, schema: z.unknown() });
     } catch (error) {
       if (codeOf(error) !== 'NODE_UNREACHABLE') throw error;
       reasons.push(messageOf(error));
       continue;
     }
-    return nodeRequest(`${url}${path}`, { timeoutMs: 60_000, ...options, ca, servername, headers });
+    return nodeRequest(`${url}${path}`, { timeoutMs: 60_000, ...options, ...trust, headers });
   }
   throw new LatticeError('NODE_UNREACHABLE', reasons.join(' '));
 }

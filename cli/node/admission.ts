@@ -1,10 +1,10 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { readSecrets } from '../../core/local-mesh/index.ts';
+import { readSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { keyPinOf } from '../../core/net/links/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { fingerprintOf, issueCertificate } from '../../core/tls/index.ts';
-import { nodeFile, readAuthority } from './folder.ts';
+import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
+import { nodeFile } from './folder.ts';
 import type { JoinRequest, JoinResponse } from './messages.ts';
 import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
@@ -42,7 +42,7 @@ export class Admission {
     const node = this.#node;
     const { setup } = node;
     return this.#inTurn(async () => {
-      const authority = readAuthority(setup.dataDir);
+      const authority = readSiteAuthority(siteDirOf(setup.dataDir));
       const { number, cert } = await this.#tokens.redeem(secret, async () => {
         this.#checkJoining(joining);
         const number = await this.#claimNumber();

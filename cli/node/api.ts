@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { accountsOf, brokerUrlsOf } from '../../core/local-mesh/index.ts';
+import { accountsOf, brokerUrlsOf, tlsOf } from '../../core/local-mesh/index.ts';
 import { letReadersIn, limitBodyNesting } from '../../core/net/http/index.ts';
 import { peerKeyPin } from '../../core/net/links/index.ts';
 import { listenError } from '../../core/process/index.ts';
@@ -31,6 +31,9 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
     directory: authenticator.directory,
     get brokers() {
       return brokerUrlsOf(siteLayout(setup));
+    },
+    get tls() {
+      return tlsOf(siteLayout(setup), setup.dataDir);
     },
     dataDir: nodeFile(setup.dataDir, ''),
     clock,

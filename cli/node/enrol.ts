@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
-import { loadSecrets, type MeshNetwork, saveSecrets } from '../../core/local-mesh/index.ts';
-import { fingerprintOf, generateKeys, issueCertificate } from '../../core/tls/index.ts';
+import { loadSecrets, type MeshNetwork, saveSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { keyPinOf, pinnedTo } from '../../core/net/links/index.ts';
+import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
-import { type NodeState, nodeFile, readAuthority, saveCredentials, saveState } from './folder.ts';
+import { type NodeState, nodeFile, saveCredentials, saveState } from './folder.ts';
 import { caSchema, joinResponseSchema } from './messages.ts';
 import { type NodeRecord, nodeName } from './roster.ts';
 import { hashOf, type JoinToken } from './tokens.ts';
@@ -23,7 +23,7 @@ export async function createSite(dataDir: string, planned: NodeState): Promise<N
   );
   const state = { ...planned, nodes };
   const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
-    ? readAuthority(dataDir)
+    ? readSiteAuthority(siteDirOf(dataDir))
     : { caKey: generateKeys().privateKey };
   const name = nodeName({ number: state.own });
   const [issued] = await Promise.all([issueCertificate({ ...authority, name, publicKey }), loadSecrets(dataDir)]);

@@ -73,10 +73,6 @@ export function readCredential(dataDir: string, name: keyof Credentials): string
   }
 }
 
-export function readAuthority(dataDir: string): Pick<Credentials, 'ca' | 'caKey'> {
-  return { ca: readCredential(dataDir, 'ca'), caKey: readCredential(dataDir, 'caKey') };
-}
-
 export async function saveCredentials(dataDir: string, credentials: Credentials): Promise<void> {
   await makePrivateDirectory(nodeFile(dataDir, ''));
   for (const [name, file] of Object.entries(CREDENTIAL_FILES)) {

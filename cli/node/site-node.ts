@@ -8,9 +8,11 @@ import {
   endpointsOf,
   readSecrets,
   saveEndpoints,
+  tlsOf,
 } from '../../core/local-mesh/index.ts';
 import { interfaceAddresses, reachableHosts } from '../../core/net/index.ts';
 import { systemClock as clock, delay, waitAtMost } from '../../core/time/index.ts';
+import { trustConfigured } from '../../core/tls/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
 import type { NodeView, Sync } from './messages.ts';
@@ -107,6 +109,7 @@ export class SiteNode {
       if (nodes === this.#applied || this.#stopped.signal.aborted) return;
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
+      trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
       await this.parts.apply(partConfigs(this.setup), nodes);
       this.#applied = nodes;
       await saveEndpoints(this.setup.dataDir, this.endpoints()).catch((error: unknown) =>
@@ -136,7 +139,7 @@ export class SiteNode {
     const nodes = [{ ...this.own, host: layout.host }, ...this.#peers.others];
     return {
       ...endpointsOf(layout, { dataDir, secrets, pidOf: () => process.pid }),
-      nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}` })),
+      nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}`, keyPin: node.keyPin })),
     };
   }
 

@@ -21,7 +21,7 @@ const PART_FILES: Record<string, RegExp> = {
 const MESH_FILES: Record<string, RegExp> = {
   '.': /^(secrets\.json|mesh\.json|operator\.key)$/,
   config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
-  node: /^(.+\.key|node\.json|tokens\.json)$/,
+  node: /^(.+\.key|server\.pem|node\.json|tokens\.json)$/,
   'audit-pending': /\.json$/,
 };
 /** What an interrupted write leaves after a file's name. */

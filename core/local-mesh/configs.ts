@@ -134,7 +134,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   return [...stores, ...brokers, ...gateways, console];
 }
 
-function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
+/** The `tls` of each part's configuration. */
+export function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
   const { required = false, ...files } = layout.tls ?? {};
   const hasRemoteParts = [...layout.brokers, ...layout.gateways, ...layout.stores].some((part) =>
     usesTls(layout, part),

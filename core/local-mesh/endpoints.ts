@@ -43,7 +43,7 @@ export const endpointsSchema = z.object({
   /** The account that may only read. */
   reader: z.object({ username: z.string(), password: z.string() }).optional(),
   /** Under `lattice serve`: the API of each node. */
-  nodes: z.array(z.object({ name: z.string(), url: z.string() })).optional(),
+  nodes: z.array(z.object({ name: z.string(), url: z.string(), keyPin: z.string().optional() })).optional(),
   /** As PEM: the site's CA certificate, then those of `tls.caFile`. */
   ca: z.string().optional(),
   /** The listeners refuse unencrypted connections. */

@@ -7,6 +7,7 @@ export {
   type ProcessConfig,
   type ProcessKind,
   shimConfig,
+  tlsOf,
   writeConfig,
 } from './configs.ts';
 export {

@@ -1,9 +1,15 @@
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { LatticeError, messageOf } from '../errors/index.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../files/index.ts';
+import {
+  isRefusedData,
+  makePrivateDirectory,
+  readProtectedFileSync,
+  writeFileAtomic,
+  writeProtectedFile,
+} from '../files/index.ts';
 import { generateKeys, issueCertificate } from './certificates.ts';
 
 const DAY_MS = 86_400_000;
@@ -17,9 +23,11 @@ export const serverFile = (siteDir: string): string => join(siteDir, 'server.pem
 
 /** The site's CA certificate and its key, as PEM. Throws CONFIG_UNREADABLE. */
 export function readSiteAuthority(siteDir: string): { ca: string; caKey: string } {
+  const read = (file: string): string => readProtectedFileSync(file).toString();
   try {
-    return { ca: readFileSync(siteCaFile(siteDir), 'utf8'), caKey: readFileSync(siteCaKeyFile(siteDir), 'utf8') };
+    return { ca: read(siteCaFile(siteDir)), caKey: read(siteCaKeyFile(siteDir)) };
   } catch (cause) {
+    if (isRefusedData(cause)) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${messageOf(cause)}.`, { cause });
   }
 }
@@ -48,10 +56,10 @@ export async function renewServerCertificate(
   if (saved === undefined) {
     await makePrivateDirectory(siteDir);
     // The certificate comes last, because it marks the CA as complete.
-    await writeFileAtomic(siteCaKeyFile(siteDir), authority.caKey);
+    await writeProtectedFile(siteCaKeyFile(siteDir), authority.caKey);
     await writeFileAtomic(siteCaFile(siteDir), ca);
   }
-  await writeFileAtomic(serverFile(siteDir), `${cert}${ca.trim()}\n${privateKey}`);
+  await writeProtectedFile(serverFile(siteDir), `${cert}${ca.trim()}\n${privateKey}`);
   return true;
 }
 
@@ -61,7 +69,7 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
 
 function isCurrent(file: string, ca: string, hosts: readonly string[], nowMs: number): boolean {
   try {
-    const certificate = new X509Certificate(readFileSync(file));
+    const certificate = new X509Certificate(readProtectedFileSync(file));
     return (
       certificate.checkIssued(new X509Certificate(ca)) &&
       certificate.validToDate.getTime() - nowMs > RENEW_BEFORE_MS &&

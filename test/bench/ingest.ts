@@ -50,6 +50,7 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
   --brokers N      brokers of the mesh (default: 1)
   --gateways N     gateways of the mesh (default: 1)
   --encrypt        with encryption at rest
+  --tls            with TLS on every connection
   --profile DIR    where CPU profiles of our processes go
   --json           ends in one line of figures
   --help           this text
@@ -62,6 +63,7 @@ Examples:
 const options = readOptions(HELP, {
   ...{ quick: FLAG, case: TEXTS, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
   encrypt: FLAG,
+  tls: FLAG,
 });
 checkCases(options.case, KINDS);
 const rate = options.rate === undefined ? undefined : wholeNumber('rate', options.rate, 1);
@@ -88,7 +90,12 @@ async function compare(folder: string): Promise<void> {
   const figures: ReturnType<typeof figuresOf> = [];
   for (const kind of options.case ?? KINDS) {
     const ours = await trialsOf(
-      await startLattice(counts, { folder, profileTo: options.profile, keyFile }),
+      await startLattice(counts, {
+        folder,
+        profileTo: options.profile,
+        keyFile,
+        settings: { tls: { required: options.tls === true } },
+      }),
       first.ours,
       kind,
     );
@@ -116,12 +123,13 @@ async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Tr
   const generator = new Generator();
   const trials: Trial[] = [];
   const devices = Array.from({ length: DEVICES }, (_, index) => `bench-${String(index).padStart(4, '0')}`);
-  const { ports, username, password } = side;
+  const { ports, ca, username, password } = side;
   const isPlain = kind !== 'numbered';
   say(`\n${side.name}, ${kind} readings`);
   try {
     await generator.open({
       ports,
+      ca,
       username,
       password,
       site: SITE,

@@ -3,13 +3,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dial, shakeHands } from '../../broker/federation/transport/index.ts';
 import { linkKey } from '../../broker/federation/wire/index.ts';
 import { nodeRequest } from '../../cli/clients/node-api.ts';
-import { credentialFile, type NodeState, readAuthority, readState } from '../../cli/node/folder.ts';
+import { credentialFile, type NodeState, readState } from '../../cli/node/folder.ts';
 import { syncSchema } from '../../cli/node/messages.ts';
 import { Peers } from '../../cli/node/peers.ts';
 import { apiAddress, type NodeRecord, portsOf } from '../../cli/node/roster.ts';
-import { loadSecrets } from '../../core/local-mesh/index.ts';
+import { loadSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { pinnedTo, readTlsFiles, type TlsFiles } from '../../core/net/links/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
+import { readSiteAuthority } from '../../core/tls/index.ts';
 import { Gateways } from '../gateway/cluster/transport/gateways.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
@@ -92,7 +93,7 @@ describe('a removed node', () => {
   });
 
   it("is refused with the site key and a self-made certificate in another node's name", async () => {
-    const { files } = await nodeCertificate(third.dataDir, 'node-2', readAuthority(third.dataDir));
+    const { files } = await nodeCertificate(third.dataDir, 'node-2'(third.dataDir));
     await expect.poll(await asGateway('gateway-2', files)).toContain('This key is not accepted for gateway-2');
     await expect.poll(await asGateway('gateway-2')).toContain('TLS handshake failed');
     expect(await asBroker('broker-2', files, linkKey(siteKey))).toContain('not pinned for broker-2');

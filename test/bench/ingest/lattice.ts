@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { trustEndpoints } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning, TestMesh } from '../../support/mesh.ts';
 import { endWithParent } from '../processes.ts';
@@ -40,9 +41,11 @@ export async function startLattice(
     );
   const forget = endWithParent(mesh.pid);
   const { endpoints } = mesh;
+  trustEndpoints(endpoints);
   return {
     name: 'Lattice',
     ports: endpoints.brokers.map(({ port }) => port),
+    ca: endpoints.tlsRequired ? endpoints.ca : undefined,
     pids: [mesh.pid],
     store: endpoints.store,
     username: endpoints.username,

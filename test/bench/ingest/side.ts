@@ -10,6 +10,8 @@ export interface Side extends Store {
   name: string;
   /** Of its brokers. */
   ports: readonly number[];
+  /** Clients use TLS, and trust this CA. */
+  ca?: string | undefined;
   /** Its processes, without their children. */
   pids: number[];
   stop(): Promise<void>;
