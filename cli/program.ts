@@ -21,6 +21,7 @@ import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
+import { addKeyCommands } from './commands/key/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
 import { addLoginCommands } from './commands/login/command.ts';
@@ -101,6 +102,7 @@ export function createProgram(entry: string): Command {
   addEncryptionCommands(program);
   addUserCommands(program, entered);
   addCaCommands(program);
+  addKeyCommands(program);
   addAuditCommands(program);
   addJobsCommands(program);
   addTimeCommands(program);

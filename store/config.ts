@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { accountSchema } from '../core/auth/index.ts';
+import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
 import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
@@ -42,7 +42,7 @@ export const storeLimitsSchema = z.strictObject({
 export type StoreLimits = z.output<typeof storeLimitsSchema>;
 
 /** Configuration of the process of the embedded store. */
-export const storeConfigSchema = z.strictObject({
+const fieldsSchema = z.strictObject({
   site: z.string().min(1).max(64).describe('Site whose accounts may log in.'),
   dataDir: z.string().min(1).describe("Directory for this store's data."),
   encryptionKeyFile: encryptionKeyFileSchema,
@@ -53,7 +53,7 @@ export const storeConfigSchema = z.strictObject({
     })
     .describe('HTTP listener.'),
   database: z.string().min(1).default('lattice').describe('Database created at startup if missing.'),
-  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  ...keySourceShape,
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   brokers: z.array(brokerUrlSchema).default([]).describe('Brokers from which the store receives account changes.'),
   tls: tlsSchema,
@@ -74,4 +74,5 @@ export const storeConfigSchema = z.strictObject({
     .prefault({})
     .describe('Deletion of old points.'),
 });
+export const storeConfigSchema = fieldsSchema.refine(hasKeys, KEYS_REQUIRED);
 export type StoreProcessConfig = z.output<typeof storeConfigSchema>;

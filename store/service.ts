@@ -30,7 +30,7 @@ export async function startStore(
   const { durationHours, checkIntervalMs } = config.retention;
   await useEncryption(config);
   trustConfigured(config.tls);
-  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
+  const authenticator = new Authenticator({ ...config, clock });
   const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
   const engine = await openEngine({
     ...{ dataDir: config.dataDir, clock, limits: config.limits },

@@ -18,7 +18,7 @@ const BATCH_INTERVAL_MS = 200;
 
 /** Whether clients of a role stay while a broker drains: people and tools that look after it have to reach it. */
 export function staysWhileDraining(role: Role): boolean {
-  return role === 'operator' || role === 'console';
+  return role === 'operator' || role === 'console' || role === 'store';
 }
 
 /**

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { Authenticator } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/encryption/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
@@ -65,10 +66,11 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
       `clock of "${peer}" is ahead of the local clock (either may be wrong); rejecting its timestamps`,
     );
   const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
+  let accounts: ReturnType<typeof followRetainedAccounts> | undefined;
   const store = await BrokerStore.open({
     beforeReplay: (state) => {
       const scope = { ...config, directory: authenticator.directory, log };
-      followRetainedAccounts(state.retained, scope);
+      accounts = followRetainedAccounts(state.retained, scope);
       restrictStoredSessions(state, scope);
     },
     brokerId: config.id,
@@ -92,6 +94,10 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     ackDelayMs: WRITE_DELAYS_MS[config.wear].ack,
     logger: log,
   });
+  // A full disk must not keep the broker from starting; the next start tries again.
+  await Promise.all(accounts?.upgrade().map((record) => store.commit(record)) ?? []).catch((error: unknown) =>
+    log.error({ reason: messageOf(error) }, 'could not re-encrypt the account records'),
+  );
   // Migrates sessions that were stored under a bare client id. A bridge's session is its own account.
   await store.rekeySessions(({ clientId, username }) =>
     username === undefined || username.startsWith(BRIDGE_SESSION_PREFIX)

@@ -28,6 +28,7 @@ const MANAGED_SETTINGS = [
   'id',
   'site',
   'siteKey',
+  'credentials',
   'members',
   'group',
   'listen.port',

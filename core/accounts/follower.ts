@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { z } from 'zod';
-import { derivedPassword } from '../auth/index.ts';
+import { ownLogin } from '../auth/index.ts';
 import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
 import {
   isRefusedData,
@@ -36,7 +36,7 @@ export interface FollowerOptions extends AccountScope {
 
 /** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE, FORMAT_UNSUPPORTED. */
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
-  const { site, siteKey, directory, dataDir, clock, log } = options;
+  const { site, directory, dataDir, clock, log } = options;
   const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
   for (const [topic, text] of Object.entries(messages))
     applyAccountMessage(options, topic, Buffer.from(text, 'base64'));
@@ -65,7 +65,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     const url = brokers[attempt % brokers.length];
     if (url === undefined) return;
     const current = mqtt.connect(brokerUrlFor(options.tls, url), {
-      ...{ username: 'console', password: derivedPassword(siteKey, 'console', 'console'), clientId: '' },
+      ...{ ...ownLogin(options, 'console', 'console'), clientId: '' },
       ...{ reconnectPeriod: 0, keepalive: KEEPALIVE_S, connectTimeout: CONNECT_TIMEOUT_MS },
     });
     client = current;

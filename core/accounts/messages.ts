@@ -1,11 +1,10 @@
 import type { Logger } from 'pino';
-import { type AccountDirectory, accountTopic, decodeAccount } from '../auth/index.ts';
+import { type AccountDirectory, accountKeysOf, accountTopic, decodeAccount, type KeySource } from '../auth/index.ts';
 import { messageOf } from '../errors/index.ts';
 import { deviceAccessSchema, meshFilter, parseMeshTopic } from '../protocol/index.ts';
 
-export interface AccountScope {
+export interface AccountScope extends KeySource {
   site: string;
-  siteKey: string;
   directory: AccountDirectory;
   log?: Pick<Logger, 'warn'>;
 }
@@ -17,14 +16,15 @@ export function accountFilters(site: string): string[] {
 
 /** Applies a message on one of those topics and ignores any other. Returns whether the directory changed. */
 export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer): boolean {
-  const { site, siteKey, directory, log } = scope;
+  const { site, directory, log } = scope;
   const prefix = accountTopic(site, '');
   if (!topic.startsWith(prefix)) {
     const mesh = topic.endsWith('/access') ? parseMeshTopic(topic) : undefined;
     return mesh?.site === site && directory.setLockOut(mesh.device, issuedSinceIn(payload));
   }
   try {
-    return directory.setRecord(decodeURIComponent(topic.slice(prefix.length)), decodeAccount(siteKey, topic, payload));
+    const record = decodeAccount(accountKeysOf(scope)[0] as string, topic, payload);
+    return directory.setRecord(decodeURIComponent(topic.slice(prefix.length)), record);
   } catch (error) {
     log?.warn({ topic, reason: messageOf(error) }, 'ignored an invalid account record');
     return false;

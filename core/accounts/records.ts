@@ -15,7 +15,7 @@ export async function readAccounts(client: MqttClient, scope: AccountScope): Pro
 /** Resolves once the record is durable at every broker. Rejects with PUBLISH_REFUSED. */
 export async function writeAccount(
   clients: readonly MqttClient[],
-  { site, siteKey }: Pick<AccountScope, 'site' | 'siteKey'>,
+  { site, siteKey }: { site: string; siteKey: string },
   name: string,
   record: AccountRecord,
 ): Promise<void> {

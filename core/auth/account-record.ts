@@ -3,13 +3,16 @@ import { z } from 'zod';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
+import { isSignedBy, type SigningKey, signingKeyOfSeed } from './signing-key.ts';
 
 /*
  * An account that a command manages is one retained message, so brokers persist and replicate it without the gateways.
- * It is encrypted with a key derived from the site key (AES-256-GCM, bound to its topic): a bridge or another site's broker
- * can neither read a password hash nor forge a record. Layout: version (1 byte), nonce (12), tag (16), ciphertext of JSON.
+ * It is encrypted (AES-256-GCM, bound to its topic), so a bridge or another site's broker cannot read a password hash, and
+ * signed (Ed25519), so a store or the console can read it but not forge one. Both keys are derived from the site key.
+ * Layout: version (1 byte), nonce (12), tag (16), ciphertext of JSON, signature (64).
  */
-const VERSION = 1;
+const VERSION = 2;
+const SIGNATURE_BYTES = 64;
 const TAG_AT = 13;
 const BODY_AT = 29;
 
@@ -46,23 +49,61 @@ export function escapeUsername(username: string): string {
   return username.replace(/[%/+#]/g, encodeURIComponent);
 }
 
-export function encodeAccount(siteKey: string, topic: string, record: AccountRecord): Buffer {
-  const nonce = randomBytes(TAG_AT - 1);
-  const cipher = createCipheriv('aes-256-gcm', keyOf(siteKey, topic), nonce);
-  const body = Buffer.concat([cipher.update(JSON.stringify(record)), cipher.final()]);
-  return Buffer.concat([Buffer.of(VERSION), nonce, cipher.getAuthTag(), body]);
+/** Reads and verifies account records, but cannot make one: a secret and a public key, joined by a dot. */
+export function accountKeyOf(siteKey: string): string {
+  return `${secretOf(siteKey)}.${signerOf(siteKey).publicKey}`;
 }
 
-/** Throws unless encodeAccount made the payload with this key and topic. */
-export function decodeAccount(siteKey: string, topic: string, payload: Buffer): AccountRecord {
+export function encodeAccount(siteKey: string, topic: string, record: AccountRecord): Buffer {
+  const nonce = randomBytes(TAG_AT - 1);
+  const cipher = createCipheriv('aes-256-gcm', keyOf(secretOf(siteKey), topic), nonce);
+  const body = Buffer.concat([cipher.update(JSON.stringify(record)), cipher.final()]);
+  const signed = Buffer.concat([Buffer.of(VERSION), nonce, cipher.getAuthTag(), body]);
+  return Buffer.concat([signed, Buffer.from(signerOf(siteKey).sign(statementOf(topic, signed)), 'hex')]);
+}
+
+/** Throws unless encodeAccount made the payload for this topic, with the site key behind this account key. */
+export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
   if (payload[0] !== VERSION) throw new Error(`unknown account record version ${payload[0]}`);
+  const [secret = '', publicKey = ''] = accountKey.split('.');
+  const signed = payload.subarray(0, -SIGNATURE_BYTES);
+  const record = decrypt(secret, topic, signed);
+  if (isSignedBy(publicKey, statementOf(topic, signed), payload.toString('hex', signed.length))) return record;
+  throw new Error('invalid signature');
+}
+
+/** The same for a record on a broker's disk, which may be of version 1: unsigned, and encrypted with the site key itself. */
+export function decodeStoredAccount(siteKey: string, topic: string, payload: Buffer): AccountRecord {
+  return payload[0] === 1 ? decrypt(siteKey, topic, payload) : decodeAccount(accountKeyOf(siteKey), topic, payload);
+}
+
+function decrypt(secret: string, topic: string, payload: Buffer): AccountRecord {
   const nonce = payload.subarray(1, TAG_AT);
-  const decipher = createDecipheriv('aes-256-gcm', keyOf(siteKey, topic), nonce, { authTagLength: BODY_AT - TAG_AT });
+  const decipher = createDecipheriv('aes-256-gcm', keyOf(secret, topic), nonce, { authTagLength: BODY_AT - TAG_AT });
   decipher.setAuthTag(payload.subarray(TAG_AT, BODY_AT));
   const body = Buffer.concat([decipher.update(payload.subarray(BODY_AT)), decipher.final()]);
   return recordSchema.parse(JSON.parse(body.toString('utf8')));
 }
 
-function keyOf(siteKey: string, topic: string): Buffer {
-  return createHmac('sha256', siteKey).update(`account-record/${topic}`).digest();
+function keyOf(secret: string, topic: string): Buffer {
+  return createHmac('sha256', secret).update(`account-record/${topic}`).digest();
+}
+
+function secretOf(siteKey: string): string {
+  return createHmac('sha256', siteKey).update('lattice/v1/account-secret').digest('base64url');
+}
+
+/** By site key, since importing an Ed25519 key costs more than all the rest of a record. */
+const signers = new Map<string, SigningKey>();
+
+function signerOf(siteKey: string): SigningKey {
+  const signer =
+    signers.get(siteKey) ??
+    signingKeyOfSeed(createHmac('sha256', siteKey).update('lattice/v1/account-signer').digest());
+  signers.set(siteKey, signer);
+  return signer;
+}
+
+function statementOf(topic: string, signed: Buffer): string {
+  return `lattice account record\n${topic}\n${signed.toString('base64')}`;
 }

@@ -3,9 +3,9 @@ import { z } from 'zod';
 /**
  * Who may do what. A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store;
  * a `console` reads everything; an `operator` may do everything; a `reader` only reads; a `client` has only MQTT,
- * and only the topics granted to it.
+ * and only the topics granted to it; a `store` login reads and writes stores, and follows account changes.
  */
-export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client'] as const;
+export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client', 'store'] as const;
 export type Role = (typeof ROLES)[number];
 
 export interface Identity {

@@ -4,6 +4,7 @@ import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
 import type { Account, Identity } from './accounts.ts';
 import { BoundedSemaphore } from './bounded-semaphore.ts';
+import { type KeySource, verifiedMachine } from './credentials.ts';
 import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
@@ -26,13 +27,12 @@ export type LoginResult =
   /** The password was not looked at; the same login may be tried again after retryAfterS. */
   | { outcome: 'throttled'; retryAfterS: number };
 
-export interface AuthenticatorOptions {
+export interface AuthenticatorOptions extends KeySource {
   accounts: readonly Account[];
-  siteKey: string;
   clock: Clock;
 }
 
-const MACHINE_ROLES = ['device', 'gateway', 'console'] as const;
+const MACHINE_ROLES = ['device', 'gateway', 'console', 'store'] as const;
 const RESULTS_MAX = 10_000;
 const UNDER_WAY_PER_NETWORK_MAX = 8;
 const RETRY_MS_WHEN_FULL = 1_000;
@@ -50,7 +50,7 @@ const scryptLine = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
 export class Authenticator {
   readonly directory: AccountDirectory;
   readonly openLogins = new OpenLogins();
-  readonly #siteKey: string;
+  readonly #keys: KeySource;
   readonly #throttle: LoginThrottle;
   readonly #hashOfNobody = unmatchableHash();
   readonly #macKey = randomBytes(32);
@@ -67,14 +67,15 @@ export class Authenticator {
   constructor(options: AuthenticatorOptions) {
     this.directory = new AccountDirectory(options.accounts);
     this.directory.onChange((username) => this.openLogins.closeRevoked(username));
-    this.#siteKey = options.siteKey;
+    this.#keys = options;
     this.#throttle = new LoginThrottle(options.clock);
   }
 
   /** Whether a device may read releases by these; see release-passwords.ts. */
   mayReadReleases({ username, password, socket }: Omit<Login, 'address'>): boolean {
     const isValid = (): boolean => !this.directory.isRevoked(username, releaseIssueOf(password));
-    if (!isReleasePassword(this.#siteKey, username, password) || !isValid()) return false;
+    const { siteKey } = this.#keys;
+    if (siteKey === undefined || !isReleasePassword(siteKey, username, password) || !isValid()) return false;
     if (socket !== undefined) this.openLogins.add(socket, username, isValid);
     return true;
   }
@@ -111,10 +112,12 @@ export class Authenticator {
   #machine(username: string, password: string): Identity | undefined {
     // No machine has a slash in its name, and what a password with an issue is derived from has: see issued-passwords.ts.
     if (username.includes('/')) return undefined;
-    const issue = issueOf(this.#siteKey, username, password);
+    const { siteKey, credentials } = this.#keys;
+    if (siteKey === undefined) return credentials && verifiedMachine(credentials, username, password);
+    const issue = issueOf(siteKey, username, password);
     if (issue !== undefined) return { username, role: 'device', issue };
     const roles = username === ADMIN_USERNAME ? (['operator', ...MACHINE_ROLES] as const) : MACHINE_ROLES;
-    const role = roles.find((it) => equalSecrets(password, derivedPassword(this.#siteKey, it, username)));
+    const role = roles.find((it) => equalSecrets(password, derivedPassword(siteKey, it, username)));
     return role && { username, role };
   }
 

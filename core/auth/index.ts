@@ -2,8 +2,10 @@ export { AccountDirectory } from './account-directory.ts';
 export {
   type AccountRecord,
   ADMIN_USERNAME,
+  accountKeyOf,
   accountTopic,
   decodeAccount,
+  decodeStoredAccount,
   encodeAccount,
   escapeUsername,
   recordSchema as accountRecordSchema,
@@ -11,6 +13,17 @@ export {
 export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
+export {
+  accountKeysOf,
+  type Credentials,
+  consoleCredentials,
+  hasKeys,
+  KEYS_REQUIRED,
+  type KeySource,
+  keySourceShape,
+  ownLogin,
+  storeCredentials,
+} from './credentials.ts';
 export {
   aclFilterFault,
   aclFilterSchema,

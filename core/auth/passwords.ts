@@ -37,7 +37,7 @@ export async function verifyPassword(password: string, hash: string): Promise<bo
  */
 export function derivedPassword(
   siteKey: string,
-  role: 'device' | 'gateway' | 'console' | 'operator',
+  role: 'device' | 'gateway' | 'console' | 'operator' | 'store',
   name: string,
 ): string {
   return createHmac('sha256', siteKey).update(`lattice/v1/${role}/${name}`).digest('base64url').slice(0, 32);

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { type Account, derivedPassword } from '../auth/index.ts';
+import { type Account, derivedPassword, consoleCredentials, storeCredentials } from '../auth/index.ts';
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
@@ -30,7 +30,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   const isOpen = !isLoopback(bindAddress);
   const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
   const { siteKey } = secrets;
-  const common = { site, siteKey, accounts: accountsOf(secrets), ...(layout.tls && { tls: tlsOf(layout, dataDir) }) };
+  const keys = { siteKey };
+  const common = { site, accounts: accountsOf(secrets), ...(layout.tls && { tls: tlsOf(layout, dataDir) }) };
   const offered = (url: string): string => (layout.tls?.required ? tlsUrl(url) : url);
   const storeUrl = httpUrlOf(layout, layout.stores[0]);
   const { database, keepDays } = layout.store;
@@ -49,6 +50,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       kind: 'store',
       config: {
         ...{ ...common, dataDir: join(dataDir, id), listen: { host: bindAddress, port }, database },
+        credentials: storeCredentials(keys, id, [...members, ...layout.stores.map((store) => store.id)]),
         brokers: brokerUrls,
         ...(group === undefined ? {} : { group: { ...group, name: id } }),
       },
@@ -60,6 +62,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       kind: 'broker',
       config: {
         ...common,
+        ...keys,
         id,
         dataDir: join(dataDir, id),
         listen: {
@@ -86,6 +89,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       kind: 'gateway',
       config: {
         ...common,
+        ...keys,
         id,
         dataDir: join(dataDir, id),
         http: { host: bindAddress, port },
@@ -98,7 +102,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           url: storeUrl,
           database,
           username: id,
-          password: derivedPassword(siteKey, 'gateway', id),
+          // A store sees this password, so it is not the one that brokers accept from a gateway.
+          password: derivedPassword(siteKey, 'store', id),
           ...(group === undefined ? {} : { group }),
         },
         // The other store gets it from the buffer as soon as it can, or by repair.
@@ -121,6 +126,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       ...common,
       listen: { host: bindAddress, port: layout.console.port, ...(isOpen && { names: consoleNames }) },
       dataDir: join(dataDir, 'console'),
+      credentials: consoleCredentials(keys),
       accessToken: secrets.consoleToken,
       brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
       gateways: layout.gateways.map((part) => ({ id: part.id, http: httpUrlOf(layout, part) })),

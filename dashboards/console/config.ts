@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { accountSchema } from '../../core/auth/index.ts';
+import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
@@ -8,7 +8,7 @@ const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits,
 const port = z.int().min(0).max(65_535);
 
 /** The configuration of the console's process. */
-export const consoleConfigSchema = z.strictObject({
+const fieldsSchema = z.strictObject({
   site: meshName.describe('Site name, as used in topics.'),
   listen: z
     .strictObject({
@@ -17,7 +17,7 @@ export const consoleConfigSchema = z.strictObject({
       names: z.array(z.string().min(1)).default([]).describe('Host headers accepted besides localhost.'),
     })
     .describe('HTTP listener.'),
-  siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  ...keySourceShape,
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   accessToken: z.string().min(16).describe('Token in the login link that `lattice up` prints.'),
   brokers: z
@@ -45,9 +45,10 @@ export const consoleConfigSchema = z.strictObject({
       others: z.array(z.url()).default([]).describe('Failover store URLs.'),
       database: z.string().min(1).describe('Database name.'),
       username: z.string().optional().describe("Store username. Default: the console's machine account."),
-      password: z.string().optional().describe('Store password. Default: derived from the site key.'),
+      password: z.string().optional().describe("Store password. Default: that of the console's machine account."),
     })
     .describe('Time-series store to query.'),
 });
+export const consoleConfigSchema = fieldsSchema.refine(hasKeys, KEYS_REQUIRED);
 
 export type ConsoleConfig = z.output<typeof consoleConfigSchema>;

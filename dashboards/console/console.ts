@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
-import { Authenticator, derivedPassword } from '../../core/auth/index.ts';
+import { Authenticator, ownLogin } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
@@ -23,11 +23,11 @@ import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
  * there yet. Rejects with PORT_TAKEN. The service's detail is { url }.
  */
 export async function startConsole(config: ConsoleConfig, ports: { clock: Clock; log: Logger }): Promise<Service> {
-  const { site, siteKey, listen, tls } = config;
+  const { site, listen, tls } = config;
   trustConfigured(tls);
   const { clock, log } = ports;
   if (config.dataDir !== undefined) await useEncryption({ ...config, dataDir: config.dataDir });
-  const password = derivedPassword(siteKey, 'console', 'console');
+  const { password } = ownLogin(config, 'console', 'console');
   const model = new MeshModel({
     site,
     brokers: config.brokers.map(({ id, host, port }) => ({ id, address: hostPort(host, port) })),
@@ -72,11 +72,12 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     },
   });
 
-  const authenticator = new Authenticator({ accounts: config.accounts, siteKey, clock });
+  const authenticator = new Authenticator({ ...config, clock });
   const { directory } = authenticator;
   const brokers = config.brokers.map(({ host, port }) => `mqtt://${host.includes(':') ? `[${host}]` : host}:${port}`);
-  const accounts = followAccounts({ site, siteKey, dataDir: config.dataDir, directory, brokers, tls, clock, log });
-  const sessions = new Sessions({ siteKey, clock, users: directory.users });
+  const accounts = followAccounts({ ...config, dataDir: config.dataDir, directory, brokers, clock, log });
+  const secret = config.credentials?.sessionKey ?? config.siteKey ?? config.accessToken;
+  const sessions = new Sessions({ secret, clock, users: directory.users });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const { app, streams } = consoleServer({
     site,

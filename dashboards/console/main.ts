@@ -12,7 +12,7 @@ export function runConsole(configFile: string): Promise<number> {
     const log = pino({
       name: 'console',
       level: process.env['LATTICE_LOG_LEVEL'] ?? 'info',
-      redact: ['*.siteKey', '*.accessToken', '*.password'],
+      redact: ['*.siteKey', '*.credentials', '*.accessToken', '*.password'],
     });
     return startConsole(config, { clock: systemClock, log });
   });

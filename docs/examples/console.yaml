@@ -1,6 +1,6 @@
 # Part of one site with the other files in this folder; see ../hand-written.md.
 site: home
-siteKey: SITE_KEY
+credentials: CONSOLE_CREDENTIALS
 accounts:
   - { username: operator, role: operator, passwordHash: 'PASSWORD_HASH' }
 accessToken: CONSOLE_TOKEN

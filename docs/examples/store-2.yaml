@@ -1,6 +1,6 @@
 # Part of one site with the other files in this folder; see ../hand-written.md.
 site: home
-siteKey: SITE_KEY
+credentials: STORE_2_CREDENTIALS
 accounts:
   - { username: operator, role: operator, passwordHash: 'PASSWORD_HASH' }
 dataDir: data/store-2

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { derivedPassword } from '../../core/auth/index.ts';
+import { type KeySource, ownLogin } from '../../core/auth/index.ts';
 import { Placement, storeTargetSchema } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { StoreProcessConfig } from '../config.ts';
@@ -22,7 +22,7 @@ export interface SharedStore {
  * so for the day when it gets company.
  */
 export async function openGroup(
-  { group, siteKey, limits, dataDir }: Pick<StoreProcessConfig, 'group' | 'siteKey' | 'limits' | 'dataDir'>,
+  { group, limits, dataDir, ...keys }: Pick<StoreProcessConfig, 'group' | 'limits' | 'dataDir'> & KeySource,
   { engine, clock, log }: { engine: Engine; clock: Clock; log: Pick<Logger, 'info' | 'warn'> },
 ): Promise<SharedStore | undefined> {
   const completeness = new Completeness(dataDir, clock);
@@ -33,7 +33,7 @@ export async function openGroup(
   }
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   const own = new OwnMember(group.name, engine, pause, completeness);
-  const account = { username: group.name, password: derivedPassword(siteKey, 'gateway', group.name) };
+  const account = ownLogin(keys, 'gateway', group.name);
   const members = group.members.map(({ name, url }) => {
     if (name === group.name) return own;
     return new RemoteMember(name, storeTargetSchema.parse({ url, ...account, timeoutMs: limits.queryMsMax }), {

@@ -59,7 +59,8 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   if (shared !== undefined) {
     const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
       const identity = await authenticate(deps.authenticator, request, reply, parametersOf(request));
-      if (identity === undefined || identity.role === 'gateway') return identity !== undefined;
+      if (identity === undefined) return false;
+      if (identity.role === 'gateway' || identity.role === 'store') return true;
       sendError(reply, 403, `"${identity.username}" is not a machine account of this site`);
       return false;
     };

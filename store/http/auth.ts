@@ -13,6 +13,7 @@ export type Right = 'read' | 'write';
 const RIGHTS: Record<Role, readonly Right[]> = {
   operator: ['read', 'write'],
   gateway: ['read', 'write'],
+  store: ['read', 'write'],
   console: ['read'],
   reader: ['read'],
   device: [],

@@ -7,6 +7,11 @@ import { freePortBase } from '../support/free-port.ts';
 import { Laptop } from '../support/laptop.ts';
 
 const PORTS = ['1883', '9001', '9883', '8080', '8086', '8087', '8181', '8281'];
+const DERIVED = {
+  CONSOLE_CREDENTIALS: 'console',
+  STORE_1_CREDENTIALS: 'store-1 --writers gateway-1 store-2',
+  STORE_2_CREDENTIALS: 'store-2 --writers gateway-1 store-1',
+};
 const account = { username: 'operator', password: 'correct-horse' };
 const server = new Laptop();
 const laptop = new Laptop();
@@ -25,6 +30,9 @@ beforeAll(async () => {
       example.replace(/\w+/g, (word) => values.get(word) ?? word),
     );
     await server.start(`${name.replace('-2', '')} --config ${name}.yaml`, /\n/);
+    if (name !== 'broker') continue;
+    for (const [placeholder, line] of Object.entries(DERIVED))
+      values.set(placeholder, (await server.output(`key derive ${line} --config broker.yaml`)).trim());
   }
   await vi.waitFor(() => laptop.output(`login ${urlOf(8080)} --name barn --password ${account.password}`), 60_000);
 });

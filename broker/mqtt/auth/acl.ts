@@ -1,3 +1,4 @@
+import { accountFilters } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
   BROKERS_TOPIC,
@@ -67,7 +68,7 @@ export function buildAcl(sources: AclSources): Acl {
   const { username, role } = sources.identity;
   const base = roleDefaults(sources);
   // No rule may cut off the mesh's own processes, or the commands that would undo it.
-  const isSystem = role === 'gateway' || role === 'console' || isAdmin({ username, role });
+  const isSystem = role === 'gateway' || role === 'console' || role === 'store' || isAdmin({ username, role });
   const custom = (access: Access): AccessList => (isSystem ? { allow: [], deny: [] } : customList(sources, access));
   const [publish, subscribe] = [custom('publish'), custom('subscribe')];
   const bridgeState = isSystem ? [] : expand(BRIDGE_STATE, sources, false).map(exact);
@@ -77,7 +78,7 @@ export function buildAcl(sources: AclSources): Acl {
   return {
     publish: { allow: [...base.publish, ...publish.allow, ...bridgeState], deny: publish.deny },
     subscribe: { allow: readable, deny: subscribe.deny },
-    share: role === 'reader' || role === 'console' ? subscribe.allow : readable,
+    share: role === 'reader' || role === 'console' || role === 'store' ? subscribe.allow : readable,
   };
 }
 
@@ -104,6 +105,8 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       };
     case 'console':
       return { publish: [], subscribe: [everything, exact(SYSTEM), accounts] };
+    case 'store':
+      return { publish: [], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
     case 'reader':
       return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [everything, exact(SYSTEM)] };
     case 'operator': {

@@ -1,13 +1,48 @@
 import { type AccountScope, accountFilters, applyAccountMessage } from '../../../core/accounts/index.ts';
-import type { RetainedStore } from '../../persistence/state/index.ts';
+import { type AccountRecord, accountTopic, decodeStoredAccount, encodeAccount } from '../../../core/auth/index.ts';
+import { HLC_COUNTS } from '../../../core/time/index.ts';
+import type { BrokerRecord, RetainedStore } from '../../persistence/state/index.ts';
 
-/** Keeps the directory in sync with this broker's own retained messages, so that logins need no other process. */
+type Scope = AccountScope & { siteKey: string };
+
+/**
+ * Keeps the directory in sync with this broker's own retained messages, so that logins need no other process. Call it before
+ * the journal is replayed. Until `upgrade` is called, outdated records count too; it returns their replacements, to be committed.
+ */
 export function followRetainedAccounts(
   retained: Pick<RetainedStore, 'matching' | 'onChange'>,
-  scope: AccountScope,
-): void {
-  for (const filter of accountFilters(scope.site)) {
-    for (const { topic, payload } of retained.matching(filter)) applyAccountMessage(scope, topic, payload);
+  scope: Scope,
+): { upgrade(): BrokerRecord[] } {
+  const prefix = accountTopic(scope.site, '');
+  let outdated: Map<Buffer, AccountRecord> | undefined = new Map();
+  const apply = ({ topic, payload }: { topic: string; payload: Buffer }): void => {
+    const record = outdated && topic.startsWith(prefix) ? outdatedRecord(scope, topic, payload) : undefined;
+    if (record === undefined) return void applyAccountMessage(scope, topic, payload);
+    outdated?.set(payload, record);
+    scope.directory.setRecord(decodeURIComponent(topic.slice(prefix.length)), record);
+  };
+  for (const filter of accountFilters(scope.site)) for (const entry of retained.matching(filter)) apply(entry);
+  retained.onChange((_, added) => added && apply(added));
+  return {
+    upgrade() {
+      const records = outdated;
+      outdated = undefined;
+      return [...retained.matching(`${prefix}+`)].flatMap(({ topic, payload, qos, stampMs, stampBroker }) => {
+        const record = records?.get(payload);
+        if (record === undefined) return [];
+        // One tick later, not now: a broker that was offline must not override a change that it has missed.
+        const stamp = { stampMs: stampMs + 1 / HLC_COUNTS, stampBroker };
+        return { kind: 'retained', topic, qos, ...stamp, payload: encodeAccount(scope.siteKey, topic, record) };
+      });
+    },
+  };
+}
+
+/** The content of a valid record of version 1. */
+function outdatedRecord({ siteKey }: Scope, topic: string, payload: Buffer): AccountRecord | undefined {
+  try {
+    return payload[0] === 1 ? decodeStoredAccount(siteKey, topic, payload) : undefined;
+  } catch {
+    return undefined;
   }
-  retained.onChange((_, added) => added && applyAccountMessage(scope, added.topic, added.payload));
 }

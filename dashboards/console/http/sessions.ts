@@ -9,7 +9,6 @@ const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), cr
 
 /**
  * Sessions that live in a signed cookie alone, so that a console that was killed and started again knows its people.
- * The key follows from the site's key.
  */
 export class Sessions {
   readonly cookieName: string;
@@ -17,11 +16,11 @@ export class Sessions {
   readonly #clock: Clock;
   readonly #users: ReadonlyMap<string, Account>;
 
-  constructor(options: { siteKey: string; clock: Clock; users: ReadonlyMap<string, Account> }) {
+  constructor(options: { secret: string; clock: Clock; users: ReadonlyMap<string, Account> }) {
     this.#users = options.users;
-    this.#key = derivedPassword(options.siteKey, 'console', 'session-key');
+    this.#key = derivedPassword(options.secret, 'console', 'session-key');
     // Cookies know no ports: two meshes on one machine must not overwrite each other's.
-    this.cookieName = `lattice_${derivedPassword(options.siteKey, 'console', 'cookie-name').slice(0, 8)}`;
+    this.cookieName = `lattice_${derivedPassword(options.secret, 'console', 'cookie-name').slice(0, 8)}`;
     this.#clock = options.clock;
   }
 

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import {
   AccountDirectory,
   Authenticator,
+  accountKeyOf,
   accountTopic,
   decodeAccount,
   encodeAccount,
@@ -18,16 +19,16 @@ const RECORD = { role: 'reader', passwordHash: 'scrypt$a$b', isRemoved: false, u
 it('decodes a record, unknown fields included, only with its key and topic', () => {
   const payload = encodeAccount(KEY, TOPIC, { ...RECORD, future: ['tele/#'] });
   expect(payload.includes('scrypt')).toBe(false);
-  expect(decodeAccount(KEY, TOPIC, payload)).toEqual({ ...RECORD, future: ['tele/#'] });
-  expect(() => decodeAccount('another key', TOPIC, payload)).toThrow();
-  expect(() => decodeAccount(KEY, accountTopic('home', 'operator'), payload)).toThrow();
+  expect(decodeAccount(accountKeyOf(KEY), TOPIC, payload)).toEqual({ ...RECORD, future: ['tele/#'] });
+  expect(() => decodeAccount(accountKeyOf('another key'), TOPIC, payload)).toThrow();
+  expect(() => decodeAccount(accountKeyOf(KEY), accountTopic('home', 'operator'), payload)).toThrow();
 });
 
 it('rejects a truncated or altered record', () => {
   const payload = encodeAccount(KEY, TOPIC, RECORD);
   const property = fc.property(fc.nat(payload.length - 1), fc.integer({ min: 1, max: 255 }), (at, mask) => {
-    expect(() => decodeAccount(KEY, TOPIC, payload.subarray(0, at))).toThrow();
-    expect(() => decodeAccount(KEY, TOPIC, Buffer.from(payload.with(at, payload[at]! ^ mask)))).toThrow();
+    expect(() => decodeAccount(accountKeyOf(KEY), TOPIC, payload.subarray(0, at))).toThrow();
+    expect(() => decodeAccount(accountKeyOf(KEY), TOPIC, Buffer.from(payload.with(at, payload[at]! ^ mask)))).toThrow();
   });
   fc.assert(property, { seed: 1 });
 });

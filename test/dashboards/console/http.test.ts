@@ -215,10 +215,10 @@ describe('what guards the console', () => {
 
   it('forgets sessions after twelve hours', () => {
     const clock = new VirtualClock();
-    const sessions = new Sessions({ siteKey: SITE_KEY, clock, users: new Map() });
+    const sessions = new Sessions({ secret: SITE_KEY, clock, users: new Map() });
     const cookie = sessions.open('ada').split(';')[0] as string;
     expect(sessions.usernameOf(`other=1; ${cookie}`)).toBe('ada');
-    expect(new Sessions({ siteKey: 'another-site-key', clock, users: new Map() }).usernameOf(cookie)).toBeUndefined();
+    expect(new Sessions({ secret: 'another-site-key', clock, users: new Map() }).usernameOf(cookie)).toBeUndefined();
     clock.advance(12 * 3_600_000);
     expect(sessions.usernameOf(cookie)).toBeUndefined();
   });

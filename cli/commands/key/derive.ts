@@ -1,0 +1,18 @@
+import { z } from 'zod';
+import { consoleCredentials, storeCredentials } from '../../../core/auth/index.ts';
+import { loadConfig } from '../../../core/config/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+
+export async function deriveCredentials(
+  name: string,
+  options: { config: string; writers?: string[] },
+): Promise<number> {
+  const { config, writers } = options;
+  if ((name === 'console') !== (writers === undefined)) {
+    throw new LatticeError('USAGE', 'A store needs --writers, which names its gateways; the console takes none.');
+  }
+  const keys = loadConfig(config, z.object({ siteKey: z.string().min(16) }));
+  const credentials = writers === undefined ? consoleCredentials(keys) : storeCredentials(keys, name, writers);
+  process.stdout.write(`${JSON.stringify(credentials)}\n`);
+  return EXIT.ok;
+}
