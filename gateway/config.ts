@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { accountSchema, derivedPassword } from '../core/auth/index.ts';
+import { accountSchema, derivedPassword, previousSiteKeysSchema } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
@@ -44,6 +44,7 @@ export const gatewayConfigSchema = z.strictObject({
     .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls must name a broker')
     .describe('Brokers to consume from; more are discovered through them.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  previousSiteKeys: previousSiteKeysSchema,
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   timeZone: z
     .string()

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { accountSchema } from '../../core/auth/index.ts';
+import { accountSchema, previousSiteKeysSchema } from '../../core/auth/index.ts';
 import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
 import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
@@ -180,6 +180,7 @@ export const brokerConfigSchema = z.strictObject({
     })
     .describe('MQTT listener.'),
   siteKey: z.string().min(16).describe('Site secret from which machine passwords are derived.'),
+  previousSiteKeys: previousSiteKeysSchema,
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   allowAnonymous: z
     .boolean()

@@ -6,10 +6,10 @@ import {
   type Account,
   AccountDirectory,
   type AccountRecord,
-  ADMIN_USERNAME,
   accountSchema,
   type Grants,
   grantsSchema,
+  isProcessName,
   mergeGrants,
 } from '../../core/auth/index.ts';
 import { TerminalPrompter } from '../../core/command/prompter.ts';
@@ -169,7 +169,7 @@ export class AccountAdmin {
 }
 
 export function isReservedName(name: string): boolean {
-  return /^(console|store|(broker|gateway|store)-\d+)$/.test(name) || name === ADMIN_USERNAME || isProbe(name);
+  return isProcessName(name) || isProbe(name);
 }
 
 /** The users in the brokers' configuration. `serve` writes no configuration files. */

@@ -39,7 +39,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   const { site, directory, dataDir, clock, log } = options;
   const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
   for (const [topic, text] of Object.entries(messages))
-    applyAccountMessage(options, topic, Buffer.from(text, 'base64'));
+    applyAccountMessage(options, topic, Buffer.from(text, 'base64'), true);
   let client: MqttClient | undefined;
   let retry: Timer | undefined;
   let isStopped = false;
@@ -47,8 +47,9 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   let saved = Promise.resolve();
 
   const apply = (topic: string, payload: Buffer): void => {
-    if (isStopped || !applyAccountMessage(options, topic, payload)) return;
-    messages[topic] = payload.toString('base64');
+    const text = payload.toString('base64');
+    if (isStopped || messages[topic] === text || !applyAccountMessage(options, topic, payload)) return;
+    messages[topic] = text;
     if (dataDir === undefined || isSaveQueued) return;
     isSaveQueued = true;
     saved = saved

@@ -1,4 +1,5 @@
 export { followAccounts } from './follower.ts';
+export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 export { readAccounts, writeAccount } from './records.ts';
 export { readRetained } from './retained.ts';

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { type AccountDirectory, accountKeysOf, accountTopic, decodeAccount, type KeySource } from '../auth/index.ts';
 import { messageOf } from '../errors/index.ts';
@@ -14,21 +15,28 @@ export function accountFilters(site: string): string[] {
   return [accountTopic(site, '+'), meshFilter({ site, kind: 'access' })];
 }
 
-/** Applies a message on one of those topics and ignores any other. Returns whether the directory changed. */
-export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer): boolean {
+/**
+ * Applies a message on one of those topics and ignores any other. Returns whether it is worth caching: it changed the directory,
+ * or is the same record encrypted anew. Previous site keys open only what `isCached`, never what comes from the network.
+ */
+export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer, isCached = false): boolean {
   const { site, directory, log } = scope;
   const prefix = accountTopic(site, '');
   if (!topic.startsWith(prefix)) {
     const mesh = topic.endsWith('/access') ? parseMeshTopic(topic) : undefined;
     return mesh?.site === site && directory.setLockOut(mesh.device, issuedSinceIn(payload));
   }
-  try {
-    const record = decodeAccount(accountKeysOf(scope)[0] as string, topic, payload);
-    return directory.setRecord(decodeURIComponent(topic.slice(prefix.length)), record);
-  } catch (error) {
-    log?.warn({ topic, reason: messageOf(error) }, 'ignored an invalid account record');
-    return false;
+  let fault: unknown;
+  for (const key of accountKeysOf(scope).slice(0, isCached ? undefined : 1)) {
+    try {
+      const [name, record] = [decodeURIComponent(topic.slice(prefix.length)), decodeAccount(key, topic, payload)];
+      return directory.setRecord(name, record) || isDeepStrictEqual(directory.records.get(name), record);
+    } catch (error) {
+      fault ??= error;
+    }
   }
+  log?.warn({ topic, reason: messageOf(fault) }, 'ignored an invalid account record');
+  return false;
 }
 
 function issuedSinceIn(payload: Buffer): number | undefined {

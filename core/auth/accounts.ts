@@ -13,6 +13,13 @@ export interface Identity {
   role: Role;
   /** Of a device whose password has one; see issued-passwords.ts. */
   issue?: number;
+  /** Of a device whose password follows from a site key that was replaced. */
+  previousKeyId?: string;
+}
+
+/** Whether the name is kept for the mesh's own processes and commands. */
+export function isProcessName(name: string): boolean {
+  return /^(console|store|lattice-admin|(broker|gateway|store)-\d+)$/.test(name);
 }
 
 /** A person's account in a configuration file. Machines have none: their passwords are derived from the site key. */

@@ -2,7 +2,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
-import type { Account, Identity } from './accounts.ts';
+import { type Account, type Identity, isProcessName } from './accounts.ts';
 import { BoundedSemaphore } from './bounded-semaphore.ts';
 import { type KeySource, verifiedMachine } from './credentials.ts';
 import { issueOf } from './issued-passwords.ts';
@@ -11,6 +11,7 @@ import { parseMosquittoHash } from './mosquitto-hash.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
+import { isInGrace, keyIdOf, type PreviousSiteKey } from './site-keys.ts';
 
 /** What a client gave, and the address that it comes from. */
 export interface Login {
@@ -23,10 +24,12 @@ export interface Login {
 
 export type LoginResult =
   | { outcome: 'known'; identity: Identity }
-  | { outcome: 'wrong' }
+  /** `isRetired`: a device's password of a previous site key whose grace period is over. */
+  | { outcome: 'wrong'; isRetired?: true }
   /** The password was not looked at; the same login may be tried again after retryAfterS. */
   | { outcome: 'throttled'; retryAfterS: number };
 
+/** The keys are read at each login, so they may be getters. */
 export interface AuthenticatorOptions extends KeySource {
   accounts: readonly Account[];
   clock: Clock;
@@ -51,6 +54,7 @@ export class Authenticator {
   readonly directory: AccountDirectory;
   readonly openLogins = new OpenLogins();
   readonly #keys: KeySource;
+  readonly #clock: Clock;
   readonly #throttle: LoginThrottle;
   readonly #hashOfNobody = unmatchableHash();
   readonly #macKey = randomBytes(32);
@@ -68,14 +72,18 @@ export class Authenticator {
     this.directory = new AccountDirectory(options.accounts);
     this.directory.onChange((username) => this.openLogins.closeRevoked(username));
     this.#keys = options;
+    this.#clock = options.clock;
     this.#throttle = new LoginThrottle(options.clock);
   }
 
   /** Whether a device may read releases by these; see release-passwords.ts. */
   mayReadReleases({ username, password, socket }: Omit<Login, 'address'>): boolean {
     const isValid = (): boolean => !this.directory.isRevoked(username, releaseIssueOf(password));
-    const { siteKey } = this.#keys;
-    if (siteKey === undefined || !isReleasePassword(siteKey, username, password) || !isValid()) return false;
+    const { siteKey, previousSiteKeys = [] } = this.#keys;
+    const fits = (key: string | undefined): boolean => key !== undefined && isReleasePassword(key, username, password);
+    const fitsPrevious = (key: PreviousSiteKey): boolean =>
+      isInGrace(key, this.#clock.wallMs()) && couldIssue(key, username, releaseIssueOf(password)) && fits(key.siteKey);
+    if (!(fits(siteKey) || previousSiteKeys.some(fitsPrevious)) || !isValid()) return false;
     if (socket !== undefined) this.openLogins.add(socket, username, isValid);
     return true;
   }
@@ -85,14 +93,23 @@ export class Authenticator {
     const result = await this.#verify(login);
     if (result.outcome !== 'known') return result;
     const isValid = (): boolean => this.isCurrent(result.identity);
+    if (this.isRetired(result.identity)) return { outcome: 'wrong', isRetired: true };
     if (!isValid()) return { outcome: 'wrong' };
     if (login.socket !== undefined) this.openLogins.add(login.socket, login.username, isValid);
     return result;
   }
 
+  /** Whether it was proved with a previous site key whose grace period is over. */
+  isRetired({ previousKeyId }: Identity): boolean {
+    if (previousKeyId === undefined) return false;
+    const key = this.#keys.previousSiteKeys?.find(({ siteKey }) => keyIdOf(siteKey) === previousKeyId);
+    return key === undefined || !isInGrace(key, this.#clock.wallMs());
+  }
+
   /** Whether the password that proved this identity is still valid. */
   isCurrent(identity: Identity): boolean {
     const { username, role, issue } = identity;
+    if (this.isRetired(identity)) return false;
     if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
     return this.#verifiedAgainst.get(identity)?.passwordHash === this.directory.users.get(username)?.passwordHash;
   }
@@ -118,7 +135,18 @@ export class Authenticator {
     if (issue !== undefined) return { username, role: 'device', issue };
     const roles = username === ADMIN_USERNAME ? (['operator', ...MACHINE_ROLES] as const) : MACHINE_ROLES;
     const role = roles.find((it) => equalSecrets(password, derivedPassword(siteKey, it, username)));
-    return role && { username, role };
+    return role === undefined ? this.#deviceOfPreviousKey(username, password) : { username, role };
+  }
+
+  /** A previous key proves devices only. */
+  #deviceOfPreviousKey(username: string, password: string): Identity | undefined {
+    for (const key of this.#keys.previousSiteKeys ?? []) {
+      const issue = issueOf(key.siteKey, username, password);
+      const fits = issue !== undefined || equalSecrets(password, derivedPassword(key.siteKey, 'device', username));
+      if (fits && couldIssue(key, username, issue))
+        return { username, role: 'device', previousKeyId: keyIdOf(key.siteKey), ...(issue !== undefined && { issue }) };
+    }
+    return undefined;
   }
 
   #compute({ address, username, password }: Login, mac: string): Promise<LoginResult> | LoginResult {
@@ -151,6 +179,14 @@ export class Authenticator {
     this.#underWay.set(mac, { network, result });
     return result;
   }
+}
+
+/**
+ * Whoever has a previous key can make any password of it. One with a future issue number would escape revocation, and one
+ * with the name of a gateway would share that gateway's sessions.
+ */
+function couldIssue({ replacedMs }: PreviousSiteKey, device: string, issue = 0): boolean {
+  return issue * 1_000 <= replacedMs && !isProcessName(device);
 }
 
 function throttled(waitMs: number): LoginResult {

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { accountKeyOf } from './account-record.ts';
 import type { Identity } from './accounts.ts';
 import { derivedPassword } from './passwords.ts';
+import { allSiteKeys, type PreviousSiteKey, previousSiteKeysSchema, type SiteKeyRing } from './site-keys.ts';
 
 /** What a store or the console holds instead of the site key. No other password follows from it, and it signs nothing. */
 export const credentialsSchema = z.strictObject({
@@ -20,6 +21,7 @@ export type Credentials = z.output<typeof credentialsSchema>;
 /** The keys in a process's configuration; at least one is set. */
 export interface KeySource {
   siteKey?: string | undefined;
+  previousSiteKeys?: PreviousSiteKey[] | undefined;
   credentials?: Credentials | undefined;
 }
 
@@ -27,6 +29,7 @@ export interface KeySource {
 export const keySourceShape = {
   credentials: credentialsSchema.optional().describe('The output of `lattice key derive`; replaces `siteKey`.'),
   siteKey: z.string().min(16).optional().describe('Site secret. Prefer `credentials`, which grant far less.'),
+  previousSiteKeys: previousSiteKeysSchema,
 };
 export const KEYS_REQUIRED = {
   path: ['credentials'],
@@ -39,7 +42,7 @@ export function hasKeys({ siteKey, credentials }: KeySource): boolean {
 const VERIFIED_ROLES = ['store', 'gateway', 'console'] as const;
 type VerifiedRole = (typeof VERIFIED_ROLES)[number];
 
-export function consoleCredentials(keys: { siteKey: string }): Credentials {
+export function consoleCredentials(keys: SiteKeyRing): Credentials {
   const { siteKey } = keys;
   return {
     ...loginOf(siteKey, 'console', 'console'),
@@ -50,7 +53,7 @@ export function consoleCredentials(keys: { siteKey: string }): Credentials {
 }
 
 /** `writers`: the names of the gateways and of the stores in its group. */
-export function storeCredentials(keys: { siteKey: string }, name: string, writers: readonly string[]): Credentials {
+export function storeCredentials(keys: SiteKeyRing, name: string, writers: readonly string[]): Credentials {
   const { siteKey } = keys;
   // A hand-written configuration with the site key logs in with its gateway password.
   const ofWriters = writers.flatMap((each) => [
@@ -71,8 +74,8 @@ export function ownLogin(keys: KeySource, role: VerifiedRole, name: string): { u
 }
 
 /** The keys that open account records, the current one first. */
-export function accountKeysOf({ siteKey, credentials }: KeySource): string[] {
-  return credentials?.accountKeys ?? [accountKeyOf(siteKey as string)];
+export function accountKeysOf({ siteKey, previousSiteKeys, credentials }: KeySource): string[] {
+  return credentials?.accountKeys ?? allSiteKeys({ siteKey: siteKey as string, previousSiteKeys }).map(accountKeyOf);
 }
 
 /** A plain hash is enough, because a derived password has 192 bits. */

@@ -10,7 +10,7 @@ export {
   escapeUsername,
   recordSchema as accountRecordSchema,
 } from './account-record.ts';
-export { type Account, accountSchema, type Identity, ROLES, type Role } from './accounts.ts';
+export { type Account, accountSchema, type Identity, isProcessName, ROLES, type Role } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
 export {
@@ -44,3 +44,11 @@ export {
   type SigningKey,
   signingKeyOfSeed,
 } from './signing-key.ts';
+export {
+  allSiteKeys,
+  isInGrace,
+  keyIdOf,
+  type PreviousSiteKey,
+  previousSiteKeysSchema,
+  type SiteKeyRing,
+} from './site-keys.ts';

@@ -20,6 +20,16 @@ export {
   trustEndpoints,
 } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
+export {
+  keyStateOf,
+  type MeshKeys,
+  mergedKeys,
+  meshKeysOf,
+  meshKeysSchema,
+  rotatedKeys,
+  updateKeys,
+  withoutGrace,
+} from './key-rotation.ts';
 export { type MeshChoice, type MeshLayout, networkOf, planMesh, portsOf, SITE } from './layout.ts';
 export { endpointsOf } from './layout-endpoints.ts';
 export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachine } from './network.ts';

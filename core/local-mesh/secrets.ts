@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { generatePassword, hashPassword, verifyPassword } from '../auth/index.ts';
+import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { systemClock } from '../time/index.ts';
@@ -17,6 +17,9 @@ const accountSchema = z.object({
 export const secretsSchema = z.object({
   /** The passwords of machines are derived from it. */
   siteKey: z.string().min(16),
+  previousSiteKeys: previousSiteKeysSchema,
+  /** How many rotations led to the site key. */
+  keyGeneration: z.int().min(0).optional(),
   operator: accountSchema,
   /** For dashboards: it may read, and nothing else. A folder of an older version gets it at the next start. */
   reader: accountSchema.optional(),
@@ -56,7 +59,7 @@ export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
     settled('reader', known?.reader),
   ]);
   const secrets: MeshSecrets = {
-    siteKey: `${generatePassword()}${generatePassword()}`,
+    siteKey: newSiteKey(),
     consoleToken: generatePassword(),
     ...known,
     operator,
@@ -64,6 +67,10 @@ export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
   };
   if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
   return secrets;
+}
+
+export function newSiteKey(): string {
+  return `${generatePassword()}${generatePassword()}`;
 }
 
 /** Readable by the owner only. */

@@ -104,6 +104,7 @@ export {
   entityStateTopic,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';
+export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';

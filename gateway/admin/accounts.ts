@@ -1,6 +1,6 @@
 import mqtt, { type MqttClient } from 'mqtt';
 import { z } from 'zod';
-import { readAccounts, writeAccount } from '../../core/accounts/index.ts';
+import { readAccounts, readKeyUse, writeAccount } from '../../core/accounts/index.ts';
 import {
   type Account,
   AccountDirectory,
@@ -40,6 +40,11 @@ export async function listAccounts(site: AccountSite): Promise<z.infer<typeof ac
     Promise.all(clients.map((client) => readAccounts(client, { ...site, directory }))),
   );
   return { configured: site.accounts, records: [...directory.records], lockOuts: [...directory.lockOuts] };
+}
+
+/** Pairs of device and key id; brokers replicate them, so one is asked. */
+export function listKeyUse(site: AccountSite): Promise<[string, string][]> {
+  return withBrokers(site, ([client]) => readKeyUse(client as MqttClient, site.site));
 }
 
 export function changeAccount(site: AccountSite, { name, record }: z.infer<typeof accountChangeSchema>): Promise<void> {

@@ -1,11 +1,20 @@
-export { accountChangeSchema, accountListSchema, adminAccount, changeAccount, listAccounts } from './accounts.ts';
+export {
+  accountChangeSchema,
+  accountListSchema,
+  adminAccount,
+  changeAccount,
+  listAccounts,
+  listKeyUse,
+} from './accounts.ts';
 export { type AdminConfig, adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
 export { certificateRequestSchema, issueDeviceCertificate } from './device-certificates.ts';
+export { keyStatusSchema, keySummarySchema, rotateRequestSchema, summarizeKeys } from './key-status.ts';
 export {
   localSiteKeys,
   passwordRequestSchema,
   publicKeysSchema,
+  releaseFor,
   type SiteKeys,
   unsignedReleaseSchema,
 } from './site-keys.ts';

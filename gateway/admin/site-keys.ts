@@ -1,6 +1,19 @@
 import { z } from 'zod';
-import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
-import { type Release, releaseSchema, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import {
+  allSiteKeys,
+  derivedPassword,
+  isReleasePassword,
+  issuedPassword,
+  parseBasicAuth,
+  type SiteKeyRing,
+} from '../../core/auth/index.ts';
+import {
+  type Release,
+  releaseSchema,
+  resignRelease,
+  signRelease,
+  siteArtifactKey,
+} from '../../core/device/artifacts/index.ts';
 import { manifestSchema } from '../../core/device/artifacts/manifest.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
 import { siteRootKey } from '../cluster/audit-log/index.ts';
@@ -13,7 +26,11 @@ export const unsignedReleaseSchema = z.strictObject({
   manifest: manifestSchema.omit({ root: true, chunkBytes: true }),
   chunks: releaseSchema.shape.chunks,
 });
-export const publicKeysSchema = z.object({ artifacts: z.string(), auditRoot: z.string() });
+export const publicKeysSchema = z.object({
+  artifacts: z.string(),
+  auditRoot: z.string(),
+  keyState: z.string().optional(),
+});
 
 /** What commands need from the site key. A gateway performs it for a client that has no key. */
 export interface SiteKeys {
@@ -33,4 +50,16 @@ export function localSiteKeys(siteKey: string): SiteKeys {
       issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue),
     signRelease: async ({ manifest, chunks }) => signRelease(manifest, chunks, siteArtifactKey(siteKey)),
   };
+}
+
+/**
+ * A release that one of the site's keys signed, with the signature that the authenticated caller trusts: that of the key behind
+ * its download token, or else of the current key. So a rotation strands neither old releases nor devices that have yet to move.
+ */
+export function releaseFor(keys: SiteKeyRing, release: Release, authorization: string | undefined): Release {
+  const all = allSiteKeys(keys);
+  if (all.length === 1 || !all.some((key) => siteArtifactKey(key).publicKey === release.publicKey)) return release;
+  const login = parseBasicAuth(authorization);
+  const own = login && all.find((key) => isReleasePassword(key, login.username, login.password));
+  return resignRelease(release, siteArtifactKey(own ?? keys.siteKey));
 }

@@ -4,7 +4,14 @@ import { z } from 'zod';
 import type { Authenticator } from '../../core/auth/index.ts';
 import { hashSchema } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { updateBuiltInUser } from '../../core/local-mesh/index.ts';
+import {
+  keyStateOf,
+  type MeshKeys,
+  rotatedKeys,
+  updateBuiltInUser,
+  updateKeys,
+  withoutGrace,
+} from '../../core/local-mesh/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import {
@@ -15,9 +22,12 @@ import {
   describeSite,
   issueDeviceCertificate,
   listAccounts,
+  listKeyUse,
   localSiteKeys,
   passwordRequestSchema,
+  rotateRequestSchema,
   snapshotSite,
+  summarizeKeys,
   unsignedReleaseSchema,
 } from '../admin/index.ts';
 import { type AuditAuthor, auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
@@ -71,6 +81,11 @@ export function adminRoutes(api: AdminApi): FastifyPluginAsync {
     ...config,
     brokers: describeSite(config, authorize(request), false).brokers,
   });
+  const changeKeys = async (request: FastifyRequest, change: (keys: MeshKeys) => MeshKeys) => {
+    const { meshDir } = authorize(request);
+    if (meshDir !== undefined) return summarizeKeys(await updateKeys(meshDir, change), clock.wallMs());
+    throw new LatticeError('USAGE', 'This site has hand-written configurations; docs/keys.md says how to edit them.');
+  };
   const auditLog = () => ({ group: required(agreement, 'agreement').coordinator, clock });
 
   return async (scope) => {
@@ -79,7 +94,17 @@ export function adminRoutes(api: AdminApi): FastifyPluginAsync {
       const hasLeader = agreement === undefined || (await agreement.status()).leader !== undefined;
       return describeSite(config, required(config.admin, 'admin'), hasLeader);
     });
-    scope.get('/keys', () => keys.publicKeys());
+    scope.get('/keys', async () => ({ ...(await keys.publicKeys()), keyState: keyStateOf(config) }));
+    scope.get('/key', async (request) => ({
+      ...summarizeKeys(config, clock.wallMs()),
+      logins: await listKeyUse(accountSite(request)),
+    }));
+    scope.post('/key/rotate', (request) =>
+      changeKeys(request, (old) =>
+        rotatedKeys(old, clock.wallMs(), checked(rotateRequestSchema, request.body).graceMs),
+      ),
+    );
+    scope.post('/key/end-grace', (request) => changeKeys(request, withoutGrace));
     scope.post('/authors', async (request) => {
       requireOperator(request);
       const key = checked(authorSchema, request.body);

@@ -1,5 +1,6 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
+import type { SiteKeyRing } from '../../core/auth/index.ts';
 import {
   ARTIFACT_VERSION_MAX,
   artifactNameSchema,
@@ -8,6 +9,7 @@ import {
   releaseSchema,
 } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { releaseFor } from '../admin/index.ts';
 import type { Artifact, Artifacts } from '../devices/artifacts/index.ts';
 import type { Rollouts } from '../devices/rollouts/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
@@ -29,6 +31,7 @@ const RELEASE_BYTES_MAX = 256 * 1024;
 export function artifactRoutes(
   artifacts: Artifacts,
   rollouts: Pick<Rollouts, 'isNeeded'> | undefined,
+  keys?: SiteKeyRing,
 ): FastifyPluginAsync {
   return async (scope) => {
     answerErrors(scope);
@@ -49,8 +52,9 @@ export function artifactRoutes(
         ...{ ...manifest, publicKey: release.publicKey, atMs },
       })),
     );
-    scope.get('/releases/:name/:version', { config: { isForDevices: true } }, async ({ params }) => {
-      return (await found(params)).release;
+    scope.get('/releases/:name/:version', { config: { isForDevices: true } }, async ({ params, headers }) => {
+      const { release } = await found(params);
+      return keys === undefined ? release : releaseFor(keys, release, headers.authorization);
     });
     scope.get('/chunks/:chunk', { config: { isForDevices: true } }, async ({ params }, reply) => {
       const { chunk } = checked(chunkParams, params);

@@ -1,6 +1,6 @@
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
-import type { Authenticator } from '../../core/auth/index.ts';
+import { type Authenticator, type SiteKeyRing } from '../../core/auth/index.ts';
 import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
 import type { AgreementStatus, GatewayStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -58,6 +58,8 @@ export interface ApiOptions {
   jobs?: JobsApi | undefined;
   /** Left out where the gateways have no connections of their own. */
   artifacts?: Artifacts | undefined;
+  /** For the signatures of releases after a rotation. */
+  keys?: SiteKeyRing;
   /** As `artifacts`. */
   rollouts?: Rollouts | undefined;
 }
@@ -108,7 +110,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   }
   if (options.gaps !== undefined) void app.register(gapRoutes(options.gaps), { prefix: '/gaps' });
   if (options.artifacts !== undefined) {
-    void app.register(artifactRoutes(options.artifacts, options.rollouts), { prefix: '/artifacts' });
+    void app.register(artifactRoutes(options.artifacts, options.rollouts, options.keys), { prefix: '/artifacts' });
   }
   if (options.rollouts !== undefined) {
     void app.register(rolloutRoutes(options.rollouts), { prefix: '/rollouts' });

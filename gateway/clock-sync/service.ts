@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import type { PreviousSiteKey } from '../../core/auth/index.ts';
 import type { TimeKind } from '../../core/clock-sync/mesh-time/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { ClockStatus, TimeTarget } from '../../core/protocol/index.ts';
@@ -26,6 +27,7 @@ export interface ClockServiceOptions {
   /** Every gateway of the site. */
   gateways: readonly string[];
   siteKey: string;
+  previousSiteKeys?: readonly PreviousSiteKey[] | undefined;
   dataDir: string;
   /** The way through the brokers. */
   topics: TimeTopics;
@@ -70,7 +72,7 @@ export class ClockService {
   #isStopped = false;
 
   constructor(options: ClockServiceOptions) {
-    const { config, agreement, own, siteKey, dataDir, topics, clock, random, log } = options;
+    const { config, agreement, own, siteKey, previousSiteKeys, dataDir, topics, clock, random, log } = options;
     this.#options = options;
     this.#path = join(dataDir, 'clock.json');
     const { transport } = agreement;
@@ -84,7 +86,7 @@ export class ClockService {
       new NtpServer({ ...config.ntp, clock, log, meshAt: (monotonicMs) => this.#ntpReading(monotonicMs) });
     const answers = { name: own.name, clock, meshAt: (monotonicMs: number) => this.meshAt(monotonicMs) };
     const { listen } = config.devices;
-    this.#deviceAnswers = listen && new UdpResponder({ ...answers, siteKey, listen });
+    this.#deviceAnswers = listen && new UdpResponder({ ...answers, siteKey, previousSiteKeys, listen });
     this.#requests = new MqttResponder({ ...answers, gateways: options.gateways });
     this.#sleep = new SleepWatch({ clock, uptimeMs: options.uptimeMs, onSlept: (forMs) => this.#onSlept(forMs) });
     this.#role = new RoleWatch(agreement, own.name, clock, (role) => this.#onRole(role));

@@ -1,10 +1,11 @@
-import { accountFilters } from '../../../core/accounts/index.ts';
+import { accountFilters, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
   BROKERS_TOPIC,
   FEED_RESPONSE_TOPIC,
   filterMatches,
   HOME_ASSISTANT_STATUS_TOPIC,
+  KEY_OFFER_TOPIC,
   MESH_ROOT,
   TOPIC_KINDS,
   type TopicKind,
@@ -95,7 +96,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       const own = expand(`${MESH_PREFIX}${site}/%u/#`, sources, false);
       return {
         publish: own.map((filter) => granted(filter, 'publish')),
-        subscribe: [...own, HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC].map(exact),
+        subscribe: [...own, HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact),
       };
     }
     case 'gateway':
@@ -111,7 +112,8 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [everything, exact(SYSTEM)] };
     case 'operator': {
       const publish = isAdmin(identity) ? [everything, accounts] : [everything];
-      return { publish, subscribe: [...publish, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)] };
+      const keyUse = isAdmin(identity) ? [exact(keyUseFilter(site))] : [];
+      return { publish, subscribe: [...publish, ...keyUse, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)] };
     }
     case 'client': {
       const isOpen = identity === ANONYMOUS && rules.every(({ allow }) => allow === undefined);

@@ -63,6 +63,10 @@ export class ClientAuthenticator {
           `Too many failed logins as "${username}" from ${address}; retry in ${result.retryAfterS} s.`,
         );
       case 'wrong':
+        if (result.isRetired) {
+          const cause = `The password of "${username}" from ${address} belongs to a replaced site key`;
+          throw new LatticeError('AUTH_FAILED', `${cause}; \`lattice device rotate ${username}\` prints a new one.`);
+        }
         throw new LatticeError('AUTH_FAILED', `Wrong username or password for "${username}" from ${address}.`);
     }
   }

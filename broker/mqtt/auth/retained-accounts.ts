@@ -1,5 +1,11 @@
 import { type AccountScope, accountFilters, applyAccountMessage } from '../../../core/accounts/index.ts';
-import { type AccountRecord, accountTopic, decodeStoredAccount, encodeAccount } from '../../../core/auth/index.ts';
+import {
+  type AccountRecord,
+  accountTopic,
+  allSiteKeys,
+  decodeStoredAccount,
+  encodeAccount,
+} from '../../../core/auth/index.ts';
 import { HLC_COUNTS } from '../../../core/time/index.ts';
 import type { BrokerRecord, RetainedStore } from '../../persistence/state/index.ts';
 
@@ -38,11 +44,14 @@ export function followRetainedAccounts(
   };
 }
 
-/** The content of a valid record of version 1. */
-function outdatedRecord({ siteKey }: Scope, topic: string, payload: Buffer): AccountRecord | undefined {
-  try {
-    return payload[0] === 1 ? decodeStoredAccount(siteKey, topic, payload) : undefined;
-  } catch {
-    return undefined;
+/** The content of a valid record of version 1, or of a previous site key. */
+function outdatedRecord(scope: Scope, topic: string, payload: Buffer): AccountRecord | undefined {
+  for (const siteKey of allSiteKeys(scope).slice(payload[0] === 1 ? 0 : 1)) {
+    try {
+      return decodeStoredAccount(siteKey, topic, payload);
+    } catch {
+      // Not this key's.
+    }
   }
+  return undefined;
 }

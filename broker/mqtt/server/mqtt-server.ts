@@ -14,6 +14,7 @@ import type { AedesClient, AedesInside } from './aedes-types.ts';
 import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
 import type { Ingress } from './ingress.ts';
+import { KeyRotation } from './key-rotation.ts';
 import { LivePersistence } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
@@ -66,6 +67,7 @@ export class MqttServer {
   readonly #connectHandler: ConnectHandler;
   readonly #handlers: PacketHandlers;
   readonly #presence: Presence;
+  readonly #keyRotation: KeyRotation;
 
   constructor(options: MqttServerOptions) {
     this.#options = options;
@@ -77,7 +79,8 @@ export class MqttServer {
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
-    const subscriptions = new Subscriptions({ ...options, log: throttled });
+    this.#keyRotation = new KeyRotation(options);
+    const subscriptions = new Subscriptions({ ...options, log: throttled, keyRotation: this.#keyRotation });
     this.#handlers = new PacketHandlers({ ...options, subscriptions });
     const persistence = new LivePersistence({
       store,
@@ -116,13 +119,14 @@ export class MqttServer {
     listenToClients(hooks);
     options.authenticator.directory.onChange((username, isRemoved) => {
       messageRouter.aclChanged();
-      for (const client of Object.values(this.#aedes.clients)) if (client) this.#closeIfRevoked(client);
+      this.#closeRevoked();
       this.#leaveForbiddenShares();
       if (!isRemoved) return;
       this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));
     });
     // The password may have been revoked between its check and the client's registration.
     this.#aedes.on('client', (client) => this.#closeIfRevoked(client as unknown as AedesClient));
+    this.#aedes.on('client', (client) => this.#keyRotation.noteLogin(this.#connections.of(client)?.identity));
   }
 
   get connections(): number {
@@ -150,11 +154,13 @@ export class MqttServer {
     // Building the cache of 65,536 buffers would delay the first CONNACK.
     writeToStream.cacheNumbers = false;
     await this.#aedes.listen();
+    this.#keyRotation.start(() => this.#closeRevoked());
     this.#leaveForbiddenShares();
   }
 
   /** Closes every connection; wills fire. */
   async stop(): Promise<void> {
+    this.#keyRotation.stop();
     await new Promise<void>((resolve) => this.#aedes.close(resolve));
   }
 
@@ -201,11 +207,18 @@ export class MqttServer {
     }
   }
 
+  #closeRevoked(): void {
+    for (const client of Object.values(this.#aedes.clients)) if (client) this.#closeIfRevoked(client);
+  }
+
   #closeIfRevoked(client: AedesClient): void {
     const { authenticator, log } = this.#options;
     const { identity, address } = this.#connections.of(client) ?? {};
     if (identity === undefined || authenticator.isCurrent(identity)) return;
-    log.info({ username: identity.username, address }, 'disconnected a client whose credentials were revoked');
+    const fields = { username: identity.username, address };
+    if (authenticator.isRetired(identity))
+      log.warn(fields, 'disconnected a device whose password belongs to a replaced site key: the grace period is over');
+    else log.info(fields, 'disconnected a client whose credentials were revoked');
     // A removed device's will would recreate its live state.
     if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
     disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password or certificate was revoked.');

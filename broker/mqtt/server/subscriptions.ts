@@ -1,5 +1,5 @@
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
-import { parseShareFilter } from '../../../core/protocol/index.ts';
+import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -8,6 +8,7 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
+import type { KeyRotation } from './key-rotation.ts';
 import type { MessageRouter } from './message-router.ts';
 import { reply } from './replies.ts';
 import type { SessionSender } from './session-sender.ts';
@@ -19,6 +20,7 @@ export interface SubscriptionsOptions {
   messageRouter: MessageRouter;
   counters: Counters;
   log: ThrottledLog;
+  keyRotation: KeyRotation;
   /** Resolves when the other brokers route by the present subscriptions, or after a timeout. */
   interestSettled: () => Promise<unknown>;
 }
@@ -90,6 +92,7 @@ export class Subscriptions {
     const added = accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(settle);
     return this.#acknowledge(connection, sender, added, () => {
       reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
+      if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
       this.announce(

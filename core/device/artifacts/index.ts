@@ -9,6 +9,7 @@ export {
   type Manifest,
   type Release,
   releaseSchema,
+  resignRelease,
   signRelease,
   siteArtifactKey,
 } from './manifest.ts';

@@ -56,6 +56,12 @@ export function signRelease(
   return { manifest: text, signature: key.sign(CONTEXT + text), publicKey: key.publicKey, chunks };
 }
 
+/** The same release with the signature of another key. Throws as checkedManifest if its own signature is invalid. */
+export function resignRelease(release: Release, key: SigningKey): Release {
+  checkedManifest(release);
+  return { ...release, signature: key.sign(CONTEXT + release.manifest), publicKey: key.publicKey };
+}
+
 /**
  * The manifest of a release that one of these keys has signed, or, without keys, the key that it names. Throws ARTIFACT_UNTRUSTED and
  * ARTIFACT_INVALID.

@@ -2,6 +2,7 @@ import type { KeyObject } from 'node:crypto';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
+import { isInGrace, type PreviousSiteKey } from '../../../core/auth/index.ts';
 import { decodeQuestionPacket, draftAnswerPacket } from '../../../core/clock-sync/mesh-time/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -13,8 +14,9 @@ export interface UdpResponderOptions {
   /** Name of this gateway. */
   name: string;
   siteKey: string;
+  previousSiteKeys?: readonly PreviousSiteKey[] | undefined;
   listen: { host: string; port: number };
-  clock: Pick<Clock, 'monotonicMs'>;
+  clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   meshAt: MeshAt;
 }
 
@@ -26,6 +28,7 @@ export interface UdpResponderOptions {
 export class UdpResponder {
   readonly #options: UdpResponderOptions;
   readonly #keys: DeviceKeys;
+  readonly #previous: readonly (PreviousSiteKey & { keys: DeviceKeys })[];
   readonly #seen = new SeenRequests();
   #socket: Socket | undefined;
   readonly counts: DeviceTimeCounts = noDeviceTimeCounts();
@@ -33,6 +36,7 @@ export class UdpResponder {
   constructor(options: UdpResponderOptions) {
     this.#options = options;
     this.#keys = new DeviceKeys(options.siteKey);
+    this.#previous = (options.previousSiteKeys ?? []).map((key) => ({ ...key, keys: new DeviceKeys(key.siteKey) }));
   }
 
   /** Where it listens, once it does. */
@@ -70,17 +74,24 @@ export class UdpResponder {
     const { name, clock, meshAt } = this.#options;
     const arrivedMs = clock.monotonicMs();
     let key: KeyObject | undefined;
-    const decoded = decodeQuestionPacket(bytes, (device) => {
-      key = this.#keys.keyOf(device);
+    let keys = this.#keys;
+    const keyOf = (device: string): KeyObject => {
+      key = keys.keyOf(device);
       return key;
-    });
+    };
+    let decoded = decodeQuestionPacket(bytes, keyOf);
+    for (const previous of this.#previous) {
+      if (!('fault' in decoded && decoded.fault === 'tag' && isInGrace(previous, clock.wallMs()))) continue;
+      keys = previous.keys;
+      decoded = decodeQuestionPacket(bytes, keyOf);
+    }
     if ('fault' in decoded || key === undefined) {
       const isForged = 'fault' in decoded && decoded.fault === 'tag';
       this.counts[isForged ? 'forged' : 'malformed'] += 1;
       return;
     }
     const { device, question } = decoded;
-    this.#keys.proved(device, key);
+    keys.proved(device, key);
     if (!this.#seen.admit(device, question.id)) {
       this.counts.replayed += 1;
       return;

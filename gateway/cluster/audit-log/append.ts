@@ -113,7 +113,7 @@ export async function revokeAuditAuthor(options: AuditLogOptions, author: string
   if (known === undefined) return { succeeded: false };
   const publicKey = known.value;
   const first = entryIn(await options.group.get(entryKey(1)));
-  if (first?.details['publicKey'] === publicKey) {
+  if (first?.details['publicKey'] === publicKey || first?.author === author) {
     const reason = `${author} is the audit log root, which is required to enroll authors.`;
     throw new LatticeError('COORDINATION_REJECTED', reason);
   }

@@ -1,8 +1,8 @@
 import { hkdfSync } from 'node:crypto';
-import { type SigningKey, signingKeyOfSeed } from '../../../core/auth/index.ts';
+import { type SigningKey, type SiteKeyRing, signingKeyOfSeed } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type AuditLogOptions, addAuditAuthor, beginAuditLog } from './append.ts';
-import { authorKey, revokedKey } from './keys.ts';
+import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
+import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 
 /** In whose name a ledger begins, and authors are introduced. */
 const ROOT_AUTHOR = 'site';
@@ -36,6 +36,41 @@ export async function enrolAuthor(
     // Its key would take the place of the root's, and nobody could be introduced after that.
     throw new LatticeError('COORDINATION_REJECTED', `The name ${name} is reserved for the audit log root.`);
   }
-  await beginAuditLog(options);
+  if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== options.author.key.publicKey) await beginAuditLog(options);
   await addAuditAuthor(options, name, key.publicKey);
+}
+
+/**
+ * After a rotation of the site key, the previous root introduces the new one, and can then sign nothing more. The new root signs an
+ * entry too, which vouches for the chain before it, so that the log verifies with either key. Safe to repeat; rejects as the group does.
+ */
+export async function replaceAuditRoot(
+  { group, clock }: Pick<AuditLogOptions, 'group' | 'clock'>,
+  { siteKey, previousSiteKeys = [] }: SiteKeyRing,
+): Promise<void> {
+  if (previousSiteKeys.length === 0) return;
+  const as = (key: SigningKey): AuditLogOptions => ({ group, clock, author: { name: ROOT_AUTHOR, key } });
+  const root = siteRootKey(siteKey);
+  const { publicKey } = root;
+  const standing = (await group.get(authorKey(ROOT_AUTHOR)))?.value;
+  if (standing !== publicKey) {
+    const previous = previousSiteKeys
+      .map((each) => siteRootKey(each.siteKey))
+      .find((key) => key.publicKey === standing);
+    if (previous === undefined) return;
+    await addAuditAuthor(as(previous), ROOT_AUTHOR, publicKey).catch(async (error: unknown) => {
+      // Another gateway may have been first.
+      if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== publicKey) throw error;
+    });
+  }
+  const confirmed = await group.get(CONFIRMED_ROOT_KEY);
+  if (confirmed?.value === publicKey) return;
+  await auditedTransaction(
+    as(root),
+    { act: 'ledger.root.confirm', details: { publicKey } },
+    {
+      compare: [{ key: CONFIRMED_ROOT_KEY, target: 'version', op: '=', value: confirmed?.version ?? 0 }],
+      operations: [{ op: 'put', key: CONFIRMED_ROOT_KEY, value: publicKey }],
+    },
+  );
 }

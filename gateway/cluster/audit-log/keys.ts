@@ -10,3 +10,5 @@ export const entryKey = (sequence: number): string => `${ENTRIES_PREFIX}${String
 export const authorKey = (author: string): string => `${AUDIT_LOG_PREFIX}authors/${author}`;
 /** There when nobody may ever append with that public key again. */
 export const revokedKey = (publicKey: string): string => `${AUDIT_LOG_PREFIX}revoked/${publicKey}`;
+/** The root key that has signed an entry since it replaced another. */
+export const CONFIRMED_ROOT_KEY = `${AUDIT_LOG_PREFIX}confirmed-root`;

@@ -37,7 +37,7 @@ export type Verdict =
   | { ok: false; count: number; bad: { place: number; reason: BadReason; detail: string } };
 
 export interface Trust {
-  /** The public key of the author of the first entry, in hexadecimal. */
+  /** The public key of the author of the first entry, in hexadecimal; or a later key of that author, which has signed an entry. */
   rootKey: string;
   /** The hash of the newest entry, when it is known from elsewhere; without it a ledger that was cut short looks whole. */
   headHash?: string;
@@ -49,6 +49,9 @@ export class AuditVerifier {
   readonly #keys = new Map<string, string>();
   readonly #revoked = new Set<string>();
   #count = 0;
+  #rootAuthor: string | undefined;
+  /** Whether the trusted key has signed an entry, and with its hash all those before. */
+  #isAnchored = false;
   #headHash = NO_HASH;
   #bad: { place: number; reason: BadReason; detail: string } | undefined;
 
@@ -67,6 +70,8 @@ export class AuditVerifier {
     if (bad !== undefined) return this.fail(bad.reason, bad.detail);
     this.#count++;
     this.#headHash = entry.hash;
+    this.#rootAuthor ??= entry.author;
+    if (entry.author === this.#rootAuthor && this.#signerOf(entry) === this.#trust.rootKey) this.#isAnchored = true;
     this.#learn(entry);
     return true;
   }
@@ -92,6 +97,13 @@ export class AuditVerifier {
   verdict(): Verdict {
     const { headHash } = this.#trust;
     if (this.#bad === undefined && this.#count === 0) this.fail('genesis', 'the audit log is empty');
+    if (this.#bad === undefined && !this.#isAnchored) {
+      return {
+        ok: false,
+        count: 0,
+        bad: { place: 1, reason: 'signature', detail: `invalid signature for ${this.#rootAuthor}` },
+      };
+    }
     if (this.#bad === undefined && headHash !== undefined && headHash !== this.#headHash) {
       this.fail('head', `the head is ${this.#headHash}, expected ${headHash}`);
     }
@@ -110,18 +122,23 @@ export class AuditVerifier {
     if ((expected === 1) !== (entry.act === GENESIS)) {
       return { reason: 'genesis', detail: `${GENESIS} must be the first entry and occur only once` };
     }
-    const key = expected === 1 ? this.#trust.rootKey : this.#keys.get(author);
+    const key = this.#signerOf(entry);
     if (key === undefined) return { reason: 'unknown-author', detail: `${author} was never enrolled` };
     if (!hasGoodSignature(entry, key)) return { reason: 'signature', detail: `invalid signature for ${author}` };
     return this.#judgeAuthors(entry);
+  }
+
+  #signerOf({ sequence, author, details }: AuditEntry): string | undefined {
+    if (sequence > 1) return this.#keys.get(author);
+    return authorDetailsSchema.safeParse(details).data?.publicKey ?? this.#trust.rootKey;
   }
 
   #judgeAuthors({ act, author, details }: AuditEntry): { reason: BadReason; detail: string } | undefined {
     if (act === GENESIS || act === ADD_AUTHOR) {
       const introduced = authorDetailsSchema.safeParse(details);
       if (!introduced.success) return { reason: 'form', detail: 'it enrolls an author without a name or key' };
-      const isRoot = introduced.data.author === author && introduced.data.publicKey === this.#trust.rootKey;
-      if (act === GENESIS && !isRoot) return { reason: 'genesis', detail: 'its root key is not the trusted key' };
+      if (act === GENESIS && introduced.data.author !== author)
+        return { reason: 'genesis', detail: 'it does not introduce its own author' };
     }
     if (act === REVOKE_AUTHOR && !revocationDetailsSchema.safeParse(details).success) {
       return { reason: 'form', detail: 'it revokes an author without a name' };

@@ -173,3 +173,21 @@ describe('UdpTime', () => {
     expect(clock.isSynchronised).toBe(false);
   });
 });
+
+it('answers the key of a previous site key during its grace period only', async () => {
+  await answers.stop();
+  const previous = (siteKey: string, graceUntilMs: number) => ({ siteKey, replacedMs: 0, graceUntilMs });
+  answers = new UdpResponder({
+    ...{ name: 'gateway-1', siteKey: 'the next key', listen: { host: '127.0.0.1', port: 0 }, clock: systemClock },
+    previousSiteKeys: [previous('an expired key', 1), previous(SITE_KEY, Number.MAX_SAFE_INTEGER)],
+    meshAt: () => ({ ms: MESH_MS, uncertaintyMs: 0.5, kind: 'absolute' }),
+  });
+  await answers.start();
+  const keyFrom = (siteKey: string) => timePacketKey(derivedPassword(siteKey, 'device', 'pi'));
+  send(encodeQuestionPacket('pi', { id: idOf(9), t1Ms: 1 }, keyFrom('an expired key')));
+  for (const [id, key] of [SITE_KEY, 'the next key'].map(keyFrom).entries()) {
+    const answer = await answerTo(encodeQuestionPacket('pi', { id: idOf(id), t1Ms: 1 }, key));
+    expect(decodeAnswerPacket(answer, 'pi', key)).toHaveProperty('answer');
+  }
+  expect(answers.counts).toMatchObject({ answered: 2, forged: 1 });
+});

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import {
+  addAuditAuthor,
   auditedTransaction,
   createSigningKey,
   enrolAuthor,
+  replaceAuditRoot,
   revokeAuditAuthor,
   siteRootKey,
   verifyAuditLogOf,
@@ -73,4 +75,27 @@ test('a key that was revoked signs nothing more, under whatever other name it is
   const late = auditedTransaction({ ...options, author: renamed }, { act: 'config.set', details: {} });
   await expect(late).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
   await expect(enrolAuthor(options, SITE_KEY, renamed)).rejects.toMatchObject({ code: 'AUTHOR_REVOKED' });
+});
+
+test('a rotated site key takes over the root once, and the log verifies with either key', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const verdict = (siteKey: string) => verifyAuditLogOf(options.group, { rootKey: siteRootKey(siteKey).publicKey });
+  await enrolAuthor(options, SITE_KEY, author('gateway-1'));
+  const keys = { siteKey: 'the next key', previousSiteKeys: [{ siteKey: SITE_KEY, replacedMs: 0 }] };
+  await Promise.all([replaceAuditRoot(options, keys), replaceAuditRoot(options, keys)]);
+  await replaceAuditRoot(options, keys);
+  await enrolAuthor(options, keys.siteKey, author('gateway-2'));
+  for (const siteKey of [SITE_KEY, keys.siteKey]) expect(await verdict(siteKey)).toMatchObject({ ok: true, count: 5 });
+  await expect(enrolAuthor(options, SITE_KEY, author('thief'))).rejects.toMatchObject({
+    code: 'COORDINATION_REJECTED',
+  });
+  await expect(revokeAuditAuthor({ ...options, author: author('gateway-2') }, 'site')).rejects.toThrow('root');
+});
+
+test('a log that names the trusted key but has no signature of it is invalid', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  await enrolAuthor(options, SITE_KEY, author('gateway-1'));
+  const rootKey = siteRootKey('the next key').publicKey;
+  await addAuditAuthor({ ...options, author: { name: 'site', key: siteRootKey(SITE_KEY) } }, 'site', rootKey);
+  expect(await verifyAuditLogOf(options.group, { rootKey })).toMatchObject({ ok: false, count: 0 });
 });

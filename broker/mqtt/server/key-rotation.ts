@@ -1,0 +1,84 @@
+import { generate } from 'mqtt-packet';
+import { keyUseTopic } from '../../../core/accounts/index.ts';
+import { derivedPassword, type Identity, isInGrace, issuedPassword, keyIdOf } from '../../../core/auth/index.ts';
+import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { KEY_OFFER_TOPIC, type KeyOffer, releaseKeyStatement } from '../../../core/protocol/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import type { BrokerConfig } from '../../config/config.ts';
+import type { BrokerStore } from '../../persistence/journal/index.ts';
+import type { Connection } from './connection.ts';
+import type { Ingress } from './ingress.ts';
+
+/** Polled, because the wall clock may be stepped. */
+const GRACE_CHECK_MS = 1_000;
+
+export interface KeyRotationOptions {
+  config: BrokerConfig;
+  store: BrokerStore;
+  ingress: Ingress;
+  clock: Clock;
+}
+
+/** A broker's part in moving devices to a new site key. It does nothing on a site that has never rotated. */
+export class KeyRotation {
+  readonly #options: KeyRotationOptions;
+  readonly #keyId: string;
+  readonly #offer: KeyOffer | undefined;
+  #timer: Timer | undefined;
+
+  constructor(options: KeyRotationOptions) {
+    const { siteKey, previousSiteKeys = [] } = options.config;
+    this.#options = options;
+    this.#keyId = keyIdOf(siteKey);
+    if (previousSiteKeys.length === 0) return;
+    const releaseKey = siteArtifactKey(siteKey).publicKey;
+    const signers = previousSiteKeys.map((previous) => siteArtifactKey(previous.siteKey));
+    const endorsements = signers.map(({ publicKey, sign }) => [publicKey, sign(releaseKeyStatement(releaseKey))]);
+    this.#offer = { releaseKey, endorsements: Object.fromEntries(endorsements) };
+  }
+
+  start(onGraceEnded: () => void): void {
+    const { config, clock } = this.#options;
+    const inGrace = (): number => config.previousSiteKeys?.filter((key) => isInGrace(key, clock.wallMs())).length ?? 0;
+    if (!config.previousSiteKeys?.some(({ graceUntilMs }) => graceUntilMs !== undefined)) return;
+    let before = inGrace();
+    this.#timer = repeat(clock, GRACE_CHECK_MS, () => {
+      const now = inGrace();
+      if (now < before) onGraceEnded();
+      before = now;
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Retains the key that a device logged in with, for `lattice key status`. */
+  noteLogin(identity: Identity | undefined): void {
+    if (this.#offer === undefined || identity?.role !== 'device') return;
+    const { config, store, ingress } = this.#options;
+    const topic = keyUseTopic(config.site, identity.username);
+    const keyId = Buffer.from(identity.previousKeyId ?? this.#keyId);
+    const [known] = store.state.retained.matching(topic);
+    // The store exempts reserved topics from its limit, but whoever has a previous key can invent devices.
+    const hasRoom = known !== undefined || store.state.retained.size < config.limits.retainedMessagesMax;
+    if (hasRoom && !known?.payload.equals(keyId)) ingress.publishOwn(topic, keyId, { retain: true });
+  }
+
+  /** Written to the connection directly, so that the password reaches no journal, link or other subscriber. */
+  sendOffer({ identity, stream, mqtt5 }: Connection): void {
+    if (this.#offer === undefined || identity?.role !== 'device' || stream.destroyed) return;
+    const offer = { ...this.#offer, password: identity.previousKeyId && this.#passwordOf(identity) };
+    const message = { topic: KEY_OFFER_TOPIC, payload: JSON.stringify(offer), retain: false, dup: false };
+    const packet = generate({ cmd: 'publish', qos: 0, ...message }, { protocolVersion: mqtt5 === undefined ? 4 : 5 });
+    if (packet.length <= (mqtt5?.maximumPacketSize ?? packet.length)) stream.write(packet);
+  }
+
+  /** It keeps the issue number, so that whatever revokes the old password revokes the new one too. */
+  #passwordOf({ username, issue }: Identity): string {
+    const { siteKey } = this.#options.config;
+    return issue === undefined
+      ? derivedPassword(siteKey, 'device', username)
+      : issuedPassword(siteKey, username, issue);
+  }
+}

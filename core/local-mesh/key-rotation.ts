@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { z } from 'zod';
+import { derivedPassword, keyIdOf, type PreviousSiteKey, type SiteKeyRing } from '../auth/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { type MeshSecrets, newSiteKey, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
+
+/* The keys in secrets.json. `up` and `serve` watch that file, so writing it is what rotates a running site. */
+
+export const meshKeysSchema = secretsSchema.pick({ siteKey: true, previousSiteKeys: true, keyGeneration: true });
+export type MeshKeys = z.infer<typeof meshKeysSchema>;
+
+export function meshKeysOf({ siteKey, previousSiteKeys = [], keyGeneration = 0 }: MeshKeys): Required<MeshKeys> {
+  return { siteKey, previousSiteKeys, keyGeneration };
+}
+
+/** Equal for processes that run with the same keys and grace periods. It is not secret. */
+export function keyStateOf({ siteKey, previousSiteKeys = [] }: SiteKeyRing): string {
+  const previous = previousSiteKeys.map((each) => [keyIdOf(each.siteKey), each.replacedMs, each.graceUntilMs]);
+  return `${keyIdOf(siteKey)}-${createHash('sha256').update(JSON.stringify(previous)).digest('hex').slice(0, 8)}`;
+}
+
+/** No earlier key outlasts the new grace period. */
+export function rotatedKeys(keys: MeshKeys, nowMs: number, graceMs: number, siteKey = newSiteKey()): MeshKeys {
+  const graceUntilMs = graceMs > 0 ? Math.round(nowMs + graceMs) : undefined;
+  const replaced = { siteKey: keys.siteKey, replacedMs: Math.round(nowMs), graceUntilMs };
+  return {
+    siteKey,
+    previousSiteKeys: [replaced, ...(keys.previousSiteKeys ?? [])].map((each) => limited(each, graceUntilMs)),
+    keyGeneration: (keys.keyGeneration ?? 0) + 1,
+  };
+}
+
+export function withoutGrace(keys: MeshKeys): MeshKeys {
+  return { ...keys, previousSiteKeys: keys.previousSiteKeys?.map((each) => limited(each, undefined)) };
+}
+
+/**
+ * Two nodes' keys; any order of merges converges. The later generation is current and the shorter grace period holds. Of two
+ * concurrent rotations one wins, and the other's key becomes a previous one, so that nothing made with it is lost.
+ */
+export function mergedKeys(a: MeshKeys, b: MeshKeys, nowMs: number): MeshKeys {
+  const order = (a.keyGeneration ?? 0) - (b.keyGeneration ?? 0) || (a.siteKey > b.siteKey ? 1 : -1);
+  const [winner, loser] = order > 0 ? [a, b] : [b, a];
+  const previous = new Map<string, PreviousSiteKey>();
+  for (const each of [...(a.previousSiteKeys ?? []), ...(b.previousSiteKeys ?? [])]) {
+    const known = previous.get(each.siteKey) ?? each;
+    const replacedMs = Math.min(each.replacedMs, known.replacedMs);
+    previous.set(each.siteKey, limited({ ...each, replacedMs }, known.graceUntilMs));
+  }
+  if (!previous.has(loser.siteKey)) {
+    const graceUntilMs = winner.previousSiteKeys?.[0]?.graceUntilMs;
+    const replaced = { siteKey: loser.siteKey, replacedMs: Math.round(nowMs), graceUntilMs };
+    previous.set(loser.siteKey, limited(replaced, graceUntilMs));
+  }
+  previous.delete(winner.siteKey);
+  const previousSiteKeys = [...previous.values()].sort(
+    (x, y) => y.replacedMs - x.replacedMs || (x.siteKey > y.siteKey ? 1 : -1),
+  );
+  return meshKeysOf({ ...winner, previousSiteKeys });
+}
+
+/** Resolves once the change is on disk. A new key also replaces the console's login link. Throws CONFIG_UNREADABLE. */
+export async function updateKeys(dataDir: string, change: (keys: MeshKeys) => MeshKeys): Promise<MeshSecrets> {
+  const secrets = readSecrets(dataDir);
+  if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
+  const keys = meshKeysOf(change(meshKeysOf(secrets)));
+  if (isDeepStrictEqual(keys, meshKeysOf(secrets))) return secrets;
+  const consoleToken =
+    keys.siteKey === secrets.siteKey ? secrets.consoleToken : derivedPassword(keys.siteKey, 'console', 'access/token');
+  const updated = secretsSchema.parse({ ...secrets, ...keys, consoleToken });
+  await saveSecrets(dataDir, updated);
+  return updated;
+}
+
+/** Undefined is no grace period at all. */
+function limited({ graceUntilMs, ...key }: PreviousSiteKey, limit: number | undefined): PreviousSiteKey {
+  return graceUntilMs === undefined || limit === undefined
+    ? key
+    : { ...key, graceUntilMs: Math.min(graceUntilMs, limit) };
+}
