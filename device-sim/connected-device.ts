@@ -2,6 +2,7 @@ import {
   type ConnectGate,
   DeviceLink,
   type DeviceLinkEvents,
+  type DeviceLogin,
   type Link,
   SHADOW_HEARD,
 } from '../core/device/link/index.ts';
@@ -11,7 +12,7 @@ import type { Random } from '../core/random/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import { answerCalls } from './answer-calls.ts';
 import type { FleetClocks } from './clock/index.ts';
-import { deviceCredentials } from './credentials.ts';
+import { deviceLogin } from './credentials.ts';
 import type { FaultNote } from './faults/index.ts';
 import { followShadow } from './follow-shadow.ts';
 import type { Network } from './network/index.ts';
@@ -81,8 +82,9 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       if (shadow?.heard(kind, payload) !== true) clocks.heard(plan.id, payload);
     },
   };
+  const login = deviceLogin(scenario, plan.id, plan.dialect !== undefined);
   const link =
-    shared.createLink?.(plan, events) ?? linkOf(plan, index, { ...shared, random: random.fork('link') }, events);
+    shared.createLink?.(plan, events) ?? linkOf(plan, index, { ...shared, random: random.fork('link'), login }, events);
   const device = new SimDevice({
     ...{ plan, boot, link, clock, stats },
     stamp: () => clocks.stamp(plan.id),
@@ -96,8 +98,8 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   const updates =
     scenario.updates &&
     new SimUpdates({
-      ...{ config: scenario.updates, siteKey: scenario.siteKey, clock },
-      ...{ device: plan.id, account: deviceCredentials(scenario, plan.id) },
+      ...{ config: scenario.updates, trustedKeys: () => login.releaseKeys, clock },
+      ...{ device: plan.id, account: login },
       ...{ random: random.fork('updates'), acknowledged: () => device.acknowledged, isUp: () => link.isUp },
       tls: scenario.brokers.every(isTlsUrl) ? shared.tls : undefined,
       onStarted: () => shadow?.linkUp(),
@@ -109,13 +111,18 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   return { plan, link, device, updates };
 }
 
-function linkOf(plan: DevicePlan, index: number, shared: Shared, events: DeviceLinkEvents): Link {
+function linkOf(
+  plan: DevicePlan,
+  index: number,
+  shared: Shared & { login: DeviceLogin },
+  events: DeviceLinkEvents,
+): Link {
   const { scenario, clock, random, tls, clocks, gate, network } = shared;
   const { site, brokers, shadows, commands } = scenario;
   return new DeviceLink({
     ...{ site, brokers, tls, clock, random, gate, events, device: plan.id, meta: plan.meta },
     ownBroker: index % brokers.length,
-    ...deviceCredentials(scenario, plan.id, plan.dialect !== undefined),
+    login: shared.login,
     foreign: plan.dialect?.topics(plan.id),
     hears: [...clocks.hears(plan.id), ...(shadows ? SHADOW_HEARD : []), ...(commands ? (['cmd'] as const) : [])],
     openStream: network && ((broker) => network.open(broker)),

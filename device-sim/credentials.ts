@@ -1,4 +1,6 @@
 import { derivedPassword } from '../core/auth/index.ts';
+import { siteArtifactKey } from '../core/device/artifacts/index.ts';
+import { DeviceLogin } from '../core/device/link/index.ts';
 import type { Scenario } from './scenario.ts';
 
 export interface Credentials {
@@ -10,6 +12,14 @@ export interface Credentials {
 export function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
   // A derived login has no ACL for another firmware's topics.
   return common(scenario) ?? (hasDialect ? scenario.dialectLogin : undefined) ?? derived(scenario, 'device', device);
+}
+
+/** Its credentials and release keys. They follow a rotation of the site key for as long as the simulator runs. */
+export function deviceLogin(scenario: Scenario, device: string, hasDialect: boolean): DeviceLogin {
+  const { siteKey, updates } = scenario;
+  const ofSite = updates && siteKey !== undefined ? [siteArtifactKey(siteKey).publicKey] : [];
+  const releaseKeys = [...ofSite, ...(updates?.keys ?? [])];
+  return new DeviceLogin({ ...deviceCredentials(scenario, device, hasDialect), releaseKeys });
 }
 
 /** Whoever may hear all devices. */

@@ -2,7 +2,14 @@ import { join } from 'node:path';
 import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../core/files/index.ts';
 import { checkLogFormat } from '../core/wal/index.ts';
 
-const JSON_FILES = ['settings.json', 'sensor-names.json', 'under-way.json', 'time-lines', 'releases/state.json'];
+const JSON_FILES = [
+  'settings.json',
+  'login.json',
+  'sensor-names.json',
+  'under-way.json',
+  'time-lines',
+  'releases/state.json',
+];
 
 /** See time/record.ts for the format. */
 export const unknownReadingFormat: FormatCheck = (record) => unknownJsonKind(record, ['ts', '@', 'tq']);

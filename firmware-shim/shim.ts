@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { derivedPassword } from '../core/auth/index.ts';
 import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device/link/index.ts';
 import { isTlsUrl, readDeviceTls } from '../core/device/tls/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
@@ -15,6 +14,7 @@ import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
 import { checkShimFormats, unknownReadingFormat } from './formats.ts';
 import { LiveReadings } from './live-readings.ts';
+import { openShimLogin } from './login.ts';
 import { Published } from './published.ts';
 import { Publisher } from './publisher.ts';
 import { Recorder } from './recorder.ts';
@@ -85,7 +85,7 @@ export async function startShim(
     if (!boots.isDurable) await boots.save();
     return log.append(record);
   };
-  const account = accountOf(config);
+  const account = await openShimLogin(config, logger);
   const time = await openShimTime(config, {
     ...{ fs, readings: log, clock, random: random.fork('time'), log: logger, account },
     publish: (payload) => link.publish('time', payload, { qos: 0 }),
@@ -162,7 +162,7 @@ export async function startShim(
     device: config.device,
     meta,
     brokers: config.brokers,
-    ...account,
+    login: account,
     tls,
     hears: [...time.hears, ...SHADOW_HEARD, 'cmd'],
     clock,
@@ -253,10 +253,4 @@ export async function startShim(
       return stopping;
     },
   };
-}
-
-function accountOf(config: ShimConfig): { username?: string; password?: string } {
-  const { device, username, password, siteKey } = config;
-  if (siteKey !== undefined) return { username: device, password: derivedPassword(siteKey, 'device', device) };
-  return username === undefined || password === undefined ? {} : { username, password };
 }

@@ -1,4 +1,3 @@
-import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { runningVersion, stepUpdate, Updater, type UpdateState } from '../../core/device/updates/index.ts';
@@ -10,9 +9,9 @@ import { MemoryReleases } from './memory-releases.ts';
 
 export interface SimUpdatesOptions {
   config: UpdatesConfig;
-  siteKey: string | undefined;
+  trustedKeys: () => readonly string[];
   device: string;
-  account: { username?: string; password?: string };
+  account: { username?: string | undefined; password?: string | undefined };
   tls?: DeviceTls | undefined;
   /** Readings of the device that brokers have taken. */
   acknowledged: () => number;
@@ -69,7 +68,7 @@ export class SimUpdates {
   }
 
   async #start(): Promise<void> {
-    const { config, siteKey, clock, random, onStarted } = this.#options;
+    const { config, clock, random, onStarted } = this.#options;
     let state = await this.#begin();
     while (state.trial !== undefined && this.#hasFault(state, 'crash') && !this.#stopped.signal.aborted) {
       await delay(clock, START_MS, this.#stopped.signal);
@@ -78,7 +77,6 @@ export class SimUpdates {
     const isSilent = this.#hasFault(state, 'silent');
     const updater = await Updater.open({
       ...{ ...this.#options, random, program: config.program, gate: config, store: this.#releases },
-      trustedKeys: [...(siteKey === undefined ? [] : [siteArtifactKey(siteKey).publicKey]), ...config.keys],
       acknowledged: isSilent ? () => 0 : this.#options.acknowledged,
       restart: () => {
         this.#starting = this.#restart();

@@ -32,7 +32,7 @@ export interface ShimTimeDeps {
   clock: Clock;
   random: Random;
   log: Logger;
-  account: { username?: string; password?: string };
+  account: { username?: string | undefined; password?: string | undefined };
   /** To the device's topic `time`. */
   publish: (payload: string) => void;
 }
@@ -121,7 +121,8 @@ function wayOf(
       return { clock: way.clock, stop: () => way.clock.stop(), heard: (payload) => way.heard(payload) };
     }
     case 'udp': {
-      const { username = device, password = '' } = account;
+      const { username = device } = account;
+      const password = (): string => account.password ?? '';
       const way = new UdpTime({ clock, random, onNote, servers: time.servers, device: username, password });
       return { clock: way.clock, stop: () => way.stop(), heard: () => {} };
     }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
-import type { DeviceTls } from '../../core/device/tls/index.ts';
+import { type DeviceTls } from '../../core/device/tls/index.ts';
+import { type DeviceLogin } from '../../core/device/link/index.ts';
 import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';
@@ -13,10 +13,10 @@ import { ReleaseFolder } from './release-folder.ts';
 
 export { startAgain } from './launch.ts';
 
-type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'siteKey' | 'device'>;
+type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'device'>;
 
 export interface ShimUpdatesDeps {
-  account: { username?: string; password?: string };
+  account: DeviceLogin;
   tls?: DeviceTls | undefined;
   acknowledged: () => number;
   onChange: () => void;
@@ -29,14 +29,13 @@ export interface ShimUpdatesDeps {
 
 /** The updates of a shim; undefined when it is configured to have none. */
 export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDeps): Promise<Updater | undefined> {
-  const { updates, siteKey, device } = config;
+  const { updates, device } = config;
   const { restart, log, ...rest } = deps;
   if (updates === undefined || restart === undefined) return undefined;
-  const siteKeys = siteKey === undefined ? [] : [siteArtifactKey(siteKey).publicKey];
   const folder = folderOf(config, log);
   return Updater.open({
     ...rest,
-    ...{ program: updates.program, trustedKeys: [...siteKeys, ...updates.keys], gate: updates, restart },
+    ...{ program: updates.program, trustedKeys: () => deps.account.releaseKeys, gate: updates, restart },
     device,
     store: {
       load: async () => asItRuns(await folder.load()),

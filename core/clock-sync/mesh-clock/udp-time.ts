@@ -1,3 +1,4 @@
+import type { KeyObject } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import { decodeAnswerPacket, encodeQuestionPacket, type TimeQuestion, timePacketKey } from '../mesh-time/index.ts';
@@ -8,7 +9,7 @@ export interface UdpTimeOptions extends Omit<FollowedClockOptions, 'ask' | 'serv
   servers: readonly TimeServer[];
   /** The account of whoever asks: a device's name, and the password that the site key gives it. */
   device: string;
-  password: string;
+  password: string | (() => string);
 }
 
 type Family = 'udp4' | 'udp6';
@@ -19,11 +20,9 @@ export class UdpTime {
   readonly #options: UdpTimeOptions;
   readonly #servers: ReadonlyMap<string, TimeServer>;
   readonly #sockets = new Map<Family, Socket>();
-  readonly #key;
 
   constructor(options: UdpTimeOptions) {
     this.#options = options;
-    this.#key = timePacketKey(options.password);
     this.#servers = new Map(options.servers.map((server) => [formatTimeServer(server), server]));
     this.clock = new FollowedClock({
       ...options,
@@ -43,9 +42,14 @@ export class UdpTime {
     this.#sockets.clear();
   }
 
+  #key(): KeyObject {
+    const { password } = this.#options;
+    return timePacketKey(typeof password === 'function' ? password() : password);
+  }
+
   #ask(name: string, question: TimeQuestion): void {
     const { host, port } = this.#servers.get(name) as TimeServer;
-    const bytes = encodeQuestionPacket(this.#options.device, question, this.#key);
+    const bytes = encodeQuestionPacket(this.#options.device, question, this.#key());
     this.#socket(isIPv6(host) ? 'udp6' : 'udp4').send(bytes, port, host, () => {});
   }
 
@@ -66,7 +70,7 @@ export class UdpTime {
 
   #heard(bytes: Buffer): void {
     const receivedMs = this.clock.monotonicMs();
-    const decoded = decodeAnswerPacket(bytes, this.#options.device, this.#key);
+    const decoded = decodeAnswerPacket(bytes, this.#options.device, this.#key());
     if ('answer' in decoded) this.clock.answered(decoded.answer, receivedMs);
     else this.clock.malformed();
   }

@@ -1,11 +1,12 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../../errors/index.ts';
-import { BROKERS_TOPIC, type DeviceMeta, meshTopic, type TopicKind } from '../../protocol/index.ts';
+import { BROKERS_TOPIC, type DeviceMeta, KEY_OFFER_TOPIC, meshTopic, type TopicKind } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { type Clock, type Timer, waitAtMost } from '../../time/index.ts';
 import { type BrokerTransport, brokerClient } from './broker-client.ts';
 import { connectError, isTurnedAway } from './connect-error.ts';
 import type { ConnectGate } from './connect-gate.ts';
+import type { DeviceLogin } from './device-login.ts';
 import { type ConnectionEnd, Roaming } from './roaming.ts';
 
 /**
@@ -64,6 +65,8 @@ export interface DeviceLinkOptions extends BrokerTransport {
   ownBroker?: number;
   username?: string | undefined;
   password?: string | undefined;
+  /** Replaces `username` and `password`, and follows a rotation of the site key. */
+  login?: DeviceLogin | undefined;
   /** Kinds of its own topics that it subscribes to, at QoS 0. */
   hears?: readonly TopicKind[];
   clock: Clock;
@@ -166,6 +169,7 @@ export class DeviceLink implements Link {
         if (this.#client === client) this.#client = undefined;
         this.#isLeaving = false;
         client.end(true);
+        if (error.code === 'AUTH_FAILED') this.#options.login?.refused();
         if (!signal.aborted) {
           if (wasUp) events.down(error);
           else events.refused(error);
@@ -217,18 +221,21 @@ export class DeviceLink implements Link {
   }
 
   #announce(client: MqttClient, broker: string): void {
-    const { meta, site, device, hears = [], events } = this.#options;
+    const { meta, site, device, hears = [], events, login } = this.#options;
     const heard = new Map(hears.map((kind) => [meshTopic(site, device, kind), kind]));
     if (this.#options.foreign === undefined) this.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
     this.publish('availability', this.#payloadOf('online'), { qos: 1, retain: true });
     const own = this.#topicOf('availability');
     const filters = [BROKERS_TOPIC, ...heard.keys()];
+    if (login?.username === device) filters.push(KEY_OFFER_TOPIC);
     // The broker that was lost may publish the will after this `online`, and the later one would stand.
     if (this.#lastBroker !== undefined && this.#lastBroker !== broker) filters.push(own);
     client.on('message', (topic, payload) => {
       const kind = heard.get(topic);
       if (kind !== undefined) events.heard?.(kind, payload);
       else if (topic === BROKERS_TOPIC) this.#roaming.takeList(payload);
+      else if (topic === KEY_OFFER_TOPIC)
+        void login?.take(payload).then((isNew) => isNew && this.#client === client && this.#leave());
       else if (topic === own) this.#reassert(client, payload);
     });
     client.subscribe(filters, { qos: 0 }, () => {});
@@ -254,7 +261,8 @@ export class DeviceLink implements Link {
   }
 
   #clientOptions(): IClientOptions {
-    const { device, username, password } = this.#options;
+    const { device } = this.#options;
+    const { username, password } = this.#options.login ?? this.#options;
     return {
       clientId: device,
       protocolVersion: 4,

@@ -9,5 +9,6 @@ export {
   type ForeignTopics,
   type Link,
 } from './device-link.ts';
+export { DeviceLogin, type SavedLogin, savedLoginSchema } from './device-login.ts';
 export { type ConnectionEnd, Roaming, type RoamingOptions } from './roaming.ts';
 export { type Refusal, SHADOW_HEARD, ShadowClient, type ShadowClientOptions } from './shadow-client.ts';

@@ -29,10 +29,10 @@ export interface UpdaterOptions {
   /** What the releases of this device are called; it takes no others. */
   program: string;
   /** Public keys; one has to have signed a release. */
-  trustedKeys: readonly string[];
+  trustedKeys: readonly string[] | (() => readonly string[]);
   device: string;
   /** By which the device connects to brokers. Its own password is not shown to gateways, but what follows from it. */
-  account: { username?: string; password?: string };
+  account: { username?: string | undefined; password?: string | undefined };
   /** Set to download only with HTTPS. */
   tls?: DeviceTls | undefined;
   store: ReleaseStore;
@@ -226,7 +226,6 @@ export class Updater {
   /** Until it is there, it is refused, or another one is desired. Never rejects. */
   async #fetch(slot: Slot, fetching: Fetching): Promise<void> {
     const { store, trustedKeys, tls, clock, random, onFault } = this.#options;
-    const authorization = authorizationOf(this.#options);
     const signal = AbortSignal.any([this.#stopped.signal, fetching.givenUp.signal]);
     const { version, attempt } = fetching.release;
     const wanted = { version, attempt };
@@ -235,7 +234,11 @@ export class Updater {
       try {
         await fetchRelease({
           wanted: fetching.release,
-          ...{ trustedKeys, authorization, tls, signal },
+          // A rotation of the site key changes both.
+          trustedKeys: typeof trustedKeys === 'function' ? trustedKeys() : trustedKeys,
+          authorization: authorizationOf(this.#options),
+          signal,
+          tls,
           begin: (chunks) => store.begin(slot, chunks),
         });
         if (!signal.aborted) this.#settle({ type: 'fetched', wanted });

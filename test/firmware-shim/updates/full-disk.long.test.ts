@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
+import { DeviceLogin } from '../../../core/device/link/index.ts';
 import { stepUpdate } from '../../../core/device/updates/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
@@ -41,7 +42,12 @@ it('does not take a release for well because the program is well that runs in it
   const config = shimConfigSchema.parse({ dataDir, updates: { keys: ['0'.repeat(64)], stayMs: 100 } });
   let acknowledged = 0;
   const updater = await openShimUpdates(config, {
-    ...{ account: {}, acknowledged: () => acknowledged++, onChange: () => {}, restart: () => {} },
+    ...{
+      account: new DeviceLogin({ releaseKeys: [] }),
+      acknowledged: () => acknowledged++,
+      onChange: () => {},
+      restart: () => {},
+    },
     ...{ clock: systemClock, random: seededRandom(1), log: pino({ level: 'silent' }) },
   });
   updater?.start();

@@ -1,0 +1,38 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { derivedPassword } from '../core/auth/index.ts';
+import { siteArtifactKey } from '../core/device/artifacts/index.ts';
+import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../core/device/link/index.ts';
+import { errnoOf, messageOf } from '../core/errors/index.ts';
+import { writeFileAtomic } from '../core/files/index.ts';
+import type { ShimConfig } from './config.ts';
+
+/** The configured login, or what replaced it in a rotation of the site key. */
+export async function openShimLogin(
+  config: Pick<ShimConfig, 'device' | 'username' | 'password' | 'siteKey' | 'updates' | 'dataDir'>,
+  log: Logger,
+): Promise<DeviceLogin> {
+  const { device, username, password, siteKey, updates } = config;
+  const path = join(config.dataDir, 'login.json');
+  let saved: SavedLogin | undefined;
+  try {
+    saved = savedLoginSchema.parse(JSON.parse(await readFile(path, 'utf8')));
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') log.error({ path }, 'could not read the saved password; using the configured one');
+  }
+  return new DeviceLogin({
+    ...(siteKey === undefined
+      ? { username, password }
+      : { username: device, password: derivedPassword(siteKey, 'device', device) }),
+    releaseKeys: [...(siteKey === undefined ? [] : [siteArtifactKey(siteKey).publicKey]), ...(updates?.keys ?? [])],
+    saved,
+    async save(login) {
+      await writeFileAtomic(path, JSON.stringify({ version: 1, ...login })).catch((error: unknown) => {
+        log.error({ path, reason: messageOf(error) }, 'could not save the new credentials; keeping the old ones');
+        throw error;
+      });
+      log.info('the site key was rotated; saved the new credentials');
+    },
+  });
+}
