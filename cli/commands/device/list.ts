@@ -86,7 +86,7 @@ function notFound(name: string): LatticeError {
 }
 
 /** Registered and locked-out devices, and those that the gateways have live state of, by name. */
-async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
+export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
   const { site, gateways } = endpoints;
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);

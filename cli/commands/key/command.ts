@@ -1,11 +1,41 @@
-import type { Command } from 'commander';
-import { run } from '../../../core/command/options.ts';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { meshOptions, run } from '../../../core/command/options.ts';
+import { durationMs } from '../../arguments/duration.ts';
 
 export function addKeyCommands(program: Command): void {
   const key = program
     .command('key')
-    .description('manage the site key')
-    .addHelpText('after', '\nExample:\n  $ lattice key derive console --config broker.yaml');
+    .description('replace the site key, and see which devices have moved')
+    .addHelpText('after', '\nExamples:\n  $ lattice key rotate\n  $ lattice key status\n  $ lattice key end-grace');
+  meshOptions(key.command('rotate'))
+    .description('replace the site key; all parts restart, and shims move to a new password')
+    .addOption(
+      new Option(
+        '--grace <duration>',
+        'how long old device passwords keep working, such as 12h or 30d; 0 for not at all',
+      )
+        .default(durationMs('7d'), '7d')
+        .argParser(parseGrace),
+    )
+    .addHelpText(
+      'after',
+      `
+During the grace period, whoever has the old key can log in as any device and fetch its new password. After a theft,
+remove the node first, and follow docs/keys.md.
+
+Examples:
+  $ lattice key rotate
+  $ lattice key rotate --grace 0 --json`,
+    )
+    .action(run(async (options) => (await import('./rotate.ts')).rotateKey(options)));
+  meshOptions(key.command('status'))
+    .description('show the grace period, and the nodes and devices that are still on an old key')
+    .addHelpText('after', '\nExamples:\n  $ lattice key status\n  $ lattice key status --json')
+    .action(run(async (options) => (await import('./status.ts')).keyStatus(options)));
+  meshOptions(key.command('end-grace'))
+    .description('refuse old device passwords from now on; brokers and gateways restart')
+    .addHelpText('after', '\nExample:\n  $ lattice key end-grace')
+    .action(run(async (options) => (await import('./rotate.ts')).endGrace(options)));
   key
     .command('derive <name>')
     .description('print the `credentials` of a hand-written console or store, as one line of JSON')
@@ -21,4 +51,10 @@ Examples:
   $ lattice key derive store-1 --config broker.yaml --writers gateway-1 store-2`,
     )
     .action(run(async (options, name) => (await import('./derive.ts')).deriveCredentials(name, options)));
+}
+
+function parseGrace(text: string): number {
+  const ms = durationMs(text);
+  if (ms <= durationMs('365d')) return ms;
+  throw new InvalidArgumentError('It must be a duration from 0 to 365d, such as 12h.');
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { consoleCredentials, storeCredentials } from '../../../core/auth/index.ts';
+import { consoleCredentials, previousSiteKeysSchema, storeCredentials } from '../../../core/auth/index.ts';
 import { loadConfig } from '../../../core/config/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 
@@ -11,7 +11,7 @@ export async function deriveCredentials(
   if ((name === 'console') !== (writers === undefined)) {
     throw new LatticeError('USAGE', 'A store needs --writers, which names its gateways; the console takes none.');
   }
-  const keys = loadConfig(config, z.object({ siteKey: z.string().min(16) }));
+  const keys = loadConfig(config, z.object({ siteKey: z.string().min(16), previousSiteKeys: previousSiteKeysSchema }));
   const credentials = writers === undefined ? consoleCredentials(keys) : storeCredentials(keys, name, writers);
   process.stdout.write(`${JSON.stringify(credentials)}\n`);
   return EXIT.ok;

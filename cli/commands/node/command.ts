@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
-
-const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+import { durationMs } from '../../arguments/duration.ts';
 
 export function addTokenCommands(program: Command): void {
   const help = `
@@ -16,7 +15,7 @@ Examples:
     .description('print a single-use token for `lattice serve --join`')
     .addOption(
       new Option('--ttl <duration>', 'time until it expires, such as 90s, 10m or 2d')
-        .default(UNIT_MS.h, '1h')
+        .default(durationMs('1h'), '1h')
         .argParser(parseTtl),
     )
     .addHelpText('after', help)
@@ -45,8 +44,7 @@ export function addNodeCommands(program: Command): void {
 
 /** In milliseconds. A bare number is seconds. */
 function parseTtl(text: string): number {
-  const [, amount, unit = 's'] = /^(\d+)([smhd])?$/.exec(text) ?? [];
-  const ms = Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
-  if (ms > 0 && ms <= 30 * UNIT_MS.d) return ms;
+  const ms = durationMs(text);
+  if (ms > 0 && ms <= durationMs('30d')) return ms;
   throw new InvalidArgumentError('It must be a duration from 1s to 30d, such as 10m.');
 }

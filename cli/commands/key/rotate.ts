@@ -1,0 +1,60 @@
+import { resolve } from 'node:path';
+import { EXIT } from '../../../core/errors/index.ts';
+import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { type KeySummary, keySummarySchema, summarizeKeys } from '../../../gateway/admin/key-status.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { printJson } from '../../clients/site.ts';
+import { keyHolders } from './holders.ts';
+import { summaryLines } from './status.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+const WAIT_MS = 120_000;
+const POLL_MS = 500;
+
+export function rotateKey(options: Options & { grace: number }): Promise<number> {
+  const graceMs = options.grace;
+  return changeKeys(options, 'rotate', { graceMs }, (keys) => rotatedKeys(keys, clock.wallMs(), graceMs));
+}
+
+export function endGrace(options: Options): Promise<number> {
+  return changeKeys(options, 'end-grace', {}, withoutGrace);
+}
+
+/** Exit code 1 if a node that was online has not applied the change in time. */
+async function changeKeys(
+  { data, json }: Options,
+  action: string,
+  details: Record<string, number>,
+  change: (keys: MeshKeys) => MeshKeys,
+): Promise<number> {
+  const dataDir = resolve(data);
+  const endpoints = loadEndpoints(dataDir);
+  const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
+  const summary: KeySummary = await enteredIfHeard(data, { act: `key.${action}`, details }, async () =>
+    isContext(dataDir)
+      ? keySummarySchema.parse(await askGateways(endpoints, `/v1/admin/key/${action}`, details))
+      : summarizeKeys(await updateKeys(dataDir, change), clock.wallMs()),
+  );
+  const isLate = ({ name }: { name: string }): boolean => online.some((each) => each.name === name);
+  const behind = async () => (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== summary.keyState);
+  let pending = await behind();
+  for (const deadlineMs = clock.monotonicMs() + WAIT_MS; pending.some(isLate) && clock.monotonicMs() < deadlineMs; ) {
+    await delay(clock, POLL_MS);
+    pending = await behind();
+  }
+  const names = pending.map(({ name }) => name);
+  if (json) printJson({ ...summary, pending: names });
+  else {
+    const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
+    const next = '`lattice key status` lists the devices that are still on old credentials.';
+    process.stdout.write(`${[...summaryLines(summary), ...waiting, next].join('\n')}\n`);
+  }
+  return pending.some(isLate) ? EXIT.failed : EXIT.ok;
+}
