@@ -267,6 +267,7 @@ class Gateway {
       gaps: this.#readings,
       jobs: this.#site.duties,
       artifacts: this.#site.artifacts,
+      keys: this.#config,
       rollouts: this.#fleet.rollouts,
     });
     const { agreement, author, artifacts } = this.#site;

@@ -65,7 +65,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
       { code: 'HLC_STAMP_FUTURE', peer, aheadMs, aheadMsMax },
       `clock of "${peer}" is ahead of the local clock (either may be wrong); rejecting its timestamps`,
     );
-  const authenticator = new Authenticator({ accounts: config.accounts, siteKey: config.siteKey, clock });
+  const authenticator = new Authenticator({ ...config, clock });
   let accounts: ReturnType<typeof followRetainedAccounts> | undefined;
   const store = await BrokerStore.open({
     beforeReplay: (state) => {

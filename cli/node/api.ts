@@ -12,7 +12,7 @@ import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
 import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
 import { siteLayout } from './plan.ts';
-import { portsOf } from './roster.ts';
+import { portsOf, activeNodes } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;
@@ -21,13 +21,21 @@ const REQUEST_TIMEOUT_MS = 10_000;
 /** Starts a node's HTTPS API. A joining node authenticates with its token, a peer with its certificate, a user with a password. */
 export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<void> }> {
   const { setup, tls, log } = node;
-  const { siteKey } = setup.secrets;
   const layout = siteLayout(setup);
   const admission = new Admission(node);
-  const authenticator = new Authenticator({ accounts: accountsOf(setup.secrets), siteKey, clock });
+  const authenticator = new Authenticator({
+    accounts: accountsOf(setup.secrets),
+    get siteKey() {
+      return setup.secrets.siteKey;
+    },
+    clock,
+  });
   const accounts = followAccounts({
     site: layout.site,
-    siteKey,
+    get siteKey() {
+      return setup.secrets.siteKey;
+    },
+    previousSiteKeys: setup.secrets.previousSiteKeys,
     directory: authenticator.directory,
     get brokers() {
       return brokerUrlsOf(siteLayout(setup));
@@ -96,11 +104,14 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   const caller = state.nodes.find((each) => each.keyPin === keyPin);
   if (caller === undefined)
     throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
-  const { siteId, nodes } = syncSchema.parse(request.body);
+  const { siteId, nodes, keys } = syncSchema.parse(request.body);
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
   if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
   await node.merge(nodes);
-  return node.status();
+  // Checked after each wait, since a removal may arrive meanwhile.
+  const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);
+  if (isMember()) await node.keys.refresh(keys);
+  return { ...node.status(), ...(isMember() && { keys: node.keys.current }) };
 }
 
 /** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */

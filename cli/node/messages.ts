@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { secretsSchema } from '../../core/local-mesh/index.ts';
+import { meshKeysSchema, secretsSchema } from '../../core/local-mesh/index.ts';
 import { nodeSchema } from './roster.ts';
 
 /* The bodies of the node API. */
@@ -32,6 +32,10 @@ export const syncSchema = z.object({
   /** The store set that its running parts use, and the one for which its store has copied the history. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
+  /** The keys that its running parts use; see keyStateOf. */
+  keyState: z.string().optional(),
+  /** Secret: only for a node that is in the roster and not removed. */
+  keys: meshKeysSchema.optional(),
 });
 export type Sync = z.infer<typeof syncSchema>;
 
@@ -54,6 +58,7 @@ const nodeViewSchema = z.object({
   version: z.string().optional(),
   /** Equal on nodes with the same shared settings. */
   settingsHash: z.string().optional(),
+  keyState: z.string().optional(),
   raft: z.enum(['leader', 'voter', 'learner']).optional(),
   history: z.enum(['complete', 'copying']).optional(),
 });

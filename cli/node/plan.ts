@@ -28,6 +28,7 @@ const MANAGED_SETTINGS = [
   'id',
   'site',
   'siteKey',
+  'previousSiteKeys',
   'credentials',
   'members',
   'group',

@@ -15,6 +15,7 @@ import { systemClock as clock, delay, waitAtMost } from '../../core/time/index.t
 import { trustConfigured } from '../../core/tls/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
+import { NodeKeys } from './keys.ts';
 import type { NodeView, Sync } from './messages.ts';
 import { Parts } from './parts.ts';
 import { Peers } from './peers.ts';
@@ -43,6 +44,7 @@ export class SiteNode {
   readonly setup: NodeSetup;
   readonly tls: Omit<Credentials, 'caKey'>;
   readonly parts: Parts;
+  readonly keys: NodeKeys;
   readonly log: Logger;
   readonly #peers: Peers;
   readonly #onFatal: (error: unknown) => void;
@@ -53,6 +55,7 @@ export class SiteNode {
   readonly #applying = serial();
   /** The roster that the parts run with. */
   #applied: Roster | undefined;
+  #appliedKeys: string | undefined;
 
   constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
     const read = (name: keyof Credentials): string => readCredential(setup.dataDir, name);
@@ -62,12 +65,13 @@ export class SiteNode {
     this.tls = { ca: read('ca'), cert: read('cert'), key: read('key') };
     this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
+    this.keys = new NodeKeys(setup);
     this.#peers = new Peers({
       tls: this.tls,
       log,
       state: () => setup.state,
-      message: () => this.status(),
-      receive: ({ nodes }) => this.merge(nodes),
+      message: () => ({ ...this.status(), keys: this.keys.current }),
+      receive: ({ nodes, keys }) => this.merge(nodes).then(() => this.keys.refresh(keys)),
     });
   }
 
@@ -86,6 +90,7 @@ export class SiteNode {
       await this.#peers.exchange();
       if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
     });
+    void this.#loop('read the site key', () => this.keys.refresh());
     void this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
     void this.#loop('change the Raft membership', () => this.#reconcileRaft());
     void this.#loop('copy earlier readings', () => this.#seedStore());
@@ -102,16 +107,18 @@ export class SiteNode {
     return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
   }
 
-  /** Reconfigures the parts if the roster has changed. */
+  /** Reconfigures the parts if the roster or the site key has changed. */
   apply(): Promise<void> {
     return this.#applying(async () => {
       const { nodes } = this.setup.state;
-      if (nodes === this.#applied || this.#stopped.signal.aborted) return;
+      const keyState = this.keys.state;
+      if ((nodes === this.#applied && keyState === this.#appliedKeys) || this.#stopped.signal.aborted) return;
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
       trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
       await this.parts.apply(partConfigs(this.setup), nodes);
       this.#applied = nodes;
+      this.#appliedKeys = keyState;
       await saveEndpoints(this.setup.dataDir, this.endpoints()).catch((error: unknown) =>
         this.log.warn({ reason: messageOf(error) }, 'failed to save mesh.json'),
       );
@@ -127,6 +134,7 @@ export class SiteNode {
       seededFor,
       settingsHash,
       version: VERSION,
+      keyState: this.#appliedKeys,
       runsWith: this.#applied && storeSetOf(this.#applied),
     };
   }
@@ -160,6 +168,7 @@ export class SiteNode {
         online: status !== undefined,
         version: status?.version,
         settingsHash: status?.settingsHash,
+        keyState: status?.keyState,
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
         history: status && node.roles.includes('store') ? history : undefined,
       };

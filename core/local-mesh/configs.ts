@@ -29,8 +29,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   const { listen, advertise, bindAddress, deviceHosts } = networkOf(layout);
   const isOpen = !isLoopback(bindAddress);
   const consoleNames = [listen, advertise].filter((name) => name !== undefined).map(bracketed);
-  const { siteKey } = secrets;
-  const keys = { siteKey };
+  const { siteKey, previousSiteKeys = [] } = secrets;
+  const keys = { siteKey, ...(previousSiteKeys.length > 0 && { previousSiteKeys }) };
   const common = { site, accounts: accountsOf(secrets), ...(layout.tls && { tls: tlsOf(layout, dataDir) }) };
   const offered = (url: string): string => (layout.tls?.required ? tlsUrl(url) : url);
   const storeUrl = httpUrlOf(layout, layout.stores[0]);

@@ -2,7 +2,7 @@ import type { Registry } from 'prom-client';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { type AuditAuthor, enrolAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, enrolAuthor, replaceAuditRoot, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { keepMsOf, retentionJob, rollupJob, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
@@ -166,6 +166,7 @@ export class SiteDuties {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       try {
+        await replaceAuditRoot({ group: agreement.coordinator, clock }, config);
         await enrolAuthor({ group: agreement.coordinator, clock }, config.siteKey, author);
         // What it writes is entered in the ledger.
         if (!signal.aborted) this.#shards.start();

@@ -146,12 +146,12 @@ export class SiteParts {
   }
 
   async #openClock(topics: TimeTopics): Promise<void> {
-    const { time: config, id, site, siteKey, dataDir, members } = this.#config;
+    const { time: config, id, site, siteKey, previousSiteKeys, dataDir, members } = this.#config;
     const agreement = this.#agreement;
     if (agreement === undefined) return;
     const own = { site, name: id };
     const time = new ClockService({
-      ...{ config, agreement, own, siteKey, dataDir, topics, gateways: members },
+      ...{ config, agreement, own, siteKey, previousSiteKeys, dataDir, topics, gateways: members },
       ...{ ...this.#deps, random: this.#deps.random.fork('clock') },
     });
     await time.start();

@@ -8,6 +8,7 @@ import {
   EndpointsFile,
   endpointsOf,
   isPortFree,
+  keyStateOf,
   LOOPBACK,
   listenHostOf,
   loadEndpoints,
@@ -20,6 +21,8 @@ import {
   networkOf,
   type ProcessConfig,
   planMesh,
+  readSecrets,
+  type SettingsFile,
   saveCounts,
   saveEndpoints,
   saveNetwork,
@@ -42,6 +45,8 @@ const PATHS_TIMEOUT_MS = 10_000;
 const WARNINGS_MAX = 3;
 /** How soon the server certificate follows a new address. */
 const RENEW_INTERVAL_MS = 10_000;
+/** How soon `lattice key rotate` takes effect. */
+const KEYS_INTERVAL_MS = 1_000;
 
 export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting' | 'onFatal'> {
   dataDir: string;
@@ -92,18 +97,11 @@ export class MeshRun {
     await saveNetwork(dataDir, networkOf(this.#layout));
     const [secrets] = await Promise.all([loadSecrets(dataDir), this.#prepareTls()]);
     this.#secrets = secrets;
-    const shim = shimConfig(this.#layout, secrets, dataDir);
-    const configs = withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim]);
+    const settings = loadSettings(dataDir);
+    const configs = this.#configsOf(secrets, settings);
     this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
     this.#warnOfNetwork();
-    // The console only looks at the others, and may come up beside them.
-    for (const kinds of [
-      ['store', 'broker'],
-      ['gateway', 'console'],
-    ]) {
-      const group = configs.filter(({ kind }) => kinds.includes(kind));
-      await Promise.all(group.map((config) => this.#supervisor.startConfigured(config)));
-    }
+    await this.#startParts(configs);
     // Saved first: the fleet, and a person who wants to know why a start hangs, find the mesh by this file.
     await saveEndpoints(dataDir, this.endpoints());
     trustEndpoints(this.endpoints());
@@ -112,6 +110,7 @@ export class MeshRun {
     if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
     this.#isReady = true;
     await this.#file.save();
+    this.#followKeys(settings).catch((error: Error) => this.#options.onFatal?.(error));
     return this.endpoints();
   }
 
@@ -140,6 +139,40 @@ export class MeshRun {
       return { username, password, reader };
     } catch {
       return credentialsOf(secrets);
+    }
+  }
+
+  #configsOf(secrets: MeshSecrets, settings: SettingsFile): ProcessConfig[] {
+    const { dataDir } = this.#options;
+    const shim = shimConfig(this.#layout, secrets, dataDir);
+    return withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim], settings);
+  }
+
+  async #startParts(configs: readonly ProcessConfig[]): Promise<void> {
+    // The console only looks at the others, and may come up beside them.
+    for (const kinds of [
+      ['store', 'broker'],
+      ['gateway', 'console'],
+    ]) {
+      const group = configs.filter(({ kind }) => kinds.includes(kind));
+      await Promise.all(group.map((config) => this.#supervisor.startConfigured(config)));
+    }
+  }
+
+  /** Restarts every process when the keys in secrets.json change. The settings stay those of the start. */
+  async #followKeys(settings: SettingsFile): Promise<void> {
+    const { dataDir, demo, onWarning } = this.#options;
+    const { signal } = this.#stopped;
+    for (; !signal.aborted; await delay(systemClock, KEYS_INTERVAL_MS, signal)) {
+      // A file that is being edited must not end the mesh.
+      const secrets = await (async () => readSecrets(dataDir))().catch(() => undefined);
+      if (secrets === undefined || keyStateOf(secrets) === keyStateOf(this.#secrets as MeshSecrets)) continue;
+      onWarning('The site key or its grace period changed; restarting.');
+      this.#secrets = secrets;
+      const configs = this.#configsOf(secrets, settings);
+      await this.#supervisor.stopProcesses();
+      await this.#startParts(configs);
+      if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
     }
   }
 

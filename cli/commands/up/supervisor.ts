@@ -70,8 +70,13 @@ export class Supervisor {
   }
 
   /** Stops everything. Safe twice. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
     this.#isStopping = true;
+    return this.stopProcesses();
+  }
+
+  /** Stops the processes, which may then be started again. */
+  async stopProcesses(): Promise<void> {
     const startedMs = performance.now();
     for (const { kinds, byMs } of STOP_STAGES) {
       const stage = [...this.#processes.values()].filter(({ kind }) => kinds.some((it) => it === kind));

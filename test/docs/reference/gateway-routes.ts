@@ -252,6 +252,20 @@ export const GATEWAY: Api = {
       summary: 'The public keys of artifacts and the audit log.',
       response: admin.publicKeysSchema,
     },
+    'GET /v1/admin/key': {
+      summary: "The ids of the site's keys, and the key behind each device's last login.",
+      access: 'operator',
+      response: admin.keyStatusSchema,
+    },
+    'POST /v1/admin/key/rotate': {
+      summary: 'Replace the site key. The parts then restart.',
+      body: admin.rotateRequestSchema,
+      response: admin.keySummarySchema,
+    },
+    'POST /v1/admin/key/end-grace': {
+      summary: 'Refuse the device passwords of all previous site keys.',
+      response: admin.keySummarySchema,
+    },
     'POST /v1/admin/authors': {
       summary: "Enroll the user's audit log key.",
       body: authorSchema,

@@ -122,6 +122,10 @@ const OTHERS: Record<string, Topic> = {
     'The brokers of the site, for failover. Sent on subscription and on change.',
     'Broker list',
   ],
+  '$SYS/lattice/key': [
+    'broker',
+    'After a [key rotation](../keys.md), answers a device that subscribes with its new password and release key. Sent on that connection only.',
+  ],
   '$SYS/lattice/broker': ['broker', 'Health without `links`, `streams` and `bridges`.', 'Broker health'],
   '$SYS/lattice/links/{peer}': ['broker', 'One item of `links`; empty when removed.', 'Broker health'],
   '$SYS/lattice/streams/{to}': ['broker', 'One item of `streams`; empty when removed.', 'Broker health'],
