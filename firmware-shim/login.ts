@@ -1,11 +1,10 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { derivedPassword } from '../core/auth/index.ts';
 import { siteArtifactKey } from '../core/device/artifacts/index.ts';
 import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../core/device/link/index.ts';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import type { ShimConfig } from './config.ts';
 
 /** The configured login, or what replaced it in a rotation of the site key. */
@@ -17,7 +16,7 @@ export async function openShimLogin(
   const path = join(config.dataDir, 'login.json');
   let saved: SavedLogin | undefined;
   try {
-    saved = savedLoginSchema.parse(JSON.parse(await readFile(path, 'utf8')));
+    saved = savedLoginSchema.parse(JSON.parse(String(await readProtectedFile(path))));
   } catch (error) {
     if (errnoOf(error) !== 'ENOENT') log.error({ path }, 'could not read the saved password; using the configured one');
   }
@@ -28,7 +27,7 @@ export async function openShimLogin(
     releaseKeys: [...(siteKey === undefined ? [] : [siteArtifactKey(siteKey).publicKey]), ...(updates?.keys ?? [])],
     saved,
     async save(login) {
-      await writeFileAtomic(path, JSON.stringify({ version: 1, ...login })).catch((error: unknown) => {
+      await writeProtectedFile(path, JSON.stringify({ version: 1, ...login })).catch((error: unknown) => {
         log.error({ path, reason: messageOf(error) }, 'could not save the new credentials; keeping the old ones');
         throw error;
       });

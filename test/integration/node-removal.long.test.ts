@@ -93,7 +93,7 @@ describe('a removed node', () => {
   });
 
   it("is refused with the site key and a self-made certificate in another node's name", async () => {
-    const { files } = await nodeCertificate(third.dataDir, 'node-2'(third.dataDir));
+    const { files } = await nodeCertificate(third.dataDir, 'node-2', readSiteAuthority(siteDirOf(third.dataDir)));
     await expect.poll(await asGateway('gateway-2', files)).toContain('This key is not accepted for gateway-2');
     await expect.poll(await asGateway('gateway-2')).toContain('TLS handshake failed');
     expect(await asBroker('broker-2', files, linkKey(siteKey))).toContain('not pinned for broker-2');

@@ -89,7 +89,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       if (!login.isToken(token.data.token)) {
         throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
-      return reply.header('set-cookie', sessions.open('login link')).redirect('/', 303);
+      return reply.header('set-cookie', sessions.open('login link', request.protocol === 'https')).redirect('/', 303);
     }
     if ((await login.usernameOf(request)) === undefined) throw new LatticeError('AUTH_REQUIRED', 'Log in first.');
     return undefined;
@@ -117,7 +117,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
     const username = await login.withPassword(request, form.username, form.password);
-    return reply.header('set-cookie', sessions.open(username)).redirect('/', 303);
+    return reply.header('set-cookie', sessions.open(username, request.protocol === 'https')).redirect('/', 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
   app.get('/', async (_request, reply) => sendHtml(reply, (assets.get('/index.html') as Asset).body));

@@ -5,6 +5,9 @@ import type { Clock } from '../../../core/time/index.ts';
 
 const SESSION_MS = 12 * 3_600_000;
 
+/** A browser lets no plain HTTP response replace a Secure cookie, so sessions over TLS have their own name. */
+const SECURE_PREFIX = '__Host-';
+
 const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), credential: z.string().optional() });
 
 /**
@@ -25,24 +28,24 @@ export class Sessions {
   }
 
   /** The Set-Cookie of a new session. */
-  open(username: string): string {
+  open(username: string, isTls = false): string {
     const expiresMs = this.#clock.wallMs() + SESSION_MS;
     const body = Buffer.from(
       JSON.stringify({ username, expiresMs, credential: this.#credentialOf(username) }),
     ).toString('base64url');
-    return this.#setCookie(`${body}.${this.#sign(body)}`, SESSION_MS / 1_000);
+    return this.#setCookie(`${body}.${this.#sign(body)}`, SESSION_MS / 1_000, isTls);
   }
 
-  /** The Set-Cookie that ends a session. */
-  close(): string {
-    return this.#setCookie('', 0);
+  /** The Set-Cookie headers that end a session. */
+  close(): string[] {
+    return [false, true].map((isTls) => this.#setCookie('', 0, isTls));
   }
 
   /** Who sent this Cookie header; undefined when nobody that we know. */
   usernameOf(cookieHeader: string | undefined): string | undefined {
     for (const part of (cookieHeader ?? '').split(';')) {
       const [name, value] = part.trim().split('=', 2);
-      if (name !== this.cookieName || value === undefined) continue;
+      if (name?.replace(SECURE_PREFIX, '') !== this.cookieName || value === undefined) continue;
       const [body, mac] = value.split('.', 2);
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) continue;
       const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
@@ -61,7 +64,8 @@ export class Sessions {
     return createHmac('sha256', this.#key).update(body).digest('base64url');
   }
 
-  #setCookie(value: string, maxAgeS: number): string {
-    return `${this.cookieName}=${value}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${maxAgeS}`;
+  #setCookie(value: string, maxAgeS: number, isTls: boolean): string {
+    const cookie = `${this.cookieName}=${value}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${maxAgeS}`;
+    return isTls ? `${SECURE_PREFIX}${cookie}; Secure` : cookie;
   }
 }

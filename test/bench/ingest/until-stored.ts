@@ -12,8 +12,8 @@ const RETRY_MS = 200;
 
 /** Resolves when a reading has gone the whole way. */
 export async function untilStored(side: Side): Promise<void> {
-  const { ports, username, password } = side;
-  const client = await connectAsync(`mqtt://127.0.0.1:${ports[0]}`, { username, password });
+  const { ports, ca, username, password } = side;
+  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, { username, password });
   const reading = { boot: 'b', timeQuality: 'sync', metrics: { temperature: 20 } } as const;
   let seq = 0;
   try {

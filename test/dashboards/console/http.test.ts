@@ -216,6 +216,9 @@ describe('what guards the console', () => {
   it('forgets sessions after twelve hours', () => {
     const clock = new VirtualClock();
     const sessions = new Sessions({ secret: SITE_KEY, clock, users: new Map() });
+    const secure = sessions.open('ada', true);
+    expect(secure).toMatch(/^__Host-.*; Secure$/);
+    expect(sessions.usernameOf(secure.split(';')[0])).toBe('ada');
     const cookie = sessions.open('ada').split(';')[0] as string;
     expect(sessions.usernameOf(`other=1; ${cookie}`)).toBe('ada');
     expect(new Sessions({ secret: 'another-site-key', clock, users: new Map() }).usernameOf(cookie)).toBeUndefined();
