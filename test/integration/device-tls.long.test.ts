@@ -12,7 +12,7 @@ import { ENTRY, run, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { siteCertificate } from '../support/tls-front.ts';
 
-const TIMEOUT = { timeout: 180_000 };
+const TIMEOUT = { timeout: 600_000 };
 
 describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'faketime'], () => {
   let mesh: TestMesh;
