@@ -12,7 +12,7 @@ import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
 import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
 import { siteLayout } from './plan.ts';
-import { portsOf, activeNodes } from './roster.ts';
+import { activeNodes, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { type Account, derivedPassword, consoleCredentials, storeCredentials } from '../auth/index.ts';
+import { type Account, consoleCredentials, derivedPassword, storeCredentials } from '../auth/index.ts';
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';

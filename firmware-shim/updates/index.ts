@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { type DeviceTls } from '../../core/device/tls/index.ts';
-import { type DeviceLogin } from '../../core/device/link/index.ts';
+import type { DeviceLogin } from '../../core/device/link/index.ts';
+import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';

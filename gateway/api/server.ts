@@ -1,6 +1,6 @@
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
-import { type Authenticator, type SiteKeyRing } from '../../core/auth/index.ts';
+import type { Authenticator, SiteKeyRing } from '../../core/auth/index.ts';
 import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
 import type { AgreementStatus, GatewayStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';

@@ -134,8 +134,8 @@ export function invalidYaml(text: string): string[] {
     if (tag === 'external') return [];
     if (tag !== 'settings') return configIssues(tag, example);
     return Object.entries<Config>(example).flatMap(([name, section]) =>
-      name === 'inputs'
-        ? configIssues('gateway', { inputs: section })
+      ['inputs', 'tls'].includes(name)
+        ? configIssues('gateway', { [name]: name === 'tls' ? { siteDir: 'node', ...section } : section })
         : configIssues(name.replace(/-\d+$/, ''), section),
     );
   });

@@ -1,7 +1,7 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { gatewayRequest } from '../../gateway-client/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
-import { type DeviceTls, tlsUrlOf } from '../tls/index.ts';
+import { type DeviceTls, siteCasIn, tlsUrlOf } from '../tls/index.ts';
 import { type Get, httpsClient } from './https-client.ts';
 import type { SlotWriter } from './store.ts';
 import type { WantedRelease } from './wanted-release.ts';
@@ -12,7 +12,7 @@ export interface FetchReleaseOptions {
   trustedKeys: readonly string[];
   /** The value of `authorization` for the gateways. */
   authorization?: string | undefined;
-  /** Set for a device that must not use plaintext: it downloads with HTTPS, also from the ports of http:// URLs. */
+  /** With a site's CA, the device downloads with HTTPS, also from the ports of http:// URLs. */
   tls?: DeviceTls | undefined;
   begin: (chunks: readonly string[]) => Promise<SlotWriter>;
   signal: AbortSignal;
@@ -29,7 +29,9 @@ const NEAREST_TIMEOUT_MS = 3_000;
  */
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
   const { wanted, tls } = options;
-  if (tls === undefined) return download({ ...options, request: gatewayRequest }, wanted.from);
+  // Without it, the device may be behind a TLS proxy for MQTT alone, and could not verify a gateway.
+  if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
+    return download({ ...options, request: gatewayRequest }, wanted.from);
   const client = httpsClient(tls);
   return download({ ...options, request: client.get }, wanted.from.map(tlsUrlOf)).finally(client.close);
 }

@@ -89,10 +89,15 @@ describeWithPeers("a device's TLS", ['openssl'], () => {
         begin: () => Promise.reject(new Error('nothing to write')),
       });
     await expect(download(port, site.ca)).rejects.toMatchObject({ code: 'UNREACHABLE' });
-    await expect(download(front.port, undefined)).rejects.toMatchObject({ code: 'CERTIFICATE_INVALID' });
+    await expect(download(front.port, (await siteCertificate()).ca)).rejects.toMatchObject({
+      code: 'CERTIFICATE_INVALID',
+    });
     expect(paths).toEqual([]);
     await expect(download(front.port, site.ca)).rejects.toThrow('HTTP 302');
     expect(paths).toEqual(['/artifacts/releases/shim/1']);
+    // As in 0.1.0, for a device that uses TLS to a proxy.
+    await expect(download(port, selfSigned('DNS:proxy.test').cert)).rejects.toThrow();
+    expect(paths).toContain('/moved');
   });
 
   it('refuses files that are missing, not PEM, or not a pair', () => {
