@@ -7,10 +7,11 @@ const DEVICE_ROWS_MAX = 10;
 /** received = stored + queued + duplicates + rejected + dropped */
 export function deliveryLine(delivery: MeshDelivery | undefined): string {
   if (delivery === undefined) return "unknown: no gateway has reported the brokers' counts";
-  const { counts, unknown } = delivery;
+  const { counts, unknown, storedRetries } = delivery;
   return [
     `${count(counts.received)} received = ${TERMS.map((term) => `${count(counts[term])} ${term}`).join(' + ')}`,
     ...(counts.overwritten > 0 ? [`${count(counts.overwritten)} overwritten`] : []),
+    ...(storedRetries > 0 ? [`up to ${count(storedRetries)} retries counted as stored`] : []),
     ...(unknown ? ['more unknown'] : []),
   ].join(' · ');
 }

@@ -25,6 +25,8 @@ const shardSchema = z.object({
   counts: deliveryCountsSchema,
   /** In messages, which only grow. The counts do not: an unread message counts as one reading, and may hold none or many. */
   offsets: z.object({ settled: count, end: count }),
+  /** The numbered part of `stored`, and the part of that for which a gateway could not rule out a retry. */
+  numbered: z.object({ stored: count, uncertain: count }).optional(),
 });
 
 /** One journal of one broker. The counts of an `unreachable` or `lost` journal are the last known. */
@@ -76,24 +78,29 @@ export const deliveryStatusSchema = z.object({
   gaps: z.array(deliveryGapSchema),
   /** Rejected readings that a dead-letter replay stored. */
   replayed: count,
+  /** By shard: the distinct sequence numbers that this gateway knows to be stored. */
+  distinct: z.array(count).optional(),
 });
 export type DeliveryStatus = z.infer<typeof deliveryStatusSchema>;
 
-export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed'> {
+export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinct'> {
   counts: DeliveryCounts;
   /** Whether a journal is lost or unreachable, so that more may have been received than `counts` says. */
   unknown: boolean;
+  /** Retries that `counts` has as stored instead of duplicates. An upper bound if the gateways have lost sequence numbers. */
+  storedRetries: number;
 }
 
 /** Combines the views of a site's gateways; undefined if none reports one. */
 export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | undefined }[]): MeshDelivery | undefined {
   const views = statuses.flatMap(({ delivery }) => delivery ?? []);
   if (views.length === 0) return undefined;
-  const origins = merged(
+  const journals = merged(
     views.flatMap((view) => view.origins),
     ({ broker, incarnation }) => `${broker}/${incarnation}`,
     mergeOrigins,
-  ).map(({ shards: _shards, ...origin }) => origin);
+  );
+  const origins = journals.map(({ shards: _shards, ...origin }) => origin);
   const devices = merged(
     views.flatMap((view) => view.devices),
     ({ site, device, outcome, code }) => `${site}/${device}/${outcome}/${code}`,
@@ -110,7 +117,21 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
     counts.rejected -= replayed;
     counts.stored += replayed;
   }
-  return { counts, unknown: origins.some(({ state }) => state !== 'up'), origins, devices, gaps };
+  const unknown = origins.some(({ state }) => state !== 'up');
+  return { counts, unknown, storedRetries: storedRetries(journals, views), origins, devices, gaps };
+}
+
+/** What the cursors count beyond the distinct sequence numbers. The store has no say, so its losses cannot pass as retries. */
+function storedRetries(journals: readonly OriginDelivery[], views: readonly DeliveryStatus[]): number {
+  const partitions = journals.flatMap(({ shards = [] }) => shards);
+  let retries = 0;
+  for (const [shard, parts] of Map.groupBy(partitions, (each) => each.shard)) {
+    const sum = (name: 'stored' | 'uncertain'): number =>
+      parts.reduce((total, { numbered }) => total + (numbered?.[name] ?? 0), 0);
+    const distinct = Math.max(...views.map((view) => view.distinct?.[shard] ?? 0));
+    retries += Math.max(0, Math.min(sum('stored') - distinct, sum('uncertain')));
+  }
+  return retries;
 }
 
 export function sumDelivery(parts: readonly { counts: DeliveryCounts }[]): DeliveryCounts {

@@ -37,12 +37,13 @@ export async function statusChecks(
 ): Promise<{ status: MeshStatus; checks: Check[] }> {
   const status = await statusOf(mesh);
   if (status.delivery === undefined) throw new LatticeError('UNREACHABLE', 'No gateway responds.');
-  const { counts, gaps } = status.delivery;
+  const { counts, gaps, storedRetries } = status.delivery;
   if (lostJournals > 0) await runCommand(mesh, 'gap', 'ack', '--all');
   // A lost journal takes its latest counts with it.
-  const uncounted = Number(status.storePoints) - counts.stored;
+  const uncounted = Number(status.storePoints) - (counts.stored - storedRetries);
   const isCounted = uncounted === 0 || (uncounted > 0 && lostJournals > 0);
   const checks = [
+    readings('status: retries counted as stored', storedRetries),
     readings('status: stored and not counted', uncounted, lostJournals > 0 ? '>= 0' : '= 0', isCounted),
     exactly('status: queued, rejected or overwritten', counts.queued + counts.rejected + counts.overwritten, 0),
     exactly('status: gaps', gaps.length, lostJournals, ''),

@@ -93,7 +93,8 @@ type StoreAnswer = Pick<
 export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
   if (store.storeCount === undefined) return { ...parts, ...store, closed: false };
   const { stored, unnumbered } = parts.account;
-  const { stored: points = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
+  const { stored: counted = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
+  const points = counted - (parts.delivery?.storedRetries ?? 0);
   const shortfall = Math.max(stored - unnumbered - store.storeCount, points - (store.storePoints ?? points));
   const storeLacks = store.storeLetsGo ? 0 : Math.max(0, shortfall - overwritten);
   return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks <= (store.storeLacksAcknowledged ?? 0) };

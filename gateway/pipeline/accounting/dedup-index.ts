@@ -139,6 +139,10 @@ export class DedupIndex {
     return totals;
   }
 
+  storedByShard(): number[] {
+    return this.#shards.map((_, shard) => this.shardTotals(shard).stored);
+  }
+
   /** What cannot be told of single shards. */
   get earlierTotals(): DedupTotals {
     return { ...this.#earlier };

@@ -175,13 +175,13 @@ function keyOf({ site, device, outcome, code }: Omit<DeviceOutcome, 'count'>): s
 function originOf({ broker, epoch, state, partitions }: Journal, owns: (shard: number) => boolean): OriginDelivery {
   const shards = partitions.flatMap((partition) => {
     const { shard, settledOffset, received } = partition;
-    const { counts, unread } = partition.totals(owns(shard));
+    const { counts, unread, numbered } = partition.totals(owns(shard));
     if (state === 'lost') {
       counts.queued -= unread;
       counts.dropped += unread;
     }
     const offsets = { settled: settledOffset, end: received };
-    return received + counts.received === 0 ? [] : [{ shard, counts, offsets }];
+    return received + counts.received === 0 ? [] : [{ shard, counts, offsets, numbered }];
   });
   return { broker, incarnation: epoch, state, counts: sumDelivery(shards), shards };
 }

@@ -12,11 +12,13 @@ const OUTCOMES = [
   /** Parts of `stored`. */
   'overwritten',
   'plain',
+  /** Numbered readings that another gateway, or this one before a restart, may have counted from an earlier copy. */
+  'uncertain',
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
 
 function noOutcomes(): Outcomes {
-  return { stored: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, plain: 0 };
+  return { stored: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, plain: 0, uncertain: 0 };
 }
 
 function sum(...parts: Record<string, number>[]): Outcomes {
@@ -173,6 +175,7 @@ export class Partition {
     unread: number;
     plain: number;
     plainQueued: number;
+    numbered: { stored: number; uncertain: number };
   } {
     const { cursor, pending } = this.#best();
     const waiting = sum(...pending.map(({ counts }) => counts));
@@ -180,13 +183,14 @@ export class Partition {
     const { offset } = pending.at(-1) ?? cursor;
     const skipped = isOwner ? Math.max(0, this.#oldest - offset) : 0;
     const unread = Math.max(0, this.received - offset - skipped);
-    const { stored, overwritten } = cursor.counts;
+    const { stored, overwritten, plain, uncertain } = cursor.counts;
     const { duplicates, rejected } = all;
     const [lost, queued] = [all.lost + skipped, waiting.stored + unread];
     const dropped = all.dropped + lost;
     const received = stored + queued + duplicates + rejected + dropped;
     const counts = { received, stored, queued, duplicates, rejected, dropped, overwritten };
-    return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain };
+    const numbered = { stored: stored - plain, uncertain };
+    return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain, numbered };
   }
 
   snapshot(): PartitionSnapshot {

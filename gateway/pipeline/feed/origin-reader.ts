@@ -43,6 +43,8 @@ export class OriginReader {
   readonly #origin: string;
   readonly #options: OriginReaderOptions;
   readonly #gained = new Set<number>();
+  /** By shard: when this reader last continued from a cursor that it had not reached itself. */
+  readonly #resumedMs = new Map<number, number>();
   #interrupted = new AbortController();
   #timeoutMs = TIMEOUT_MS.min;
   #retryMs = RETRY_MS.min;
@@ -126,7 +128,7 @@ export class OriginReader {
     for (const partition of owned) this.#attach(partition);
     let fetched = 0;
     while (!signal.aborted) {
-      for (const partition of owned) partition.catchUp();
+      for (const partition of owned) this.#catchUp(partition);
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs: WAIT_MS } as const;
       const requestedMs = Math.round(clock.wallMs());
@@ -149,10 +151,17 @@ export class OriginReader {
   }
 
   #attach(partition: Partition): void {
-    partition.catchUp();
+    if (this.#gained.has(partition.shard)) this.#resumedMs.delete(partition.shard);
+    this.#catchUp(partition);
     if (!this.#gained.delete(partition.shard)) return;
     partition.inheritedEnd = partition.received;
     this.#options.onInherited(partition.received - partition.offset);
+  }
+
+  #catchUp(partition: Partition): void {
+    const { shard, isOvertaken } = partition;
+    if (isOvertaken || !this.#resumedMs.has(shard)) this.#resumedMs.set(shard, this.#options.clock.wallMs());
+    partition.catchUp();
   }
 
   async #isCurrent(journal: Journal, owned: readonly Partition[], signal: AbortSignal): Promise<boolean> {
@@ -186,6 +195,7 @@ export class OriginReader {
           isLive: nowMs - receivedMs < LIVE_MS,
           isInherited: offset < inheritedEnd,
           mayBeReplay: offset < replayEnd,
+          resumedMs: this.#resumedMs.get(shard),
           counts: stretch.counts,
         };
       });

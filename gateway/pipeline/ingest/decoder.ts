@@ -37,6 +37,8 @@ export interface Arrival extends InputMessage {
   /** Whether another gateway owned the shard when it was received. */
   isInherited: boolean;
   mayBeReplay: boolean;
+  /** The dedup index may lack readings that were counted before this time. */
+  resumedMs?: number | undefined;
   /** Where its outcomes are counted; undefined for a message from outside the feed. */
   counts: Outcomes | undefined;
 }
@@ -209,7 +211,7 @@ export class Decoder {
   #takeReading(reading: StampedReading, arrival: Arrival): void {
     const { counts } = arrival;
     const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
-    if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict);
+    if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict, arrival);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
     if (verdict === 'duplicate') this.#options.dedupIndex.countDuplicate();
     else this.#decoded.records.push({ record: { type: 'reading', reading }, keptMs: keptMsOf(arrival) });
@@ -241,16 +243,23 @@ function keptMsOf({ isInherited, receivedMs }: Arrival): number | undefined {
 }
 
 /** Also marks the reading as plain if only these counts track it. */
-function count(counts: Outcomes, reading: StampedReading, verdict: Verdict): void {
+function count(counts: Outcomes, reading: StampedReading, verdict: Verdict, arrival: Arrival): void {
   if (verdict === 'duplicate') {
     counts.duplicates++;
     return;
   }
   counts.stored++;
   if (verdict === 'overwrite') counts.overwritten++;
+  if (mayBeCounted(reading, verdict, arrival)) counts.uncertain++;
   if (verdict !== 'renumbered' && keyOf(reading) !== undefined) return;
   reading.isPlain = true;
   counts.plain++;
+}
+
+/** Whether it may be a retry whose original is below the cursor. Without its own timestamp it is a new point even then. */
+function mayBeCounted(reading: StampedReading, verdict: Verdict, { receivedMs, resumedMs = 0 }: Arrival): boolean {
+  if (reading.tieBreak !== undefined || keyOf(reading) === undefined) return false;
+  return verdict === 'replay' || (verdict === 'new' && Math.min(reading.tsMs, receivedMs) < resumedMs);
 }
 
 /** The record of a gap or health report; undefined for messages that are not stored. */

@@ -32,3 +32,17 @@ it("accepts one gateway's acknowledgement, unless another knows of a larger loss
   expect(meshDelivery([gap(4, false), gap(4, true)])?.gaps).toMatchObject([{ count: 4, acknowledged: true }]);
   expect(meshDelivery([gap(4, true), gap(5, false)])?.gaps).toMatchObject([{ count: 5, acknowledged: false }]);
 });
+
+it("counts as retries a shard's excess over the most sequence numbers that a gateway knows, up to the uncertain", () => {
+  const retries = (uncertain: number, ...known: number[][]): number | undefined => {
+    const counts = { received: 10, stored: 10, queued: 0, duplicates: 0, rejected: 0, dropped: 0, overwritten: 0 };
+    const part = { counts, offsets: { settled: 10, end: 10 }, numbered: { stored: 8, uncertain } };
+    const shards = [0, 1].map((shard) => ({ shard, ...part }));
+    const origins = [{ broker: 'b1', incarnation: 'a', state: 'up' as const, counts, shards }];
+    const view = { origins, devices: [], gaps: [], replayed: 0 };
+    return meshDelivery(known.map((distinct) => ({ delivery: { ...view, distinct } })))?.storedRetries;
+  };
+  expect(retries(5, [8, 0], [2, 8])).toBe(0);
+  expect(retries(5, [5, 0], [2, 9])).toBe(3);
+  expect(retries(2, [0, 8])).toBe(2);
+});
