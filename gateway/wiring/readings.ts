@@ -269,7 +269,8 @@ export class Readings {
   }
 
   delivery(): DeliveryStatus {
-    return this.recovered.delivery.status(this.#options.owns);
+    const { delivery, dedupIndex } = this.recovered;
+    return { ...delivery.status(this.#options.owns), distinct: dedupIndex.storedByShard() };
   }
 
   async gaps(): Promise<DeliveryGap[]> {
