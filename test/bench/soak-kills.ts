@@ -27,6 +27,7 @@ broker folder, and agree with the store. Exits with 1 otherwise, and with 2 if i
   --keep-folders   delete no folder; the totals of status must then be exact
   --seed TEXT      decides the victims and the pauses (default: the time)
   --data DIR       where the mesh keeps its data (default: ${tmpdir()})
+  --port-base N    first port to allocate (default: a free range)
   --json           end with one line of JSON
   --help           show this text
 
@@ -37,6 +38,7 @@ Examples:
 const options = readOptions(HELP, {
   kills: TEXT,
   'keep-folders': FLAG,
+  'port-base': TEXT,
   seed: { ...TEXT, default: String(Date.now()) },
   data: { ...TEXT, default: tmpdir() },
 });
@@ -50,6 +52,7 @@ const result = await runDrill(planFaults({ seed, faults, wipeEvery, freezeEvery:
   // The launcher uses the bundle if it is up to date, which halves each restart.
   entry: join(import.meta.dirname, '../../bin/lattice.js'),
   tempDir: options.data,
+  portBase: options['port-base'] === undefined ? undefined : wholeNumber('port-base', options['port-base'], 0),
   logs: LOGS,
   onEvent: say,
 }).catch((error) => refuse(messageOf(error)));
