@@ -3,7 +3,8 @@ import { meshDelivery } from '../../../core/protocol/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import type { MeshStatus } from '../status/status.ts';
 import type { CountingDevices, Publication } from './counting-devices.ts';
-import { assertShardsBalanced, type LocalMesh, runCommand, statusOf } from './operations.ts';
+import { eventually } from './eventually.ts';
+import { assertShardsBalanced, type LocalMesh, RECOVERY_TIMEOUT_MS, runCommand, statusOf } from './operations.ts';
 
 /** One line of a drill's result. Without a goal it is informational. */
 export interface Check {
@@ -35,7 +36,7 @@ export async function statusChecks(
   mesh: LocalMesh,
   lostJournals: number,
 ): Promise<{ status: MeshStatus; checks: Check[] }> {
-  const status = await statusOf(mesh);
+  const status = await completeStatus(mesh);
   if (status.delivery === undefined) throw new LatticeError('UNREACHABLE', 'No gateway responds.');
   const { counts, gaps, storedRetries } = status.delivery;
   if (lostJournals > 0) await runCommand(mesh, 'gap', 'ack', '--all');
@@ -48,9 +49,20 @@ export async function statusChecks(
     exactly('status: queued, rejected or overwritten', counts.queued + counts.rejected + counts.overwritten, 0),
     exactly('status: gaps', gaps.length, lostJournals, ''),
     exactly('status: exit code', Number(status.code), Math.min(lostJournals, 1), ''),
-    exactly('status: exit code after gap ack', Number((await statusOf(mesh)).code), 0, ''),
+    exactly('status: exit code after gap ack', Number((await completeStatus(mesh)).code), 0, ''),
   ];
   return { status, checks };
+}
+
+/** On a busy machine a process can miss the timeout of `status`. One that keeps missing it fails the checks. */
+function completeStatus(mesh: LocalMesh): ReturnType<typeof statusOf> {
+  const attempt = async (): ReturnType<typeof statusOf> => {
+    const status = await statusOf(mesh);
+    if (status.brokersDown.length + status.gatewaysDown.length > 0 || status.storeError !== undefined)
+      throw new Error('a process did not respond');
+    return status;
+  };
+  return eventually(attempt, RECOVERY_TIMEOUT_MS, 1_000).catch(() => statusOf(mesh));
 }
 
 /** Throws while a shard is moving or a reading is queued. */
