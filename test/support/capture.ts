@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { eventually } from './eventually.ts';
 import type { Namespace, NamespaceProcess } from './namespaces.ts';
 
 /** The packets on an interface of a test's own namespace. */
@@ -11,7 +12,7 @@ export class Capture {
 
   static async start(namespace: Namespace, device: string, filter: string): Promise<Capture> {
     const tcpdump = namespace.start('tcpdump', '-n', '-i', device, '-w', '-', filter);
-    await expect.poll(() => tcpdump.stderr).toContain('listening on');
+    await eventually(() => expect(tcpdump.stderr).toContain('listening on'));
     return new Capture(tcpdump);
   }
 
