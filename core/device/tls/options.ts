@@ -3,6 +3,9 @@ import type { ConnectionOptions } from 'node:tls';
 import type { DeviceTls } from './files.ts';
 import { isSignedByAny, siteCasIn } from './site-ca.ts';
 
+/** A name (SNI) that no user's certificate covers, so that a broker that has one presents the site's instead. */
+const SITE_SERVER_NAME = 'site.lattice.invalid';
+
 /** A simulated fleet shares one secure context. */
 const cache = new WeakMap<DeviceTls, ConnectionOptions>();
 
@@ -14,8 +17,10 @@ export function tlsOptions(tls: DeviceTls): ConnectionOptions {
   const cached = cache.get(tls);
   if (cached !== undefined) return cached;
   const siteCas = siteCasIn(tls.ca ?? '');
-  // Without a server name (SNI), a broker that also has a certificate from another CA presents the site's.
-  const options = { ...verifying(tls, siteCas), ...(siteCas.length > 0 && { servername: '' }) };
+  // Node checks a certificate from another CA against the server name, so a bundle with one sends none.
+  const hasOtherCa = (tls.ca?.match(/-BEGIN CERTIFICATE-/g)?.length ?? 0) > siteCas.length;
+  const servername = hasOtherCa ? '' : SITE_SERVER_NAME;
+  const options = { ...verifying(tls, siteCas), ...(siteCas.length > 0 && { servername }) };
   cache.set(tls, options);
   return options;
 }

@@ -2,13 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { brokerClient, connectError } from '../../../../core/device/link/index.ts';
 import { readDeviceTls } from '../../../../core/device/tls/index.ts';
 import { fetchRelease } from '../../../../core/device/updates/fetch-release.ts';
+import { renewServerCertificate, siteCaFile, TlsAcceptor } from '../../../../core/tls/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 import { siteCertificate, tlsFront } from '../../../support/tls-front.ts';
@@ -29,15 +31,16 @@ describeWithPeers("a device's TLS", ['openssl'], () => {
 
   async function outcome({ cert, key }: { cert: string; key: string }, ca: string | undefined): Promise<string> {
     const front = await tlsFront({ cert, key }, broker.port);
-    const url = `mqtts://127.0.0.1:${front.port}`;
+    return outcomeAt(front.port, ca).finally(() => front.close());
+  }
+
+  function outcomeAt(port: number, ca: string | undefined): Promise<string> {
+    const url = `mqtts://127.0.0.1:${port}`;
     const client = brokerClient(url, { reconnectPeriod: 0 }, { tls: { ca } });
     return new Promise<string>((resolve) => {
       client.on('connect', () => resolve('connected'));
       client.on('error', (error) => resolve(connectError(error, url).toLine()));
-    }).finally(() => {
-      client.end(true);
-      front.close();
-    });
+    }).finally(() => client.end(true));
   }
 
   function selfSigned(altName: string): { cert: string; key: string } {
@@ -57,6 +60,30 @@ describeWithPeers("a device's TLS", ['openssl'], () => {
     const [right, wrong] = [selfSigned('IP:127.0.0.1'), selfSigned('DNS:elsewhere.test')];
     expect(await outcome(right, right.cert)).toBe('connected');
     expect(await outcome(wrong, site.ca + wrong.cert)).toMatch(/^CERTIFICATE_INVALID.*for another host/);
+  });
+
+  it("gets the site's certificate from a broker whose own certificate names the address", async () => {
+    const own = selfSigned('IP:127.0.0.1');
+    const siteDir = join(folder, 'site');
+    await renewServerCertificate(siteDir, ['localhost'], Date.now());
+    const acceptor = TlsAcceptor.of(
+      { required: false, siteDir, certFile: join(folder, 'c'), keyFile: join(folder, 'k') },
+      { handshakeTimeoutMs: 10_000, warn: () => {} },
+    );
+    const server = createTcpServer((socket) =>
+      socket.once('data', (hello: Buffer) =>
+        acceptor?.accept(socket, hello, (secure) =>
+          pipeline(secure, connect(broker.port, '127.0.0.1'), secure, () => {}),
+        ),
+      ),
+    );
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    const { port } = server.address() as AddressInfo;
+    const ca = readFileSync(siteCaFile(siteDir), 'utf8');
+    expect(await outcomeAt(port, ca)).toBe('connected');
+    expect(await outcomeAt(port, ca + own.cert)).toBe('connected');
+    expect(await outcomeAt(port, own.cert)).toBe('connected');
   });
 
   it("refuses another site's CA, an expired certificate and a device's certificate", async () => {
