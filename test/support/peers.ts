@@ -8,6 +8,7 @@ const PEERS = {
   mosquitto_sub: 'mosquitto-clients',
   mosquitto: 'mosquitto',
   influxd: 'influxdb',
+  influx: 'influxdb-client',
   'victoria-metrics': 'victoria-metrics',
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
