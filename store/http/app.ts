@@ -8,7 +8,8 @@ import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { WriteFastPath } from './fast-path/index.ts';
 import { maintenanceRoutes } from './maintenance.ts';
-import { parametersOf } from './parameters.ts';
+import { metricsRoute } from './metrics.ts';
+import { normalizeContentType, parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { writeRoutes } from './write.ts';
@@ -27,6 +28,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(INFLUXDB_HEADERS).header('request-id', request.id);
+    normalizeContentType(request.raw.headers);
   });
   app.setErrorHandler((error, request, reply) => {
     const status = statusOf(error);
@@ -52,6 +54,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
   maintenanceRoutes(app, deps);
+  metricsRoute(app, deps);
   const fastPath = new WriteFastPath(deps, room);
   fastPath.attach(app.server);
   app.addHook('preClose', async () => fastPath.close());

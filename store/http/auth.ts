@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import {
   type Authenticator,
@@ -24,6 +25,17 @@ export function mayDo(identity: Identity, right: Right): boolean {
   return RIGHTS[identity.role].includes(right);
 }
 
+/** From HTTP Basic, or from `Token username:password`, which InfluxDB 1.8 accepts for the clients of version 2. */
+export function credentialsOf(authorization: string | undefined): { username: string; password: string } | undefined {
+  const token = /^Token (.*)$/i.exec(authorization ?? '')?.[1];
+  if (token === undefined) return parseBasicAuth(authorization);
+  // Node reads headers as Latin-1, which JavaScript clients send; Go clients send UTF-8.
+  const bytes = Buffer.from(token, 'latin1');
+  const text = isUtf8(bytes) ? bytes.toString('utf8') : token;
+  const colon = text.indexOf(':');
+  return colon < 0 ? undefined : { username: text.slice(0, colon), password: text.slice(colon + 1) };
+}
+
 /**
  * What each connection has proven with its last header. Checking a password costs more than storing a point, and whoever keeps a
  * connection sends the same one with each request.
@@ -38,7 +50,7 @@ export function passOnLogin(socket: object, authorization: string, result: Login
 }
 
 /**
- * Who sends the request, by HTTP Basic or by the parameters `u` and `p` (in the query string or in a form). Answers 401
+ * Who sends the request, by its Authorization header or by the parameters `u` and `p` (in the query string or in a form). Answers 401
  * and returns undefined when that is nobody who may use the store; 429 with Retry-After after too many wrong tries.
  */
 export async function authenticate(
@@ -50,9 +62,9 @@ export async function authenticate(
   const { authorization } = request.headers;
   const known = proven.get(request.socket);
   if (known !== undefined && known.authorization === authorization) return known.identity;
-  const basic = parseBasicAuth(authorization);
-  const username = basic?.username ?? parameters.get('u');
-  const password = basic?.password ?? parameters.get('p');
+  const credentials = credentialsOf(authorization);
+  const username = credentials?.username ?? parameters.get('u');
+  const password = credentials?.password ?? parameters.get('p');
   if (username !== null && password !== null) {
     const earlier = tried.get(request.socket);
     tried.delete(request.socket);
@@ -61,7 +73,7 @@ export async function authenticate(
         ? earlier.result
         : await authenticator.login({ address: request.ip, socket: request.socket, username, password });
     if (result.outcome === 'known' && RIGHTS[result.identity.role].length > 0) {
-      if (basic !== undefined && authorization !== undefined) {
+      if (credentials !== undefined && authorization !== undefined) {
         proven.set(request.socket, { authorization, identity: result.identity });
       }
       return result.identity;

@@ -15,8 +15,9 @@ export class BodyError extends Error {
 
 /** The body's bytes, unpacked if need be; bytesMax holds for the unpacked size too. */
 export async function unpack(body: Buffer, encoding: string | undefined, bytesMax: number): Promise<Buffer> {
-  if (encoding === undefined || encoding === 'identity') return body;
-  if (encoding !== 'gzip') throw new BodyError(415, `content encoding not supported: ${encoding}`);
+  const name = encoding?.toLowerCase() || 'identity';
+  if (name === 'identity') return body;
+  if (name !== 'gzip') throw new BodyError(415, `content encoding not supported: ${encoding}`);
   try {
     return await gunzipBuffer(body, { maxOutputLength: bytesMax });
   } catch (cause) {

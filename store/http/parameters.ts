@@ -1,4 +1,16 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyRequest } from 'fastify';
+
+export const FORM_TYPE = 'application/x-www-form-urlencoded';
+
+/**
+ * Removes any Content-Type but a form's, the only one that matters here. Fastify answers an empty or malformed one with
+ * 415, and InfluxData's Go clients send an empty one.
+ */
+export function normalizeContentType(headers: IncomingHttpHeaders): void {
+  if (headers['content-type']?.toLowerCase().startsWith(FORM_TYPE)) headers['content-type'] = FORM_TYPE;
+  else delete headers['content-type'];
+}
 
 /** The query string's parameters, and for a form the body's too, which win. */
 export function parametersOf(request: FastifyRequest, form?: Buffer): URLSearchParams {

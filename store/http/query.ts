@@ -17,7 +17,7 @@ import { CsvEncoder } from './csv.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { JsonEncoder } from './json.ts';
-import { parametersOf, unitNs } from './parameters.ts';
+import { FORM_TYPE, parametersOf, unitNs } from './parameters.ts';
 
 const NS_PER_MS = 1_000_000n;
 /** influxd's DefaultChunkSize. */
@@ -198,6 +198,6 @@ function sendPacked(request: FastifyRequest, reply: FastifyReply, body: string |
 }
 
 function formOf(request: FastifyRequest): Buffer | undefined {
-  const isForm = request.headers['content-type']?.startsWith('application/x-www-form-urlencoded') ?? false;
+  const isForm = request.headers['content-type'] === FORM_TYPE;
   return isForm && Buffer.isBuffer(request.body) ? request.body : undefined;
 }

@@ -1,4 +1,4 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptionsWithHandler } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
 import type { ErrorCode } from '../../core/errors/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
@@ -24,11 +24,15 @@ export interface WriteAnswer {
  * POST /write?db=&rp=&precision=: line protocol. 204 once everything is stored and synced; 400 when lines were refused,
  * after the others were stored. With the header X-Lattice-Fence (`scope:token`) 409, and nothing is stored, once a greater
  * token of that scope was seen; the greatest is as durable as the points that came with it.
+ *
+ * POST /api/v2/write?bucket=&precision= does the same.
  */
 export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: BodyRoom): void {
   const { engine, authenticator, limits } = deps;
   const writers = new WeakMap<FastifyRequest, Identity>();
-  app.post('/write', {
+  const route = (
+    toV1: (parameters: URLSearchParams) => URLSearchParams | WriteAnswer,
+  ): RouteShorthandOptionsWithHandler => ({
     // Before the body is read: nobody unknown may fill the memory.
     onRequest: [
       async (request, reply) => {
@@ -39,7 +43,8 @@ export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: Body
       room.hook(limits.bodyBytesMax),
     ],
     async handler(request, reply) {
-      const parameters = parametersOf(request);
+      const parameters = toV1(parametersOf(request));
+      if ('status' in parameters) return send(reply, parameters);
       const target = targetOf(parameters, writers.get(request) as Identity);
       if ('status' in target) return send(reply, target);
       const refusal = refusalOf(engine, target);
@@ -53,6 +58,29 @@ export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: Body
       return send(reply, answerTo(await store.write({ ...target, body, fence: fenceOf(request) })));
     },
   });
+  app.post(
+    '/write',
+    route((parameters) => parameters),
+  );
+  app.post('/api/v2/write', route(fromV2));
+}
+
+const V2_PRECISIONS: readonly string[] = ['ns', 'us', 'ms', 's'];
+
+/** The parameters of /api/v2/write as those of /write. As in InfluxDB 1.8, a bucket is `db` or `db/rp`, and `org` is ignored. */
+function fromV2(parameters: URLSearchParams): URLSearchParams | WriteAnswer {
+  const precision = parameters.get('precision') || 'ns';
+  if (!V2_PRECISIONS.includes(precision)) {
+    return { status: 400, message: `invalid precision "${precision}" (use ns, us, ms or s)` };
+  }
+  const bucket = parameters.get('bucket') ?? '';
+  const [db = '', ...rp] = bucket.split('/');
+  if (db !== '') return new URLSearchParams({ db, rp: rp.join('/'), precision });
+  const fault =
+    bucket === ''
+      ? 'is missing a slash; not in "database/retention-policy" format'
+      : 'is in db/rp form but has an empty database';
+  return { status: 404, message: `bucket name "${bucket}" ${fault}` };
 }
 
 /** Who knows where a point belongs says so; all others may write to any store of a group. */

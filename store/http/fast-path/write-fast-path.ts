@@ -1,6 +1,5 @@
 import type { Server, Socket } from 'node:net';
-import { parseBasicAuth } from '../../../core/auth/index.ts';
-import { passOnLogin } from '../auth.ts';
+import { credentialsOf, passOnLogin } from '../auth.ts';
 import type { BodyRoom } from '../body-room.ts';
 import type { StoreAppDeps } from '../deps.ts';
 import { messageFor, statusOf } from '../errors.ts';
@@ -58,7 +57,7 @@ export class WriteFastPath {
   /** Undefined for what the HTTP server has to refuse. */
   async #authorize(head: PlainHead, socket: Socket): Promise<Destination | undefined> {
     const { query, authorization, contentLength } = head;
-    const credentials = parseBasicAuth(authorization);
+    const credentials = credentialsOf(authorization);
     if (credentials === undefined || contentLength > this.#deps.limits.bodyBytesMax) return undefined;
     const address = socket.remoteAddress ?? '';
     const result = await this.#deps.authenticator.login({ address, socket, ...credentials });

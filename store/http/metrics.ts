@@ -1,0 +1,36 @@
+import type { FastifyInstance } from 'fastify';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge, metricsPage } from '../../core/net/http/index.ts';
+import type { EngineStats } from '../engine/index.ts';
+import { authenticate } from './auth.ts';
+import type { StoreAppDeps } from './deps.ts';
+import { parametersOf } from './parameters.ts';
+
+/** GET /metrics, for every account that may query. A member of a group reports only on itself. */
+export function metricsRoute(app: FastifyInstance, { engine, authenticator }: StoreAppDeps): void {
+  const page = metricsPage((registry) => fillMetrics(registry, engine.stats()));
+  app.get('/metrics', async (request, reply) => {
+    if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
+    return reply.type(page.contentType).send(await page.text());
+  });
+}
+
+export function fillMetrics(registry: Registry, stats: EngineStats): void {
+  const gauge = (name: string, help: string, value: number): void =>
+    addGauge(registry, `lattice_store_${name}`, help).set(value);
+  const counter = (name: string, help: string, value: number): void =>
+    addCounter(registry, `lattice_store_${name}_total`, help).inc(value);
+  gauge('databases', 'Databases.', stats.databases);
+  gauge('measurements', 'Measurements, counted once per retention policy.', stats.measurements);
+  gauge('series', 'Series, counted once per retention policy.', stats.series);
+  gauge('disk_bytes', 'Size of the data files, log and catalogue.', stats.bytes);
+  gauge('chunk_bytes', 'Size of the data files.', stats.chunkBytes);
+  gauge('head_bytes', 'Memory used by points that are not in a data file yet.', stats.headBytes);
+  gauge('cache_bytes', 'Memory used by the chunk cache.', stats.cacheBytes);
+  gauge('damaged_parts', 'Unreadable chunks and log sections found since the start.', stats.damaged);
+  counter('points_written', 'Points written.', stats.pointsWritten);
+  counter('points_dropped', 'Points rejected, including malformed lines.', stats.pointsDropped);
+  counter('points_quarantined', 'Points rejected because of a series limit.', stats.pointsQuarantined);
+  counter('commits', 'Log syncs. Concurrent writes share one.', stats.commits);
+  counter('writes_fenced', 'Writes rejected for a stale fencing token.', stats.fenced);
+}
