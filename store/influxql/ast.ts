@@ -114,8 +114,18 @@ interface ShowBase {
 
 export type KeyMatch = { names: string[]; isNegated: boolean } | { regex: RE2JS; isNegated: boolean };
 
+export interface CardinalityStatement extends ShowBase {
+  type: 'showCardinality';
+  of: 'SERIES' | 'MEASUREMENT' | 'TAG KEY' | 'TAG VALUES' | 'FIELD KEY';
+  isExact: boolean;
+  /** Only for TAG VALUES. */
+  key?: KeyMatch;
+  groupBy: Dimension[];
+}
+
 export type Statement =
   | SelectStatement
+  | CardinalityStatement
   | { type: 'showDatabases' }
   | ({ type: 'showMeasurements' } & ShowBase)
   | ({ type: 'showTagKeys' } & ShowBase)

@@ -1,6 +1,8 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { DEFAULT_POLICY } from '../engine/index.ts';
 import { showGrants, showQueries, showUsers } from './administration.ts';
 import type { PolicyOptions, Statement } from './ast.ts';
+import { showCardinality } from './cardinality.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 import { selectInto } from './into.ts';
 import { removePoints } from './remove.ts';
@@ -34,6 +36,8 @@ export async function executeStatement(statement: Statement, context: QueryConte
     case 'showFieldKeys':
     case 'showSeries':
       return showContents(statement, context);
+    case 'showCardinality':
+      return showCardinality(statement, context);
     case 'showQueries':
       return showQueries(context);
     case 'showUsers':
@@ -54,6 +58,12 @@ const HOUR_NS = 3_600_000_000_000n;
 function assertDuration({ durationNs = 0n }: PolicyOptions): void {
   if (durationNs === 0n || durationNs >= HOUR_NS) return;
   throw new LatticeError('QUERY_SYNTAX', 'retention policy duration must be at least 1h0m0s');
+}
+
+/** influxd's rule. It applies only to new names, so that what was created without it stays usable. Throws QUERY_SYNTAX. */
+function assertName(name: string): void {
+  const isPrintable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]+$/u.test(name);
+  if (!isPrintable || /^\.\.?$|[/\\]/.test(name)) throw new LatticeError('QUERY_SYNTAX', 'invalid name');
 }
 
 async function change(statement: Change, context: QueryContext): Promise<void> {
@@ -95,16 +105,25 @@ async function createDatabase(
   statement: Extract<Statement, { type: 'createDatabase' }>,
   { engine }: QueryContext,
 ): Promise<void> {
-  assertDuration(statement.policy ?? {});
-  const isNew = engine.database(statement.name) === undefined;
-  await engine.createDatabase(statement.name);
-  const { policy } = statement;
-  if (policy === undefined || !isNew) return;
-  const first = engine.database(statement.name)?.defaultPolicy?.name as string;
-  if (policy.name === undefined || policy.name === first) await engine.alterPolicy(statement.name, first, policy);
+  const { name, policy } = statement;
+  const known = engine.database(name);
+  const policyName = policy?.name || DEFAULT_POLICY;
+  if (known === undefined) assertName(name);
+  if (known?.policy(policyName) === undefined) assertName(policyName);
+  assertDuration(policy ?? {});
+  if (policy !== undefined && known !== undefined && known.policies.length > 0) {
+    const current = known.defaultPolicy;
+    if (current?.name !== policyName || (policy.durationNs ?? current.durationNs) !== current.durationNs) {
+      throw new LatticeError('QUERY_SYNTAX', 'retention policy conflicts with an existing policy');
+    }
+  }
+  // Also when it is known: a member of a group may lack it.
+  await engine.createDatabase(name);
+  if (policy === undefined || (known !== undefined && known.policies.length > 0)) return;
+  if (known === undefined && policyName === DEFAULT_POLICY) await engine.alterPolicy(name, policyName, policy);
   else {
-    await engine.createPolicy(statement.name, policy.name, { ...policy, isDefault: true });
-    await engine.dropPolicy(statement.name, first);
+    await engine.createPolicy(name, policyName, { ...policy, isDefault: true });
+    if (known === undefined) await engine.dropPolicy(name, DEFAULT_POLICY);
   }
 }
 
@@ -115,6 +134,7 @@ async function createPolicy(
   assertDuration(statement);
   const known = databaseOf(context, statement.database).policy(statement.name);
   if (known === undefined) {
+    assertName(statement.name);
     await context.engine.createPolicy(statement.database, statement.name, statement);
     return;
   }

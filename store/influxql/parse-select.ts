@@ -108,7 +108,7 @@ function parseSource(cursor: Cursor): MeasurementSource {
   return { type: 'measurement', match, ...(policy ? { policy } : {}), ...(database ? { database } : {}) };
 }
 
-function parseGroupBy(cursor: Cursor): Dimension[] {
+export function parseGroupBy(cursor: Cursor): Dimension[] {
   const dimensions: Dimension[] = [];
   if (cursor.takeWord('GROUP') === undefined) return dimensions;
   cursor.expectWord('BY');

@@ -1,6 +1,6 @@
-import type { KeyMatch, MeasurementSource, Statement } from './ast.ts';
+import type { CardinalityStatement, KeyMatch, MeasurementSource, Statement } from './ast.ts';
 import { type Cursor, unsupported } from './cursor.ts';
-import { parseSources, parseWhere } from './parse-select.ts';
+import { parseGroupBy, parseSources, parseWhere } from './parse-select.ts';
 
 const UNSUPPORTED = ['CONTINUOUS', 'DIAGNOSTICS', 'SHARD', 'SHARDS', 'STATS', 'SUBSCRIPTIONS'];
 
@@ -28,30 +28,43 @@ export function parseShow(cursor: Cursor): Statement {
       cursor.expectWord('POLICIES');
       return { type: 'showPolicies', ...parseOn(cursor) };
     case 'FIELD':
-      cursor.expectWord('KEYS');
+      if (cursor.expectWord('KEY', 'KEYS') === 'KEY') return parseCardinality(cursor, 'FIELD KEY');
       return { type: 'showFieldKeys', ...parseBase(cursor) };
     case 'SERIES':
-      refuseCardinality(cursor);
-      return { type: 'showSeries', ...parseBase(cursor) };
+      return isCardinality(cursor) ? parseCardinality(cursor, 'SERIES') : { type: 'showSeries', ...parseBase(cursor) };
     case 'TAG':
       return parseShowTag(cursor);
     default:
-      return unsupported('CARDINALITY');
+      return parseCardinality(cursor, 'MEASUREMENT');
   }
 }
 
 function parseShowTag(cursor: Cursor): Statement {
   if (cursor.expectWord('KEYS', 'KEY', 'VALUES') !== 'VALUES') {
-    refuseCardinality(cursor);
-    return { type: 'showTagKeys', ...parseBase(cursor) };
+    return isCardinality(cursor) ? parseCardinality(cursor, 'TAG KEY') : { type: 'showTagKeys', ...parseBase(cursor) };
   }
-  refuseCardinality(cursor);
+  if (isCardinality(cursor)) return parseCardinality(cursor, 'TAG VALUES');
   const on = parseOn(cursor);
   const sources = parseFrom(cursor);
-  cursor.expectWord('WITH');
-  cursor.expectWord('KEY');
   const key = parseKeyMatch(cursor);
   return { type: 'showTagValues', ...on, sources, key, ...parseRest(cursor) };
+}
+
+function isCardinality(cursor: Cursor): boolean {
+  const token = cursor.peek();
+  return token.type === 'word' && (token.word === 'EXACT' || token.word === 'CARDINALITY');
+}
+
+function parseCardinality(cursor: Cursor, of: CardinalityStatement['of']): CardinalityStatement {
+  const isExact = cursor.takeWord('EXACT') !== undefined;
+  cursor.expectWord('CARDINALITY');
+  const on = parseOn(cursor);
+  const sources = parseFrom(cursor);
+  const key = of === 'TAG VALUES' ? { key: parseKeyMatch(cursor) } : {};
+  const where = parseWhere(cursor);
+  const groupBy = parseGroupBy(cursor);
+  const rows = cursor.page('LIMIT', 'OFFSET');
+  return { type: 'showCardinality', of, isExact, ...on, sources, ...key, ...(where && { where }), groupBy, rows };
 }
 
 type Base = Omit<Extract<Statement, { type: 'showTagKeys' }>, 'type'>;
@@ -92,6 +105,8 @@ function parseRest(cursor: Cursor): Pick<Base, 'where' | 'rows'> {
 }
 
 function parseKeyMatch(cursor: Cursor): KeyMatch {
+  cursor.expectWord('WITH');
+  cursor.expectWord('KEY');
   if (cursor.takeWord('IN') !== undefined) {
     cursor.expectSymbol('(');
     const names: string[] = [];
@@ -104,8 +119,4 @@ function parseKeyMatch(cursor: Cursor): KeyMatch {
   const isNegated = op !== '=' && op !== '=~';
   if (op === '=~' || op === '!~') return { regex: cursor.regex() ?? cursor.fail('regex'), isNegated };
   return { names: [cursor.expectName()], isNegated };
-}
-
-function refuseCardinality(cursor: Cursor): void {
-  if (cursor.takeWord('EXACT', 'CARDINALITY') !== undefined) unsupported('CARDINALITY');
 }

@@ -1,14 +1,15 @@
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
-import type { Expr, KeyMatch, MeasurementSource, Page, Statement } from './ast.ts';
+import type { Expr, MeasurementSource, Page, Statement } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 import { formatDuration } from './duration.ts';
 import { splitTime } from './plan/index.ts';
 import type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 import { bindCondition, FieldReader } from './select/index.ts';
-import { matching, tagKeysIn, tagValuesIn } from './sources.ts';
+import { measurementFilter, tagValuesWhere } from './show-conditions.ts';
+import { type Found, matching, tagKeysIn } from './sources.ts';
 
-type Show = Extract<Statement, { sources: MeasurementSource[]; rows: Page; type: `show${string}` }>;
+type Show = Extract<Statement, { type: `show${'Measurements' | 'Series' | 'TagKeys' | 'TagValues' | 'FieldKeys'}` }>;
 
 export function showDatabases(context: QueryContext): StatementResult {
   return list(
@@ -40,15 +41,19 @@ function shardDurationNs(durationNs: bigint): bigint {
 
 /** The SHOW statements about what a database holds. */
 export function showContents(statement: Show, context: QueryContext): StatementResult {
-  const found = seriesByMeasurement(statement, context);
   const { rows } = statement;
+  const { where, ...unfiltered } = statement;
+  const { rest } = splitTime(where, context.nowNs);
+  // The conditions of these two do not select series.
+  const hasOwnFilter = statement.type === 'showMeasurements' || statement.type === 'showTagValues';
+  const found = seriesByMeasurement(hasOwnFilter ? unfiltered : statement, context);
   switch (statement.type) {
     case 'showMeasurements':
       return list(
         'measurements',
         ['name'],
         slice(
-          found.map(({ measurement }) => [measurement.name]),
+          found.filter(measurementFilter(rest)).map(({ measurement }) => [measurement.name]),
           rows,
         ),
       );
@@ -66,7 +71,7 @@ export function showContents(statement: Show, context: QueryContext): StatementR
     case 'showTagKeys':
       return perMeasurement(found, rows, ['tagKey'], ({ series }) => tagKeysIn(series).map((key) => [key]));
     case 'showTagValues':
-      return perMeasurement(found, rows, ['key', 'value'], ({ series }) => tagValues(series, statement.key));
+      return perMeasurement(found, rows, ['key', 'value'], (one) => tagValuesWhere(one, statement.key, rest));
     default:
       return perMeasurement(found, rows, ['fieldKey', 'fieldType'], ({ measurement }) =>
         [...measurement.fields.values()]
@@ -74,11 +79,6 @@ export function showContents(statement: Show, context: QueryContext): StatementR
           .map((field) => [field.name, field.type]),
       );
   }
-}
-
-export interface Found {
-  measurement: Measurement;
-  series: readonly Series[];
 }
 
 /**
@@ -129,17 +129,6 @@ function measurementsFor(
         : [policyOf(context, database, source.policy)];
     return policies.flatMap((policy) => matching(policy, source.match));
   });
-}
-
-function tagValues(series: readonly Series[], match: KeyMatch): string[][] {
-  return tagKeysIn(series)
-    .filter((key) => matches(match, key))
-    .flatMap((key) => tagValuesIn(series, key).map((value) => [key, value]));
-}
-
-function matches(match: KeyMatch, key: string): boolean {
-  const isMatch = 'regex' in match ? match.regex.test(key) : match.names.includes(key);
-  return isMatch !== match.isNegated;
 }
 
 function perMeasurement(

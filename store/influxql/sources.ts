@@ -4,6 +4,12 @@ import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import type { MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 
+/** A measurement and some of its series. */
+export interface Found {
+  measurement: Measurement;
+  series: readonly Series[];
+}
+
 /** The measurements that a part of a FROM names, by name. Throws STORE_NOT_FOUND when database or policy are not there. */
 export function measurementsOf(context: QueryContext, source: MeasurementSource): Measurement[] {
   return matching(policyOf(context, databaseOf(context, source.database), source.policy), source.match);

@@ -21,6 +21,8 @@ export interface CallScope {
   run: Run;
   /** Whether the statement has one function, a selector, which then keeps the time of the point that it chose. */
   isSelector: boolean;
+  /** Whether the rows are written by INTO, which stores the tags among the arguments of top() and bottom() as tags. */
+  isWritten: boolean;
 }
 
 /** Computes functions. Those that fold a field share one pass over the data. */
@@ -138,7 +140,10 @@ async function extremePoints(
   const finer = { ...options, groupBy: sortedKeys(options.groupBy, names) };
   const best = call.name === 'top' ? 'max' : 'min';
   const points = await foldOne({ name: best, ref, size: 0, create: accumulatorsFor(best, kind) }, finer, scope);
-  return foldPoints(points, create, options);
+  if (!scope.isWritten) return foldPoints(points, create, options);
+  // Folding keeps only the tags of GROUP BY, so each point carries its position along to get the others back.
+  const numbered = points.map((point, at) => ({ ...point, beside: [...point.beside, at] }));
+  return foldPoints(numbered, create, options).map((point) => points[point.beside.at(-1) as number] as Point);
 }
 
 /** Puts the points at the starts of their windows and fills the empty ones. */

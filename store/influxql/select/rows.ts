@@ -77,7 +77,7 @@ async function scannersOf(
   const streams = await computeCalls(
     calls.map(({ expr }) => expr),
     plain,
-    { sources: statement.sources, run, isSelector },
+    { sources: statement.sources, run, isSelector, isWritten: statement.target !== undefined },
   );
   return streams.map(
     ({ points }: Stream, at) =>

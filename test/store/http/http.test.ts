@@ -175,7 +175,7 @@ describe('the HTTP API of the embedded store', () => {
     for (const [q, word] of [
       ['EXPLAIN SELECT v FROM m', 'EXPLAIN'],
       ['SELECT sample(v, 2) FROM m', 'sample()'],
-      ['SHOW SERIES CARDINALITY', 'CARDINALITY'],
+      ['SHOW SHARDS', 'SHOW SHARDS'],
       ["CREATE USER x WITH PASSWORD 'y'", 'CREATE USER'],
     ] as const) {
       expect((await ask(server.url, { q, db })).text).toContain(`${word} is not supported by the embedded store`);
