@@ -8,6 +8,7 @@ import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/st
 import { fillHlcMetrics } from '../../../gateway/api/time-metrics.ts';
 import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
 import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
+import { fillMetrics as fillStoreMetrics } from '../../../store/http/metrics.ts';
 import { code, page, requireNone, table } from './page.ts';
 
 type Fill = (registry: Registry, first: never, second: never) => void;
@@ -25,6 +26,7 @@ const SOURCES: Record<string, Fill[]> = {
     fillJobMetrics,
     (registry) => alerts.fillMetrics(registry),
   ],
+  store: [fillStoreMetrics],
   simulator: [fillSimMetrics],
 };
 
@@ -35,7 +37,7 @@ const anyStatus = new Proxy(() => {}, {
     key === Symbol.iterator ? () => [].values() : key === Symbol.toPrimitive ? () => 0 : anyStatus,
 }) as never;
 
-const INTRO = `Brokers and gateways serve Prometheus metrics at \`/metrics\` of their [HTTP API](http-api.md), along with the standard
+const INTRO = `Brokers, gateways and stores serve Prometheus metrics at \`/metrics\` of their [HTTP API](http-api.md), along with the standard
 \`process_*\` and \`nodejs_*\` metrics. The simulator serves its own with \`lattice sim --metrics-port 9464\`.
 A metric is absent while its feature is disabled or its value is unknown. For sensor values, see [MQTT](mqtt.md#sensor-metrics).
 

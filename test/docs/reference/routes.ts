@@ -37,7 +37,7 @@ const internal = (summary: string, body?: Content): Route => ({ summary, access:
 const STORE: Api = {
   port: 8086,
   description:
-    'The [InfluxDB 1.x API](https://docs.influxdata.com/influxdb/v1/tools/api/), plus maintenance routes. The parameters `u` and `p` can replace HTTP Basic.',
+    'The [InfluxDB 1.x API](https://docs.influxdata.com/influxdb/v1/tools/api/), plus maintenance routes. The parameters `u` and `p`, or `Authorization: Token USER:PASSWORD`, can replace HTTP Basic.',
   error: z.object({ error: z.string(), code: z.string().optional() }),
   routes: {
     'GET /ping': { summary: 'Liveness.', access: 'public', status: 204 },
@@ -64,6 +64,17 @@ const STORE: Api = {
       body: TEXT,
       status: 204,
     },
+    'POST /api/v2/write': {
+      summary: 'The same as `/write`, for InfluxDB 2 clients.',
+      query: z.object({
+        bucket: z.string().describe('`database` or `database/retention-policy`.'),
+        org: z.string().optional().describe('Ignored.'),
+        precision: z.enum(['ns', 'us', 'ms', 's']).optional().describe('Timestamp unit. Default: nanoseconds.'),
+      }),
+      body: TEXT,
+      status: 204,
+    },
+    'GET /metrics': METRICS_ROUTE,
     'GET /store/export': {
       summary: 'Export a database as line protocol.',
       access: 'operator',
