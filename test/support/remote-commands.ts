@@ -70,6 +70,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['gateway promote gateway-2', /already a voter/, 1],
   ['gateway add gateway-2 127.0.0.1:1', /already a member/, 1],
   ['gateway remove spare', /spare is not a member/, 1],
+  ['key status', /never been rotated.*node-1/s],
+  ['key end-grace', /never been rotated/],
   ['backup site.backup', /Backed up the site home/],
   ['store check', /nothing is damaged.*store is unreachable/s, 3],
   ['node remove node-1', /Removed node-1/],

@@ -40,7 +40,7 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onR
     if (/^[{["]/.test(text)) return parseLoosely(text, issues);
     const isUtf16 = payload[1] === 0 && payload[2] !== 0 && payload[3] === 0;
     if (isUtf16 || payload[0] === 0 || /[^\P{Cc}\s]/u.test(payloadText(payload))) {
-      throw new LatticeError('READING_NOT_JSON', 'The payload is not UTF-8 text.');
+      throw new LatticeError('READING_NOT_JSON', 'The payload is not UTF-8 text, or has control characters.');
     }
     return text;
   }

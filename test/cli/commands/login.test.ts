@@ -13,8 +13,8 @@ function remoteCommands({ commands }: Command, path = ''): string[] {
 }
 
 it('has a row in REMOTE_COMMANDS for every command that follows the context', () => {
-  // These two only read the context's settings.
-  const commands = remoteCommands(createProgram('')).filter((name) => !/^(decode|detect) /.test(name));
+  // The first two only read the context's settings. key-rotation.long.test.ts runs `key rotate` from a login with a node down.
+  const commands = remoteCommands(createProgram('')).filter((name) => !/^(decode|detect|key rotate) /.test(name));
   expect(commands).toContain('device add ');
   expect(commands.filter((name) => !REMOTE_COMMANDS.some(([line]) => `${line} `.startsWith(name)))).toEqual([]);
 });
