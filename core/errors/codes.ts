@@ -318,6 +318,11 @@ export const ERROR_CODES = {
     what: 'The time-series store is unreachable.',
     remedy: 'Start the store or check its address; gateways buffer readings in the meantime.',
   },
+  STORE_MISCONFIGURED: {
+    what: "The store's URL responds, but does not accept writes with these settings.",
+    remedy:
+      "Check the output's url (with its path), database, org and bucket; gateways buffer readings in the meantime.",
+  },
   STORE_REJECTED: {
     what: 'The store rejected some points.',
     remedy: "See `lattice dead-letter` for rejected readings and the store's reasons.",

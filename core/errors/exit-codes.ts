@@ -20,6 +20,7 @@ export function exitCodeOf(error: unknown): number {
     case 'UNREACHABLE':
     case 'RUNTIME_UNAVAILABLE':
     case 'STORE_UNREACHABLE':
+    case 'STORE_MISCONFIGURED':
     case 'COORDINATION_UNAVAILABLE':
     case 'COORDINATION_TIMEOUT':
     case 'AUTH_FAILED':

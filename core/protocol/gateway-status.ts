@@ -109,6 +109,8 @@ export const gatewayStatusSchema = z.object({
       z.object({
         ...{ name: z.string(), isUp: z.boolean(), behind: count, rejected: count, missed: count },
         rewrites: z.enum(['overwrites', 'keeps-both', 'unknown']).optional(),
+        /** Why it is down. */
+        fault: z.object({ code: z.string(), reason: z.string() }).optional(),
       }),
     )
     .optional(),
