@@ -2,6 +2,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { withDeadline } from './deadline.ts';
+import { retryAfterMsOf } from './retry-after.ts';
 import { authorizationOf, type StoreConfig, type StoreDeps } from './target.ts';
 
 type Endpoint = Pick<StoreConfig, 'url' | 'username' | 'password' | 'token'>;
@@ -20,8 +21,10 @@ export interface HttpRequest {
 export interface Answer {
   status: number;
   body: string;
-  /** Whether an InfluxDB (or our store) sent it, rather than a proxy on the way. */
+  /** Whether it has `X-Influxdb-Version`, which a proxy's own answers lack. So do those of InfluxDB 3. */
   isFromInflux: boolean;
+  /** The wait that its `Retry-After` asks for. */
+  retryAfterMs?: number | undefined;
 }
 
 /** An answer whose body need not be text. */
@@ -75,7 +78,7 @@ export class HttpClient {
       return Promise.reject(new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.'));
     }
     const outgoing = startRequest(this.#config, request, this.#agent);
-    const answer = answerTo(outgoing);
+    const answer = answerTo(outgoing, clock);
     return withDeadline(answer, { clock, timeoutMs, signals, cancel: () => outgoing.destroy() });
   }
 }
@@ -112,7 +115,7 @@ function startRequest(store: Endpoint, request: HttpRequest, agent?: http.Agent)
 
 class StaleConnectionError extends LatticeError {}
 
-function answerTo(outgoing: http.ClientRequest): Promise<RawAnswer> {
+function answerTo(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Promise<RawAnswer> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
     outgoing.on('error', (cause) => {
@@ -138,6 +141,7 @@ function answerTo(outgoing: http.ClientRequest): Promise<RawAnswer> {
           status: response.statusCode ?? 0,
           bytes: Buffer.concat(chunks),
           isFromInflux: response.headers['x-influxdb-version'] !== undefined,
+          retryAfterMs: retryAfterMsOf(response.headers, clock.wallMs()),
         });
       });
     });

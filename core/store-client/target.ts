@@ -4,19 +4,31 @@ import type { Clock } from '../time/index.ts';
 import { storeGroupSchema } from './placement.ts';
 
 /** One store that a gateway writes to and reads from. */
-export const storeTargetSchema = z.strictObject({
-  driver: z
-    .enum(['embedded', 'influx', 'victoriametrics', 'line-protocol'])
-    .default('embedded')
-    .describe('Store type. `influx` uses the InfluxDB 1.x API; `victoriametrics` and `line-protocol` are write-only.'),
-  url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store; may include a path.'),
-  group: storeGroupSchema.optional().describe('Cluster of embedded stores that `url` belongs to.'),
-  database: z.string().min(1).default('lattice').describe('Database name.'),
-  username: z.string().optional().describe('Username for HTTP basic authentication.'),
-  password: z.string().optional().describe('Password; for InfluxDB 2, from `influx v1 auth create`.'),
-  token: z.string().optional().describe('API token instead of a password, as for InfluxDB 3.'),
-  timeoutMs: z.int().min(1).default(10_000).describe('Timeout of a request, including its response.'),
-});
+export const storeTargetSchema = z
+  .strictObject({
+    driver: z
+      .enum(['embedded', 'influx', 'victoriametrics', 'line-protocol'])
+      .default('embedded')
+      .describe('Store type. `influx` is InfluxDB 1, 2 or 3; `victoriametrics` and `line-protocol` are write-only.'),
+    url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store; may include a path.'),
+    group: storeGroupSchema.optional().describe('Cluster of embedded stores that `url` belongs to.'),
+    database: z.string().min(1).default('lattice').describe('Database name.'),
+    bucket: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('InfluxDB 2 bucket or InfluxDB 3 database. Selects the v2 write API and replaces `database`.'),
+    org: z.string().min(1).optional().describe('InfluxDB 2 organization of `bucket`, by name or ID.'),
+    username: z.string().optional().describe('Username for HTTP basic authentication.'),
+    password: z.string().optional().describe('Password; for InfluxDB 2, from `influx v1 auth create`.'),
+    token: z.string().optional().describe('API token instead of a password, as for InfluxDB 2 and 3.'),
+    timeoutMs: z.int().min(1).default(10_000).describe('Timeout of a request, including its response.'),
+  })
+  .refine(({ driver, bucket }) => bucket === undefined || driver === 'influx', {
+    path: ['bucket'],
+    message: 'needs `driver: influx`',
+  })
+  .refine(({ org, bucket }) => org === undefined || bucket !== undefined, { path: ['org'], message: 'needs `bucket`' });
 export type StoreConfig = z.output<typeof storeTargetSchema>;
 
 export interface StoreDeps {

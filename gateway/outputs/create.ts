@@ -28,7 +28,8 @@ export function copyTargets(config: StoreConfig, store: TimeSeriesStore, deps: S
 
 /** A store that can be repaired, and others from it; undefined when it cannot be asked. `member`: of a group, that store alone. */
 export function repairSide(config: StoreConfig, deps: StoreDeps, member?: string): RepairSide | undefined {
-  const isAsked = config.driver === 'embedded' || config.driver === 'influx';
+  // Repair creates databases and retention policies, which a bucket does not have.
+  const isAsked = config.driver === 'embedded' || (config.driver === 'influx' && config.bucket === undefined);
   return isAsked ? new EmbeddedStoreClient(config, deps, member) : undefined;
 }
 

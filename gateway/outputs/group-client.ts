@@ -88,7 +88,8 @@ export class GroupClient implements FencedStore {
         this.#current = at;
         return result;
       } catch (error) {
-        if (codeOf(error) !== 'STORE_UNREACHABLE' || signal?.aborted === true) throw error;
+        const isAway = codeOf(error) === 'STORE_UNREACHABLE' || codeOf(error) === 'STORE_MISCONFIGURED';
+        if (!isAway || signal?.aborted === true) throw error;
         failure = error;
       }
     }

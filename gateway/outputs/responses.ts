@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { type Answer, resultSchema } from '../../core/store-client/index.ts';
+import { type Answer, RetryLaterError, resultSchema } from '../../core/store-client/index.ts';
+import { codeIn, reasonOf, rejectsPoints } from './error-body.ts';
 import type { QuerySeries, StoreUsage } from './types.ts';
 
-const errorSchema = z.object({ error: z.string(), code: z.string().optional() });
 const resultsSchema = z.object({ results: z.array(resultSchema) });
 
 const usageSchema = z.object({
@@ -18,18 +18,24 @@ const usageSchema = z.object({
 export type WriteVerdict = { type: 'stored' } | { type: 'refused'; reason: string } | { type: 'noDatabase' };
 
 /**
- * Reads the answer to a write. 400 is final for some of its points; 413 is final for a single one.
- * Throws STORE_AUTH, STORE_UNREACHABLE, FENCED.
+ * Reads the answer to a write of `lineCount` lines. `refused` is final for a single line; more are to be sent again in halves.
+ * Throws STORE_AUTH, STORE_MISCONFIGURED, STORE_UNREACHABLE, FENCED.
  */
-export function writeVerdict(answer: Answer): WriteVerdict {
+export function writeVerdict(answer: Answer, lineCount: number): WriteVerdict {
   // Every engine says 204; a 200 is somebody else's page, a proxy's for example.
   if (answer.status === 204) return { type: 'stored' };
   const reason = reasonOf(answer.body);
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reason}.`);
   if (answer.status === 409 && codeIn(answer.body) === 'FENCED') throw new LatticeError('FENCED', `${reason}.`);
   if (answer.status === 404 && reason.startsWith('database not found')) return { type: 'noDatabase' };
-  if (answer.isFromInflux && (answer.status === 400 || answer.status === 413)) return { type: 'refused', reason };
-  throw unexpected(answer);
+  // A proxy's size limit is a reason to send less at once, but never to give up a point.
+  if (rejectsPoints(answer) || (answer.status === 413 && lineCount > 1)) return { type: 'refused', reason };
+  if (answer.status >= 500 || answer.status === 408 || answer.status === 429 || answer.retryAfterMs !== undefined)
+    throw unexpected(answer);
+  throw new LatticeError(
+    'STORE_MISCONFIGURED',
+    `The store's URL answered a write with HTTP ${answer.status}: ${reason}.`,
+  );
 }
 
 /** Reads the answer to a query of one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_AUTH, STORE_UNREACHABLE. */
@@ -73,18 +79,10 @@ function queryError(reason: string): LatticeError {
   return new LatticeError(code, `${reason}.`);
 }
 
-function unexpected(answer: Answer): LatticeError {
-  return new LatticeError('STORE_UNREACHABLE', `The store returned HTTP ${answer.status}: ${reasonOf(answer.body)}.`);
-}
-
-const REASON_LENGTH_MAX = 500;
-
-function reasonOf(body: string): string {
-  const parsed = errorSchema.safeParse(tryParseJson(body));
-  const reason = parsed.success ? parsed.data.error : body.trim() || 'no reason given';
-  return reason.slice(0, REASON_LENGTH_MAX);
-}
-
-function codeIn(body: string): string | undefined {
-  return errorSchema.safeParse(tryParseJson(body)).data?.code;
+/** STORE_UNREACHABLE with the server's reason, and the wait that it asks for. */
+export function unexpected({ status, body, retryAfterMs }: Answer): LatticeError {
+  const detail = `The store returned HTTP ${status}: ${reasonOf(body)}.`;
+  return retryAfterMs === undefined
+    ? new LatticeError('STORE_UNREACHABLE', detail)
+    : new RetryLaterError(`${detail} Retrying after ${Math.ceil(retryAfterMs / 1_000)} s.`, retryAfterMs);
 }

@@ -12,8 +12,8 @@ export interface TimeSeriesStore {
 
   /**
    * Writes points. Resolves once the store has them durably; what the store refused for good is in the result and is not to
-   * be sent again. Rejects with STORE_UNREACHABLE (also for time-outs and 5xx) or STORE_AUTH when nothing is known to be
-   * stored: the same points are to be sent again later.
+   * be sent again. Rejects with STORE_UNREACHABLE (also for time-outs and 5xx), STORE_AUTH or STORE_MISCONFIGURED when
+   * nothing is known to be stored: the same points are to be sent again later.
    */
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult>;
 

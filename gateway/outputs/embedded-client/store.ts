@@ -98,7 +98,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
       body: lines.bytes,
     } as const;
-    const verdict = writeVerdict(await this.#http.send(request, signal));
+    const verdict = writeVerdict(await this.#http.send(request, signal), lines.count);
     if (verdict.type === 'stored') return undefined;
     if (verdict.type === 'refused') return verdict.reason;
     if (isRetry) throw new LatticeError('STORE_UNREACHABLE', `The store has no database ${this.database}.`);

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { Lines, writeInBatches } from '../line-protocol/index.ts';
+import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
@@ -44,7 +44,9 @@ export class LineProtocolStore implements TimeSeriesStore {
 
   /** By writing nothing, since not each of these engines has /ping. */
   async ping(signal?: AbortSignal): Promise<void> {
-    await this.#send(new Lines(Buffer.alloc(0), []), signal);
+    const answer = await this.#post(Buffer.alloc(0), signal);
+    // InfluxDB 3 rejects an empty write.
+    if (answer.status !== 400) writeVerdict(answer, 0);
   }
 
   /**
@@ -77,18 +79,21 @@ export class LineProtocolStore implements TimeSeriesStore {
     this.#http.close();
   }
 
-  async #send(lines: Lines, signal: AbortSignal | undefined): Promise<string | undefined> {
+  #post(body: Buffer, signal: AbortSignal | undefined): Promise<Answer> {
     const request = {
       method: 'POST',
       path: '/write',
       parameters: { db: this.#database, precision: 'ns' },
       contentType: 'text/plain; charset=utf-8',
-      body: lines.bytes,
+      body,
     } as const;
-    // They do not say that they are no InfluxDB, but their 400 is as final.
-    const verdict = writeVerdict({ ...(await this.#http.send(request, signal)), isFromInflux: true });
+    return this.#http.send(request, signal);
+  }
+
+  async #send(lines: Lines, signal: AbortSignal | undefined): Promise<string | undefined> {
+    const verdict = writeVerdict(await this.#post(lines.bytes, signal), lines.count);
     if (verdict.type === 'noDatabase') {
-      throw new LatticeError('STORE_UNREACHABLE', `${this.name} has no database ${this.#database}.`);
+      throw new LatticeError('STORE_MISCONFIGURED', `${this.name} has no database ${this.#database}.`);
     }
     return verdict.type === 'refused' ? verdict.reason : undefined;
   }

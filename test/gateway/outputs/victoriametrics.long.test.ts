@@ -65,6 +65,27 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
     });
   });
 
+  it.each([
+    ['/insert/0/influx', 'HTTP 400: unsupported path requested: "/insert/0/influx/write"'],
+    ['/api/v1', 'HTTP 400: cannot decompress'],
+    ['/vmui', 'HTTP 404'],
+  ])('takes the wrong path %s for a configuration error', async (path, cause) => {
+    const config = storeTargetSchema.parse({ driver: 'victoriametrics', url: server.url + path });
+    const astray = createStore(config, { clock: systemClock });
+    await expect(astray.write([point(0, { v: 1 }), point(1, { v: 2 })])).rejects.toMatchObject({
+      code: 'STORE_MISCONFIGURED',
+      message: expect.stringContaining(cause),
+    });
+    await astray.close();
+  });
+
+  it('rejects only the line that is too long', async () => {
+    const points = [point(0, { v: 1 }), point(1, { text: 'x'.repeat(1_000_000) }), point(2, { v: 3 })];
+    expect(await store.write(points)).toEqual({
+      rejected: [{ index: 1, reason: expect.stringContaining('too long line') }],
+    });
+  });
+
   it('is not asked', async () => {
     expect(codeOf(await store.query('SHOW DATABASES').catch((error: unknown) => error))).toBe('QUERY_UNSUPPORTED');
   });

@@ -1,0 +1,56 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import type { Answer } from '../../core/store-client/index.ts';
+
+const lineErrorSchema = z.object({ error_message: z.string() });
+
+/** `error`: InfluxDB 1 and GreptimeDB; with `data`, InfluxDB 3. `code` and `message`: the v2 API and QuestDB. */
+const bodySchema = z.object({
+  error: z.string().optional(),
+  message: z.string().optional(),
+  code: z.unknown().optional(),
+  data: z.unknown().optional(),
+});
+
+const parse = (body: string): z.output<typeof bodySchema> => bodySchema.safeParse(tryParseJson(body)).data ?? {};
+
+const REASON_LENGTH_MAX = 500;
+const HTML = /^\s*</;
+/** VictoriaMetrics begins each error with the client's port and the request. */
+const REQUEST_ECHO = /^remoteAddr: .*?; requestURI: \S*; /;
+
+/** The server's reason for an error, as one line. */
+export function reasonOf(body: string): string {
+  const { error, message, data } = parse(body);
+  const detail = lineErrorSchema.safeParse(Array.isArray(data) ? data[0] : data).data?.error_message;
+  const title = HTML.test(body) ? /<title>([^<]+)/i.exec(body)?.[1] : undefined;
+  const summary = error ?? message ?? title ?? body.replace(REQUEST_ECHO, '');
+  const reason = (detail === undefined ? summary : `${summary}: ${detail}`).trim().slice(0, REASON_LENGTH_MAX);
+  return reason.replace(/\p{Cc}+/gu, ' ') || 'no reason given';
+}
+
+export const codeIn = (body: string): unknown => parse(body).code;
+
+/** How InfluxDB 2 and 3, QuestDB and GreptimeDB describe a fault in the lines. "Column 7" is a position in some parser's input. */
+const POINT_FAULT =
+  /unable to parse '|partial write|line protocol|write_lp|field type|schema conflict|series key|\bcolumns?\b(?! \d)|number of (tables|fields)|outside (of )?(the )?retention|beyond retention/i;
+/** InfluxDB 3 reports this as a fault of each line. */
+const DATABASE_LIMIT = /Adding a new database would exceed/;
+
+/**
+ * Whether the database itself rejected some of the points of a write. In doubt it did not: a wrong "no" keeps readings in the buffer,
+ * while a wrong "yes" turns all of them into dead letters.
+ *
+ * The status does not tell. Proxies send 400 and 413 too, VictoriaMetrics answers a wrong path with 400, and InfluxDB 2 and 3 use
+ * 400 for a missing organization, a bad database name and overload. Nor is `X-Influxdb-Version` enough: InfluxDB 3 omits it.
+ */
+export function rejectsPoints({ status, body, isFromInflux }: Answer): boolean {
+  if (![400, 413, 422].includes(status) || HTML.test(body)) return false;
+  const { error, code, data } = parse(body);
+  const reason = reasonOf(body);
+  if (status === 413) return isFromInflux || code === 'request too large' || reason.startsWith('max request size (');
+  if (DATABASE_LIMIT.test(reason)) return false;
+  if (status === 422 && code === 'unprocessable entity') return true;
+  if (code === 'invalid' || data !== undefined) return POINT_FAULT.test(reason);
+  return isFromInflux || (error !== undefined && POINT_FAULT.test(reason));
+}
