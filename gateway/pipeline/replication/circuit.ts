@@ -1,4 +1,6 @@
+import { codeOf, type ErrorCode, messageOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
+import { RetryLaterError } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 
 export interface CircuitOptions {
@@ -10,6 +12,12 @@ export interface CircuitOptions {
   onState: (isUp: boolean, error: unknown) => void;
 }
 
+/** Why the latest attempt failed. */
+export interface Fault {
+  code: ErrorCode;
+  reason: string;
+}
+
 /**
  * A circuit breaker (Nygard 2007) for all requests to one store: while it is away only one at a time asks whether it is back, with
  * exponential back-off and full jitter (Brooker 2015), so that gateways that lost one store do not come back in step.
@@ -18,6 +26,9 @@ export class Circuit {
   readonly #options: CircuitOptions;
   #failures = 0;
   #retryMs = 0;
+  /** From `Retry-After`. It holds even if a request that was already under way succeeds. */
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  #fault: Fault | undefined;
   #isProbing = false;
   #wake: (() => void)[] = [];
   retries = 0;
@@ -28,6 +39,11 @@ export class Circuit {
 
   get isUp(): boolean {
     return this.#failures === 0;
+  }
+
+  /** Undefined while it is up. */
+  get fault(): Fault | undefined {
+    return this.#fault;
   }
 
   /** Tries until it is done; undefined when the signal aborts before. */
@@ -49,8 +65,8 @@ export class Circuit {
   async #enter(signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
     while (!signal.aborted) {
-      if (this.isUp) return true;
-      const waitMs = this.#retryMs - clock.monotonicMs();
+      const waitMs = (this.isUp ? this.#notBeforeMs : this.#retryMs) - clock.monotonicMs();
+      if (waitMs <= 0 && this.isUp) return true;
       if (waitMs <= 0 && !this.#isProbing) {
         this.#isProbing = true;
         return true;
@@ -76,6 +92,7 @@ export class Circuit {
   #succeeded(): void {
     const wasUp = this.isUp;
     this.#failures = 0;
+    this.#fault = undefined;
     this.#isProbing = false;
     for (const wake of this.#wake.splice(0)) wake();
     if (!wasUp) this.#options.onState(true, undefined);
@@ -88,7 +105,11 @@ export class Circuit {
     this.#isProbing = false;
     const ceilingMs = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(this.#failures, 16));
     this.#failures++;
-    this.#retryMs = clock.monotonicMs() + backoffMsMin / 2 + random.next() * (ceilingMs - backoffMsMin / 2);
+    this.#fault = { code: codeOf(error), reason: messageOf(error) };
+    const nowMs = clock.monotonicMs();
+    if (error instanceof RetryLaterError) this.#notBeforeMs = Math.max(this.#notBeforeMs, nowMs + error.retryAfterMs);
+    this.#retryMs =
+      Math.max(nowMs, this.#notBeforeMs) + backoffMsMin / 2 + random.next() * (ceilingMs - backoffMsMin / 2);
     for (const wake of this.#wake.splice(0)) wake();
     if (wasUp) onState(false, error);
   }

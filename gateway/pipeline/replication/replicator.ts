@@ -1,5 +1,6 @@
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type BufferRecord, isCounted, type LocatedRecord, type Readable } from '../buffer/index.ts';
+import type { Fault } from './circuit.ts';
 import { Coverage } from './coverage.ts';
 import type { RecentLatency } from './latency.ts';
 import { everyStore, type Owners } from './owners.ts';
@@ -42,6 +43,8 @@ export interface TargetStatus {
   rejected: number;
   /** Records that it will lack, since it was away for longer than there was room. */
   missed: number;
+  /** Why it is down. */
+  fault?: Fault;
 }
 
 /** Refusals that are remembered until enough stores have decided; only with several stores. */
@@ -131,9 +134,10 @@ export class Replicator {
 
   status(): TargetStatus[] {
     const end = this.#options.log.durablePosition;
-    return this.#targets.map(({ store, coverage, counters, isUp }) => ({
+    return this.#targets.map(({ store, coverage, counters, isUp, fault }) => ({
       ...{ name: store.name, isUp, behind: coverage.missingBelow(end) },
       ...{ rejected: counters.rejected, missed: counters.missed },
+      ...(fault !== undefined && { fault }),
     }));
   }
 

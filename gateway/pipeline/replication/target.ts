@@ -11,7 +11,7 @@ import {
   type RecentRecords,
   recordPoint,
 } from '../buffer/index.ts';
-import { Circuit } from './circuit.ts';
+import { Circuit, type Fault } from './circuit.ts';
 import { Coverage, type CoverageSnapshot, type Span } from './coverage.ts';
 import { Pacer } from './pacer.ts';
 
@@ -120,6 +120,10 @@ export class Target {
 
   get isUp(): boolean {
     return this.#circuit.isUp && this.#disk.isUp;
+  }
+
+  get fault(): Fault | undefined {
+    return this.#circuit.fault ?? this.#disk.fault;
   }
 
   get retries(): number {
