@@ -1,4 +1,5 @@
 import { count, table } from '../../core/command/output.ts';
+import { ERROR_CODES, type ErrorCode } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
 type StoreStatus = NonNullable<GatewayStatus['stores']>[number];
@@ -23,7 +24,15 @@ export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]):
       REWRITES[rewrites],
     ];
   });
-  return table(['STORE', 'STATE', 'BACKLOG', 'REJECTED', 'MISSED', 'DUPLICATE POINTS'], rows);
+  const faults = new Set([...byName.values()].flat().flatMap(faultLine));
+  return [table(['STORE', 'STATE', 'BACKLOG', 'REJECTED', 'MISSED', 'DUPLICATE POINTS'], rows), ...faults].join('\n');
+}
+
+function faultLine({ name, fault }: StoreStatus): string[] {
+  if (fault === undefined) return [];
+  // A newer gateway may know more codes.
+  const remedy = ERROR_CODES[fault.code as ErrorCode]?.remedy ?? '';
+  return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }
 
 /** What the leader found when it compared stores: a line for each two of which one lacked something, or that are being compared. */

@@ -17,6 +17,19 @@ describe('the table of stores', () => {
     ]);
   });
 
+  it('names why a store is down once, with the next step', () => {
+    const down = { ...store, isUp: false, fault: { code: 'STORE_MISCONFIGURED', reason: 'Unsupported path.' } };
+    expect(
+      storesTable([{ stores: [down] }, { stores: [down] }])
+        ?.split('\n')
+        .slice(2),
+    ).toEqual([
+      expect.stringMatching(
+        /^influx http:\/\/i is down \(STORE_MISCONFIGURED\): Unsupported path\. Check the output's url/,
+      ),
+    ]);
+  });
+
   it('is left out where gateways do not tell', () => {
     expect(storesTable([{}])).toBeUndefined();
   });
