@@ -1,7 +1,7 @@
 import type { StoreConfig, StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/index.ts';
 import { GroupClient, memberClients } from './group-client.ts';
-import { InfluxStore } from './influx/index.ts';
+import { InfluxBucket, InfluxStore } from './influx/index.ts';
 import { LineProtocolStore } from './line-protocol-client/index.ts';
 import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
@@ -14,7 +14,9 @@ export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesSto
         ? new EmbeddedStoreClient(config, deps)
         : new GroupClient(config, config.group, deps);
     case 'influx':
-      return new InfluxStore(config, deps);
+      return config.bucket === undefined
+        ? new InfluxStore(config, deps)
+        : new InfluxBucket(config, config.bucket, deps);
     case 'victoriametrics':
     case 'line-protocol':
       return new LineProtocolStore(config, deps);

@@ -1,1 +1,2 @@
+export { InfluxBucket } from './bucket.ts';
 export { InfluxStore } from './store.ts';

@@ -1,32 +1,24 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { HttpClient, quoteIdentifier, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
-import { querySeries, unexpected, writeVerdict } from '../responses.ts';
+import { querySeries, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
+import { InfluxConnection } from './connection.ts';
 
-/** The InfluxDB driver. It writes through the v2 API if a bucket is configured, otherwise through the 1.x API; queries are InfluxQL. */
+/** The driver of an InfluxDB 1.x, on npm `influx`. */
 export class InfluxStore implements TimeSeriesStore {
   readonly name: string;
-  readonly #database: string;
-  readonly #isV2: boolean;
-  readonly #endpoint: { path: string; parameters: Record<string, string> };
-  readonly #http: HttpClient;
-  readonly #clock: Clock;
+  readonly #config: StoreConfig;
+  readonly #deps: StoreDeps;
+  readonly #idle: InfluxConnection[] = [];
+  readonly #closed = new AbortController();
 
   constructor(config: StoreConfig, deps: StoreDeps) {
-    const { bucket, org } = config;
-    this.#database = bucket ?? config.database;
-    this.name = `influx ${config.url.replace(/\/+$/, '')}/${this.#database}`;
-    this.#isV2 = bucket !== undefined;
-    this.#endpoint =
-      bucket === undefined
-        ? { path: '/write', parameters: { db: config.database, precision: 'ns' } }
-        : { path: '/api/v2/write', parameters: { ...(org !== undefined && { org }), bucket, precision: 'ns' } };
-    this.#http = new HttpClient(this.#isV2 ? config : withBasicAuth(config), deps);
-    this.#clock = deps.clock;
+    this.name = `influx ${config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.#config = config;
+    this.#deps = deps;
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
@@ -34,55 +26,96 @@ export class InfluxStore implements TimeSeriesStore {
   }
 
   async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {
-    const request = {
-      method: 'POST',
-      path: '/query',
-      parameters: { db: this.#database, epoch: 'ms' },
-      contentType: 'application/x-www-form-urlencoded',
-      body: new URLSearchParams({ q: statement }).toString(),
-    } as const;
-    return querySeries(await this.#http.send(request, signal));
+    const response = await this.#run(
+      (connection) => connection.client.queryRaw(statement, { precision: 'ms', method: 'POST' }),
+      signal,
+    );
+    return querySeries(isAnswer(response) ? response : okay(response));
   }
 
   async ping(signal?: AbortSignal): Promise<void> {
-    const answer = await this.#http.send({ method: 'GET', path: '/ping' }, signal);
-    // InfluxDB 3 answers 200, the others 204.
-    if (answer.status >= 300) throw unexpected(answer);
+    const hosts = await this.#run((connection) => connection.client.ping(this.#config.timeoutMs), signal);
+    if (Array.isArray(hosts) && hosts.every((host) => host.online)) return;
+    throw new LatticeError('STORE_UNREACHABLE', 'The store did not respond to a ping.');
   }
 
-  /** A bucket is not probed: its token may be write-only, and InfluxDB 2 and 3 have no DROP SERIES to clean up with. */
-  async probe(signal?: AbortSignal): Promise<Rewrites> {
-    return this.#isV2 ? 'unknown' : probeByQuery(this, this.#clock, signal);
+  probe(signal?: AbortSignal): Promise<Rewrites> {
+    return probeByQuery(this, this.#deps.clock, signal);
   }
 
-  /** A bucket is the operator's to create, with its retention. */
   async ensureDatabase(): Promise<void> {
-    if (!this.#isV2) await this.query(`CREATE DATABASE ${quoteIdentifier(this.#database)}`);
+    const failure = await this.#run((connection) => connection.client.createDatabase(this.#config.database));
+    if (isAnswer(failure)) querySeries(failure);
   }
 
   async close(): Promise<void> {
-    this.#http.close();
+    this.#closed.abort();
+    for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 
   async #send(lines: Lines, signal: AbortSignal | undefined, isRetry = false): Promise<string | undefined> {
-    const request = {
-      method: 'POST',
-      ...this.#endpoint,
-      contentType: 'text/plain; charset=utf-8',
-      body: lines.bytes,
-    } as const;
-    const verdict = writeVerdict(await this.#http.send(request, signal), lines.count);
+    const text = lines.bytes.toString();
+    const answer = await this.#run(async (connection) => {
+      await connection.write(text);
+      return connection.answer(this.#deps.clock.wallMs());
+    }, signal);
+    const verdict = writeVerdict(answer ?? { status: 0, body: '', isFromInflux: false }, lines.count);
     if (verdict.type === 'stored') return undefined;
     if (verdict.type === 'refused') return verdict.reason;
-    if (isRetry) throw new LatticeError('STORE_MISCONFIGURED', `The store has no database ${this.#database}.`);
+    if (isRetry) throw new LatticeError('STORE_MISCONFIGURED', `The store has no database ${this.#config.database}.`);
     await this.ensureDatabase();
     return this.#send(lines, signal, true);
   }
+
+  /** Runs one call of the client on a lane of its own. What the server refused comes back as its Answer. */
+  async #run<T>(call: (connection: InfluxConnection) => Promise<T>, signal?: AbortSignal): Promise<T | Answer> {
+    const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
+    if (signals.some((one) => one.aborted)) throw new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.');
+    const connection = this.#idle.pop() ?? new InfluxConnection(this.#config);
+    const { clock } = this.#deps;
+    const { timeoutMs } = this.#config;
+    connection.begin();
+    try {
+      const result = await withDeadline(call(connection), {
+        clock,
+        timeoutMs,
+        signals,
+        cancel: () => connection.destroy(),
+      });
+      this.#idle.push(connection);
+      return result;
+    } catch (error) {
+      const refusal = error instanceof LatticeError ? undefined : refusalOf(error, connection.answer(clock.wallMs()));
+      if (refusal === undefined) {
+        connection.destroy();
+        throw unreachable(error);
+      }
+      this.#idle.push(connection);
+      return refusal;
+    }
+  }
 }
 
-/** On the 1.x API a token is the password, under any name. Without credentials, released versions send root:root, as npm `influx` does. */
-function withBasicAuth({ token, ...config }: StoreConfig): StoreConfig {
-  if (token !== undefined) return { ...config, username: config.username ?? 'token', password: token };
-  const isAnonymous = config.username === undefined && new URL(config.url).username === '';
-  return isAnonymous ? { ...config, username: 'root', password: 'root' } : config;
+/** The server's answer in an error of the client; undefined when there was none. */
+function refusalOf(error: unknown, answer: Answer | undefined): Answer | undefined {
+  if (error instanceof Error && error.constructor.name === 'ResultError') {
+    const reason = error.message.replace(/^Error from InfluxDB: /, '');
+    return { status: 400, body: JSON.stringify({ error: reason }), isFromInflux: true };
+  }
+  return answer !== undefined && answer.status >= 300 ? answer : undefined;
+}
+
+function isAnswer(value: unknown): value is Answer {
+  return typeof value === 'object' && value !== null && 'isFromInflux' in value;
+}
+
+function okay(response: unknown): Answer {
+  return { status: 200, body: JSON.stringify(response), isFromInflux: true };
+}
+
+function unreachable(error: unknown): LatticeError {
+  if (error instanceof LatticeError) return error;
+  return new LatticeError('STORE_UNREACHABLE', `${messageOf(error) || 'The store is not available'}.`, {
+    cause: error,
+  });
 }

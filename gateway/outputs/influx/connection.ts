@@ -1,0 +1,86 @@
+import { subscribe } from 'node:diagnostics_channel';
+import http from 'node:http';
+import https from 'node:https';
+import { InfluxDB, type ISingleHostConfig } from 'influx';
+import { type Answer, retryAfterMsOf, type StoreConfig } from '../../../core/store-client/index.ts';
+
+const BODY_LENGTH_MAX = 64 * 1024;
+
+/** By agent, the latest response. The client hides the status and body of an accepted write, and all of a 5xx. */
+const latest = new WeakMap<object, { response?: http.IncomingMessage; body: string }>();
+subscribe('http.client.response.finish', (message) => {
+  const { request, response } = message as { request: { agent?: object }; response: http.IncomingMessage };
+  const entry = request.agent && latest.get(request.agent);
+  if (entry === undefined) return;
+  entry.response = response;
+  response.on('data', (text: string) => {
+    if (entry.body.length < BODY_LENGTH_MAX) entry.body += text;
+  });
+});
+
+/**
+ * One connection to the server with a client of its own. The client cannot cancel a write, and waits for ever when an
+ * answer breaks off after its header; destroying the lane's connection ends both.
+ */
+export class InfluxConnection {
+  readonly client: InfluxDB;
+  readonly #agent: http.Agent;
+
+  constructor(config: StoreConfig) {
+    const url = new URL(config.url);
+    const isSecure = url.protocol === 'https:';
+    this.#agent = new (isSecure ? https : http).Agent({ keepAlive: true, maxSockets: 1 });
+    this.client = new InfluxDB({
+      protocol: isSecure ? 'https' : 'http',
+      host: url.hostname.replace(/^\[|\]$/g, ''),
+      port: Number(url.port) || (isSecure ? 443 : 80),
+      path: url.pathname.replace(/\/+$/, ''),
+      database: config.database,
+      ...accountOf(config),
+      options: { agent: this.#agent },
+      pool: {
+        requestTimeout: config.timeoutMs,
+        // Retrying is the gateway's business: it has the points on disk.
+        maxRetries: 0,
+        backoff: NO_BACKOFF,
+      },
+    });
+  }
+
+  /**
+   * Sends the lines as they are, as the name of the measurement of one point: the client's own encoding makes invalid lines of NaN, undefined and
+   * empty tags, doubles backslashes before quotes and knows no whole numbers.
+   */
+  async write(lines: string): Promise<void> {
+    await this.client.writePoints([{ measurement: lines }], { precision: 'n' });
+  }
+
+  /** Forgets the previous response; call it before each request. */
+  begin(): void {
+    latest.set(this.#agent, { body: '' });
+  }
+
+  /** The response since begin(), if there was one. A long body is cut short. */
+  answer(wallMs: number): Answer | undefined {
+    const { response, body = '' } = latest.get(this.#agent) ?? {};
+    if (response === undefined) return undefined;
+    const { statusCode: status = 0, headers } = response;
+    const isFromInflux = headers['x-influxdb-version'] !== undefined;
+    return { status, body, isFromInflux, retryAfterMs: retryAfterMsOf(headers, wallMs) };
+  }
+
+  destroy(): void {
+    this.#agent.destroy();
+  }
+}
+
+/** The client knows basic authentication alone. InfluxDB 3 takes a token as its password, under any name. */
+function accountOf({ username, password, token }: StoreConfig): { username?: string; password?: string } {
+  if (token !== undefined) return { username: username ?? 'token', password: token };
+  return username === undefined ? {} : { username, password: password ?? '' };
+}
+
+type BackoffStrategy = NonNullable<NonNullable<ISingleHostConfig['pool']>['backoff']>;
+
+/** A host that failed is not put aside: it is the only one, and a back-off would turn it away after it came back. */
+const NO_BACKOFF: BackoffStrategy = { getDelay: () => 0, next: () => NO_BACKOFF, reset: () => NO_BACKOFF };
