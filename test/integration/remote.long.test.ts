@@ -68,6 +68,9 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});
         await expect.poll(() => laptop.output(`device show ${PUMP}`)).toContain('online');
       }
+      // `rollout halt` returns while the leader is still withdrawing the release.
+      if (line.startsWith('rollout resume'))
+        await expect.poll(async () => (await laptop.run('rollout status')).stdout).toContain('HALTED');
       // The remaining nodes restart their parts after `node remove`.
       if (line.startsWith('audit revoke')) await vi.waitFor(() => laptop.output('store check'), WAIT);
       if (exit === 'stream') {
