@@ -24,7 +24,7 @@ describeOnLan('lattice up --listen', () => {
       .sort();
   }
   const clientPorts = (host: string): string[] => [
-    ...[1883, 8080, 8086, 8181, 9001].map((port) => `tcp ${host}:${port}`),
+    ...[1883, 8080, 8086, 8181, 8883, 9001].map((port) => `tcp ${host}:${port}`),
     `udp ${host}:8181`,
   ];
 
