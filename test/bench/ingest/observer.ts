@@ -1,8 +1,10 @@
-import { queryStore } from '../../../cli/clients/store-query.ts';
+import { HttpClient } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
+import { querySeries } from '../../../gateway/outputs/responses.ts';
 import type { Store } from './side.ts';
 
 const POLL_MS = 20;
+const QUERY_TIMEOUT_MS = 60_000;
 /** Readings that the store does not show for so long are not looked for any more: whether they are lost, the count tells. */
 const LOOK_BACK_MS = 10_000;
 
@@ -23,6 +25,8 @@ interface Seen {
 export class Observer {
   readonly sightings: Sighting[] = [];
   readonly #store: Store;
+  /** Keeps its connection, or the store would spend its time on TLS handshakes. */
+  readonly #http: HttpClient;
   readonly #clock: Clock;
   readonly #seen: Map<string, Seen>;
   #isStopped = false;
@@ -30,6 +34,8 @@ export class Observer {
 
   constructor(store: Store, clock: Clock, devices: readonly string[], startMs: number, isPlain: boolean) {
     this.#store = store;
+    const { username, password } = store;
+    this.#http = new HttpClient({ url: store.store.url, username, password, timeoutMs: QUERY_TIMEOUT_MS }, { clock });
     this.#clock = clock;
     this.#seen = new Map(devices.map((device) => [device, { seq: 0, tsMs: startMs, beyond: new Map() }]));
     this.#watching = this.#watch(isPlain ? '"n", "due"' : '"seq"');
@@ -39,7 +45,7 @@ export class Observer {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#watching;
+    await this.#watching.finally(() => this.#http.close());
   }
 
   async #watch(fields: string): Promise<void> {
@@ -48,10 +54,9 @@ export class Observer {
       await delay(this.#clock, POLL_MS);
       const oldestMs = Math.min(...[...this.#seen.values()].map(({ tsMs }) => tsMs));
       const sinceMs = Math.max(oldestMs, this.#clock.wallMs() - LOOK_BACK_MS);
-      const series = await queryStore(
-        this.#store,
-        `SELECT ${fields} FROM "reading" WHERE ${devices} AND time >= ${nanoseconds(sinceMs)} GROUP BY "device"`,
-      );
+      const q = `SELECT ${fields} FROM "reading" WHERE ${devices} AND time >= ${nanoseconds(sinceMs)} GROUP BY "device"`;
+      const parameters = { q, db: this.#store.store.db, epoch: 'ms' };
+      const series = querySeries(await this.#http.send({ method: 'GET', path: '/query', parameters }));
       const nowMs = this.#clock.wallMs();
       for (const { tags, values } of series) {
         const seen = this.#seen.get(tags?.['device'] ?? '');
