@@ -79,7 +79,7 @@ export class TlsAcceptor {
     ];
     // The user's certificate serves the hosts that it names; the site's serves the rest, such as the nodes' addresses.
     const indexFor = (host: string): number =>
-      host !== '' && identities[0] && coversHost(identities[0].certificate, host) ? 0 : identities.length - 1;
+      identities[0] && coversHost(identities[0].certificate, host) ? 0 : identities.length - 1;
     const servers = identities.map(({ material }) =>
       this.#server(material, (name) => identities[indexFor(name)]?.context),
     );
@@ -93,7 +93,7 @@ export class TlsAcceptor {
       requestCert: material.ca !== undefined,
       rejectUnauthorized: false,
       handshakeTimeout: handshakeTimeoutMs,
-      SNICallback: (name, done) => done(null, contextFor(name.replaceAll('\0', ''))),
+      SNICallback: (name, done) => done(null, contextFor(name)),
     });
     server.on('secureConnection', (socket) => this.#waiting.get(tcpSocketOf(socket))?.(socket));
     return server.on('tlsClientError', (error: Error & { reason?: string }, socket) => {

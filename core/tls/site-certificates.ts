@@ -64,7 +64,12 @@ export async function renewServerCertificate(
 }
 
 export function coversHost(certificate: X509Certificate, host: string): boolean {
-  return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  try {
+    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  } catch {
+    // Node throws for a host that OpenSSL cannot parse, such as an IPv6 address with a zone.
+    return false;
+  }
 }
 
 function isCurrent(file: string, ca: string, hosts: readonly string[], nowMs: number): boolean {

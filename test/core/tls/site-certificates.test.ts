@@ -3,6 +3,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
+import { coversHost } from '../../../core/tls/site-certificates.ts';
 import { siteCertificates } from '../../support/certificates.ts';
 
 const DAY_MS = 86_400_000;
@@ -28,4 +29,10 @@ it('renews the server certificate for a new address, before expiry and after dam
 
   expect(readSiteAuthority(siteDir).ca).toBe(ca);
   expect(saved().verify(new X509Certificate(ca).publicKey)).toBe(true);
+});
+
+it('covers no host that OpenSSL cannot parse, which a client may send as its server name', async () => {
+  const certificate = new X509Certificate(readFileSync(join((await siteCertificates()).siteDir, 'server.pem')));
+  const hosts = ['localhost', '127.0.0.1', 'fe80::1%eth0', 'local\0host', ''];
+  expect(hosts.filter((host) => coversHost(certificate, host))).toEqual(['localhost', '127.0.0.1']);
 });
