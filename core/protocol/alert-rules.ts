@@ -1,0 +1,173 @@
+import { z } from 'zod';
+
+/*
+ * Alert rules, their state and their history. Any gateway answers for the whole site. Readers may GET; the rest needs an
+ * operator and enters the audit log. Errors are `{code, what, detail}`.
+ *
+ *   GET    /alerts                      AlertsView: rules, pending and firing alerts, delivery counters
+ *   GET    /alerts/rules                AlertRule[]
+ *   POST   /alerts/rules                AlertRuleRequest -> AlertRule; 409 ALERT_RULE_EXISTS unless `replace`
+ *   DELETE /alerts/rules/:name          -> {}
+ *   POST   /alerts/rules/:name/silence  AlertSilenceRequest -> AlertRule
+ *   DELETE /alerts/rules/:name/silence  -> AlertRule
+ *   POST   /alerts/rules/:name/test     -> AlertTestResult; sends a test notification to each destination
+ *   GET    /alerts/history              ?rule=&device=&limit= -> AlertEvent[], newest first
+ */
+
+const DAY_MS = 86_400_000;
+export const ALERT_RULES_MAX = 2_000;
+export const ALERT_HISTORY_MAX = 1_000;
+
+/** One example of each kind of condition, for help texts and forms. */
+export const ALERT_CONDITIONS = [
+  { when: 'temperature > -15', meaning: 'a metric crosses a threshold (>, >=, <, <=, ==, !=)' },
+  { when: 'silent', meaning: 'a device sends no readings' },
+  { when: 'anomaly', meaning: "the anomaly detector flags a metric ('anomaly co2' for one metric)" },
+  { when: 'node down', meaning: 'a broker or gateway stops reporting' },
+  { when: 'disk filling', meaning: "a node's disk is over 90% full ('disk > 80%' for another limit)" },
+  { when: 'readings dropped', meaning: 'a broker or gateway drops readings' },
+  { when: 'store unreachable', meaning: 'a gateway cannot write to its store' },
+] as const;
+
+export const WEBHOOK_FORMATS = ['json', 'ntfy', 'slack'] as const;
+export type WebhookFormat = (typeof WEBHOOK_FORMATS)[number];
+
+export const alertNameSchema = z
+  .string()
+  .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
+
+/** A device name, or a node's for the mesh conditions, in which `*` stands for any characters. */
+const patternSchema = z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * matches any characters');
+
+const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
+  z.url({ protocol, hostname: /./, error: `must be a URL such as ${example}` }).max(2_000);
+
+/** Every rule also publishes to MQTT, which needs no destination. */
+export const alertDestinationSchema = z.discriminatedUnion('channel', [
+  z.strictObject({
+    channel: z.literal('webhook'),
+    url: urlSchema(/^https?$/, 'https://example.com/hook'),
+    /** Default: `slack` for hooks.slack.com, `ntfy` for ntfy.sh, otherwise `json`. */
+    format: z.enum(WEBHOOK_FORMATS).optional(),
+  }),
+  z.strictObject({
+    channel: z.literal('email'),
+    to: z.array(z.email().max(254)).min(1).max(10),
+    smtp: urlSchema(/^smtps?$/, 'smtps://user:password@mail.example.com'),
+    /** Default: the first recipient. */
+    from: z.email().max(254).optional(),
+  }),
+]);
+export type AlertDestination = z.infer<typeof alertDestinationSchema>;
+
+export const alertRuleRequestSchema = z.strictObject({
+  name: alertNameSchema,
+  /** See ALERT_CONDITIONS. */
+  when: z.string().max(300),
+  /** How long the condition must hold. Default: 5 min for `silent`, 30 s for `node down` and `store unreachable`, otherwise 0. */
+  forMs: z
+    .int()
+    .min(0)
+    .max(30 * DAY_MS, 'must be at most 30 days')
+    .optional(),
+  device: patternSchema.optional(),
+  /** How far back past the threshold the value must go to recover. The default depends on the metric. */
+  hysteresis: z.number().min(0).optional(),
+  destinations: z.array(alertDestinationSchema).max(8).default([]),
+  replace: z.boolean().default(false),
+});
+export type AlertRuleRequest = z.input<typeof alertRuleRequestSchema>;
+
+export const alertSilenceRequestSchema = z.strictObject({
+  forMs: z
+    .int()
+    .min(1_000, 'must be at least 1 s')
+    .max(366 * DAY_MS, 'must be at most a year'),
+  /** Default: every device of the rule. */
+  device: patternSchema.optional(),
+  reason: z.string().max(200).optional(),
+});
+export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
+
+export const alertSilenceSchema = z.object({
+  device: z.string(),
+  untilMs: z.number(),
+  by: z.string(),
+  reason: z.string().optional(),
+});
+export type AlertSilence = z.infer<typeof alertSilenceSchema>;
+
+/** A rule as anyone may see it. */
+export const alertRuleSchema = z.object({
+  name: z.string(),
+  when: z.string(),
+  forMs: z.number(),
+  device: z.string(),
+  hysteresis: z.number(),
+  /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
+  destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
+  silences: z.array(alertSilenceSchema),
+  createdBy: z.string(),
+  createdAtMs: z.number(),
+  /** Why the rule cannot fire at present, such as a metric that no device reports. */
+  warnings: z.array(z.string()),
+});
+export type AlertRule = z.infer<typeof alertRuleSchema>;
+
+export const activeAlertSchema = z.object({
+  rule: z.string(),
+  /** A device or a node. */
+  device: z.string(),
+  state: z.enum(['pending', 'firing']),
+  /** When the condition began to hold. */
+  sinceMs: z.number(),
+  firedAtMs: z.number().optional(),
+  /** The value that raised it. */
+  value: z.number().optional(),
+  isSilenced: z.boolean(),
+});
+export type ActiveAlert = z.infer<typeof activeAlertSchema>;
+
+/** One transition in the history. */
+export const alertEventSchema = z.object({
+  rule: z.string(),
+  /** A device or a node; `site` for a group of them. */
+  device: z.string(),
+  state: z.enum(['firing', 'resolved']),
+  atMs: z.number(),
+  value: z.number().optional(),
+  /** How many devices the event is about. */
+  count: z.number(),
+  /** One line of plain text. */
+  summary: z.string(),
+  /** A silence suppressed its notification. */
+  isSilenced: z.boolean(),
+});
+export type AlertEvent = z.infer<typeof alertEventSchema>;
+
+/** Counted for the whole site, once for each notification and destination. */
+export const alertDeliveriesSchema = z.object({
+  queued: z.number(),
+  delivered: z.number(),
+  /** Attempts that failed and were scheduled again. */
+  retried: z.number(),
+  /** Refused by the destination for good, or still failing after a day. */
+  failed: z.number(),
+  /** Dropped because the queue was full. */
+  dropped: z.number(),
+  lastError: z.object({ rule: z.string(), destination: z.string(), reason: z.string(), atMs: z.number() }).optional(),
+});
+export type AlertDeliveries = z.infer<typeof alertDeliveriesSchema>;
+
+export const alertsViewSchema = z.object({
+  rules: z.array(alertRuleSchema),
+  /** Firing ones first, then the newest. */
+  active: z.array(activeAlertSchema),
+  deliveries: alertDeliveriesSchema,
+});
+export type AlertsView = z.infer<typeof alertsViewSchema>;
+
+export const alertTestResultSchema = z.object({
+  results: z.array(z.object({ destination: z.string(), ok: z.boolean(), reason: z.string().optional() })),
+});
+export type AlertTestResult = z.infer<typeof alertTestResultSchema>;
