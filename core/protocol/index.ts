@@ -1,5 +1,29 @@
 export { type AgreementStatus, agreementStatusSchema } from './agreement-status.ts';
 export { type Alert, alertSchema } from './alert.ts';
+export {
+  type ActiveAlert,
+  ALERT_CONDITIONS,
+  ALERT_HISTORY_MAX,
+  ALERT_RULES_MAX,
+  type AlertDeliveries,
+  type AlertDestination,
+  type AlertEvent,
+  type AlertRule,
+  type AlertRuleRequest,
+  type AlertSilence,
+  type AlertSilenceRequest,
+  type AlertsView,
+  type AlertTestResult,
+  alertEventSchema,
+  alertNameSchema,
+  alertRuleRequestSchema,
+  alertRuleSchema,
+  alertSilenceRequestSchema,
+  alertsViewSchema,
+  alertTestResultSchema,
+  WEBHOOK_FORMATS,
+  type WebhookFormat,
+} from './alert-rules.ts';
 export { type BrokerCommand, type BrokerReply, brokerCommandSchema, brokerReplySchema } from './broker-command.ts';
 export {
   BROKER_URLS_MAX,
