@@ -8,7 +8,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
-import type { DeviceList, DeviceRow, DeviceShow, DeviceState } from './types.ts';
+import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
 
 /** How many devices the console keeps in memory; beyond it the one that was silent longest is forgotten and counted. */
 export const DEVICES_MAX = 20_000;
@@ -24,8 +24,15 @@ export interface Instant {
   monotonicMs: number;
 }
 
+/** Set by an operator; overrides the name and area that the device reports. */
+export interface DeviceDetails {
+  label?: string | undefined;
+  location?: string | undefined;
+}
+
 interface Device {
   id: string;
+  details: DeviceDetails;
   meta: DeviceMeta | undefined;
   availability: 'online' | 'offline' | undefined;
   seen: Instant | undefined;
@@ -49,7 +56,7 @@ export class DeviceTable {
   readonly #devices = new Map<string, Device>();
   readonly #rate = new RateMeter();
   readonly #max: number;
-  #sorted: Device[] | undefined;
+  readonly #sorted = new Map<string, Device[]>();
   #revision = 0;
   #forgotten = 0;
 
@@ -90,7 +97,14 @@ export class DeviceTable {
   meta(id: string, meta: DeviceMeta, now: Instant): void {
     const device = this.#device(id, now);
     device.meta = meta;
-    device.text = searchText(id, meta);
+    this.#renamed(device);
+  }
+
+  /** Replaces the label and location, and lists the device even if it has not reported yet. */
+  describe(id: string, details: DeviceDetails, now: Instant): void {
+    const device = this.#device(id, now);
+    device.details = details;
+    this.#renamed(device);
   }
 
   availability(id: string, availability: 'online' | 'offline', now: Instant): void {
@@ -99,22 +113,18 @@ export class DeviceTable {
 
   remove(id: string): void {
     this.#devices.delete(id);
-    this.#sorted = undefined;
+    this.#sorted.clear();
     this.#revision++;
   }
 
-  /** The rows that match, in order of their ids (numbers in them by value). */
-  list(options: { query: string; show: DeviceShow; limit: number }, now: Instant): DeviceList {
-    const words = options.query.toLowerCase().split(/\s+/).filter(Boolean);
-    const rows: DeviceRow[] = [];
-    let matched = 0;
-    for (const device of this.#inOrder()) {
-      if (!words.every((word) => device.text.includes(word))) continue;
-      if (options.show !== 'all' && stateOf(device, now) !== options.show) continue;
-      matched++;
-      if (rows.length < options.limit) rows.push(rowOf(device, now));
-    }
-    return { matched, rows };
+  /** One page of the rows that match. Ties are in order of their ids (numbers in them by value). */
+  list({ query, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
+    const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+    const matches = this.#inOrder(sort, order, now).filter(
+      (device) =>
+        words.every((word) => device.text.includes(word)) && (show === 'all' || stateOf(device, now) === show),
+    );
+    return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }
 
   /** One row; undefined when the device was never heard of. */
@@ -145,6 +155,7 @@ export class DeviceTable {
       device = {
         id,
         meta: undefined,
+        details: {},
         availability: undefined,
         seen: undefined,
         heardMs: now.monotonicMs,
@@ -154,11 +165,11 @@ export class DeviceTable {
         values: {},
         sparkMetric: undefined,
         spark: new Spark(),
-        text: searchText(id, undefined),
+        text: searchText(id),
         revision: 0,
       };
       this.#devices.set(id, device);
-      this.#sorted = undefined;
+      this.#sorted.clear();
     }
     device.heardMs = now.monotonicMs;
     device.revision = ++this.#revision;
@@ -175,9 +186,21 @@ export class DeviceTable {
     this.#forgotten++;
   }
 
-  #inOrder(): Device[] {
-    this.#sorted ??= [...this.#devices.values()].sort((a, b) => BY_ID.compare(a.id, b.id));
-    return this.#sorted;
+  #inOrder(sort: DeviceSort, order: 'asc' | 'desc', now: Instant): Device[] {
+    const cached = this.#sorted.get(`${sort} ${order}`);
+    if (cached !== undefined) return cached;
+    const isBase = sort === 'id' && order === 'asc';
+    const devices = isBase ? [...this.#devices.values()] : this.#inOrder('id', 'asc', now);
+    const sorted = sortedBy(devices, (device) => SORT_KEYS[sort](device, now), order);
+    // Comparing text is slow, and these keys do not change with each reading.
+    if (sort === 'id' || sort === 'name' || sort === 'location') this.#sorted.set(`${sort} ${order}`, sorted);
+    return sorted;
+  }
+
+  #renamed(device: Device): void {
+    const text = searchText(device.id, device.meta, device.details);
+    if (text !== device.text) this.#sorted.clear();
+    device.text = text;
   }
 }
 
@@ -191,10 +214,43 @@ function mergeValues(device: Device, values: Decoded['values'], units: Decoded['
   }
 }
 
-const BY_ID = new Intl.Collator('en', { numeric: true });
+const COLLATOR = new Intl.Collator('en', { numeric: true });
+const STATE_RANKS: Record<DeviceState, number> = { offline: 0, silent: 1, online: 2 };
 
-function searchText(id: string, meta: DeviceMeta | undefined): string {
-  return [id, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source].join('\n').toLowerCase();
+type SortKey = string | number | undefined;
+
+const SORT_KEYS: Record<DeviceSort, (device: Device, now: Instant) => SortKey> = {
+  id: ({ id }) => id,
+  name: nameOf,
+  location: areaOf,
+  state: (device, now) => STATE_RANKS[stateOf(device, now)],
+  lastSeen: ({ seen }) => seen?.monotonicMs,
+  interval: ({ intervalMs }) => intervalMs,
+};
+
+function sortedBy(devices: readonly Device[], keyOf: (device: Device) => SortKey, order: 'asc' | 'desc'): Device[] {
+  const sign = order === 'asc' ? 1 : -1;
+  return devices
+    .map((device) => ({ device, key: keyOf(device) }))
+    .sort(({ key: a }, { key: b }) => {
+      if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
+      return sign * (typeof a === 'number' ? a - Number(b) : COLLATOR.compare(a, String(b)));
+    })
+    .map(({ device }) => device);
+}
+
+function nameOf({ id, meta, details }: Device): string {
+  return details.label || meta?.name || id;
+}
+
+function areaOf({ meta, details }: Device): string | undefined {
+  return details.location || meta?.area || undefined;
+}
+
+function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDetails = {}): string {
+  return [id, label, location, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source]
+    .join('\n')
+    .toLowerCase();
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {
@@ -207,8 +263,10 @@ function rowOf(device: Device, now: Instant): DeviceRow {
   const spark = device.spark.values();
   return {
     id: device.id,
-    name: device.meta?.name ?? device.id,
-    area: device.meta?.area ?? null,
+    name: nameOf(device),
+    area: areaOf(device) ?? null,
+    ...(device.details.label && { label: device.details.label }),
+    ...(device.details.location && { location: device.details.location }),
     model: device.meta?.model ?? null,
     source: device.meta?.source ?? 'unknown',
     state: stateOf(device, now),

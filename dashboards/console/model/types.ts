@@ -151,8 +151,13 @@ export type DeviceState = 'online' | 'silent' | 'offline';
 
 export interface DeviceRow {
   id: string;
+  /** The label, or else the name that the device reports, or else its id. */
   name: string;
+  /** The location, or else the area that the device reports. */
   area: string | null;
+  /** As an operator set them. */
+  label?: string;
+  location?: string;
   model: string | null;
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
   state: DeviceState;
@@ -172,8 +177,23 @@ export interface DeviceRow {
 
 export type DeviceShow = 'all' | DeviceState;
 
+export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval'] as const;
+export type DeviceSort = (typeof DEVICE_SORTS)[number];
+
+/** One page of the device list. */
+export interface DeviceView {
+  /** Words that must all occur in the id, label, location or metadata. */
+  query: string;
+  show: DeviceShow;
+  limit: number;
+  offset?: number;
+  /** Default: id. Devices without the value come last in either order. */
+  sort?: DeviceSort;
+  order?: 'asc' | 'desc';
+}
+
 export interface DeviceList {
-  /** Devices that match, of which rows holds the first. */
+  /** Devices that match, of which rows holds one page. */
   matched: number;
   rows: DeviceRow[];
 }
