@@ -2,7 +2,7 @@ import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'rolldown';
 import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
-import { loadAssets } from '../dashboards/console/http/assets.ts';
+import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { bundleShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
 
@@ -16,8 +16,6 @@ const EXTERNAL = ['etcd3', 'js-fatfs', 'rolldown', /^@stdlib\//, 'bufferutil', '
 /** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks. */
 const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron)\//;
 
-// stripTypeScriptTypes() warns that it is experimental.
-process.removeAllListeners('warning');
 process.chdir(join(import.meta.dirname, '..'));
 const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
 // Taken first, so that an edit during the build leaves it stale.
@@ -47,9 +45,11 @@ const { output } = await build({
 });
 writeFileSync('dist/shim.mjs', await bundleShim());
 writeFileSync('dist/console-assets.json', JSON.stringify([...loadAssets()]));
+const page = await bundleScript();
+writeFileSync('dist/console.js', page.code);
 writeFileSync(
   'dist/THIRD-PARTY-LICENSES',
-  licenses(output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))),
+  licenses([...page.moduleIds, ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))]),
 );
 writeFileSync(MANIFEST, JSON.stringify(fingerprints));
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
-import { createRequire, stripTypeScriptTypes } from 'node:module';
-import { dirname, extname, join } from 'node:path';
+import { globSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { prebuilt } from '../../../core/prebuilt.ts';
 
@@ -13,48 +13,54 @@ export interface Asset {
 }
 
 const WEB_DIR = fileURLToPath(new URL('../web/', import.meta.url));
-const METRICS_FILE = fileURLToPath(new URL('../../../core/protocol/metrics.ts', import.meta.url));
 
-const CONTENT_TYPES: Record<string, string> = {
-  '.html': 'text/html; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.ts': 'text/javascript; charset=utf-8',
-  '.js': 'text/javascript; charset=utf-8',
-  '.svg': 'image/svg+xml',
-};
+/** The routes that serve index.html; web/app.tsx picks the page. */
+export const PAGE_ROUTES = ['/', '/devices', '/devices/*', '/explore', '/topics', '/alerts', '/cluster'] as const;
 
-/**
- * Reads the whole page into memory, by URL path. TypeScript loses its types here, once, so the browser gets plain modules
- * without a build step; nothing but these paths can be asked for, so no path can lead out of the folder.
- */
+/** Reads everything but the script into memory, by URL path. No other path is served, so none can lead out of the folder. */
 export function loadAssets(): Map<string, Asset> {
   const built = prebuilt('console-assets.json');
   if (built !== undefined) return new Map(JSON.parse(built));
-  const assets = new Map<string, Asset>();
-  for (const name of readdirSync(WEB_DIR)) {
-    if (extname(name) in CONTENT_TYPES) assets.set(`/${name}`, readAsset(join(WEB_DIR, name)));
-  }
-  // The page shows units out of the one metric table.
-  assets.set('/core/protocol/metrics.ts', readAsset(METRICS_FILE));
-  const uplot = dirname(createRequire(import.meta.url).resolve('uplot'));
-  assets.set('/vendor/uplot.js', readAsset(join(uplot, 'uPlot.esm.js')));
-  assets.set('/vendor/uplot.css', readAsset(join(uplot, 'uPlot.min.css')));
-  return assets;
-}
-
-/** The hashes of a page's inline scripts (its import map), for the Content-Security-Policy. */
-export function inlineScriptHashes(html: string): string[] {
-  return [...html.matchAll(/<script type="importmap">(.*?)<\/script>/gs)].map(
-    ([, text]) =>
-      `'sha256-${createHash('sha256')
-        .update(text ?? '')
-        .digest('base64')}'`,
+  const read = (file: string): string => readFileSync(join(WEB_DIR, file), 'utf8');
+  // Later sheets win: the base, then the shared components, then the pages.
+  const sheets = ['style.css', '{chart,components}/*.css', 'pages/**/*.css'].flatMap((pattern) =>
+    globSync(pattern, { cwd: WEB_DIR }).sort(),
   );
+  const uplot = readFileSync(createRequire(import.meta.url).resolve('uplot/dist/uPlot.min.css'), 'utf8');
+  return new Map([
+    ['/index.html', assetOf(read('index.html'), 'text/html; charset=utf-8')],
+    ['/login.html', assetOf(read('login.html'), 'text/html; charset=utf-8')],
+    ['/icon.svg', assetOf(read('icon.svg'), 'image/svg+xml')],
+    ['/style.css', assetOf([uplot, ...sheets.map(read)].join('\n'), 'text/css; charset=utf-8')],
+  ]);
 }
 
-function readAsset(file: string): Asset {
-  const text = readFileSync(file, 'utf8');
-  const body = extname(file) === '.ts' ? stripTypeScriptTypes(text) : text;
-  const contentType = CONTENT_TYPES[extname(file)] ?? 'application/octet-stream';
+let script: Promise<Asset> | undefined;
+
+/** /app.js. A checkout without a build bundles it on the first request, so that startup does not wait for it. */
+export function loadScript(): Promise<Asset> {
+  script ??= (async () =>
+    assetOf(prebuilt('console.js') ?? (await bundleScript()).code, 'text/javascript; charset=utf-8'))();
+  return script;
+}
+
+/** The page's code with its libraries, as one module. */
+export async function bundleScript(): Promise<{ code: string; moduleIds: string[] }> {
+  const { build } = await import('rolldown');
+  const { output } = await build({
+    input: join(WEB_DIR, 'main.tsx'),
+    platform: 'browser',
+    tsconfig: false,
+    transform: { jsx: { runtime: 'automatic', importSource: 'preact' } },
+    write: false,
+    onLog(_level, { code, message }) {
+      if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
+    },
+    output: { format: 'esm', minify: true, codeSplitting: false },
+  });
+  return output[0];
+}
+
+function assetOf(body: string, contentType: string): Asset {
   return { body, contentType, etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 16)}"` };
 }

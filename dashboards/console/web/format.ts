@@ -72,6 +72,12 @@ export function shown(metric: string, value: number | boolean | string | null, u
   return { label, text, symbol: row?.symbol ?? unit };
 }
 
+/** "21.5 °C" */
+export function withUnit(metric: string, value: number | boolean | string | null, unit?: string): string {
+  const { text, symbol } = shown(metric, value, unit);
+  return `${text} ${symbol}`.trimEnd();
+}
+
 /** The time of day in 24 hours, as on the charts. */
 export function timeOfDay(wallMs: number): string {
   return new Date(wallMs).toLocaleTimeString('en-GB');

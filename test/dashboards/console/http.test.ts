@@ -45,7 +45,7 @@ describe('the console over HTTP', () => {
     fetch(`${mesh.url}${path}`, { method: 'POST', body: new URLSearchParams(body), headers, redirect: 'manual' });
 
   it('answers strangers with 401 in the form that they can read', async () => {
-    for (const path of ['/api/mesh', '/api/stream', '/api/devices', '/api/history?device=a&metric=b', '/app.ts']) {
+    for (const path of ['/api/mesh', '/api/stream', '/api/devices', '/api/history?device=a&metric=b', '/app.js']) {
       const response = await get(path);
       expect([path, response.status, (await response.json()).code]).toEqual([path, 401, 'AUTH_REQUIRED']);
     }
@@ -115,11 +115,11 @@ describe('the console over HTTP', () => {
     for (const path of ['/../config.ts', '/%2e%2e/config.ts', '/config.ts', '/.git/config', '/login.html']) {
       expect([path, (await get(path, { authorization })).status]).toEqual([path, 404]);
     }
-    const script = await get('/app.ts', { authorization });
+    const script = await get('/app.js', { authorization });
     expect(script.headers.get('content-type')).toContain('text/javascript');
     expect(await script.text()).not.toContain('import type');
     const etag = script.headers.get('etag') as string;
-    expect((await get('/app.ts', { authorization, 'if-none-match': etag })).status).toBe(304);
+    expect((await get('/app.js', { authorization, 'if-none-match': etag })).status).toBe(304);
   });
 
   it('says which query does not fit, and that the store is away', async () => {

@@ -1,0 +1,75 @@
+import type { ApiFault } from '../model/types.ts';
+
+export interface Session {
+  username: string;
+  role: string;
+  csrfToken: string;
+}
+
+/** A coded error from the console or a gateway. `status` is 0 when there was no response. */
+export class ApiError extends Error {
+  readonly code: string;
+  readonly remedy: string;
+  readonly status: number;
+
+  constructor({ code, message, remedy }: ApiFault, status = 0) {
+    super(message);
+    this.code = code;
+    this.remedy = remedy;
+    this.status = status;
+  }
+}
+
+export interface RequestOptions {
+  /** Default: POST with a body, otherwise GET. */
+  method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** Sent as JSON. */
+  body?: unknown;
+  signal?: AbortSignal | undefined;
+}
+
+let session: Promise<Session> | undefined;
+
+export function fetchSession(): Promise<Session> {
+  session ??= api<Session>('/api/session').catch((error: unknown) => {
+    session = undefined;
+    throw error;
+  });
+  return session;
+}
+
+/** Calls the console's API and parses the JSON response. Rejects with ApiError. */
+export async function api<Result = unknown>(path: string, options: RequestOptions = {}): Promise<Result> {
+  const text = await (await request(path, options)).text();
+  return (text === '' ? undefined : JSON.parse(text)) as Result;
+}
+
+/** Calls a gateway route, such as `/shards`, as the logged-in user. */
+export function gateway<Result = unknown>(route: string, options?: RequestOptions): Promise<Result> {
+  return api(`/api/gateway${route}`, options);
+}
+
+/** Like `api`, for responses that are not JSON. */
+export async function request(path: string, { method, body, signal }: RequestOptions = {}): Promise<Response> {
+  method ??= body === undefined ? 'GET' : 'POST';
+  const headers = new Headers();
+  if (method !== 'GET') headers.set('x-csrf-token', (await fetchSession()).csrfToken);
+  if (body !== undefined) headers.set('content-type', 'application/json');
+  const init = { method, headers, body: body === undefined ? null : JSON.stringify(body), signal: signal ?? null };
+  const response = await fetch(path, init).catch(() => {
+    const remedy = 'Check the network, and that Lattice is running.';
+    throw new ApiError({ code: 'UNREACHABLE', message: 'The console is not responding.', remedy });
+  });
+  if (response.ok) return response;
+  const fault: Partial<ApiFault> = await response.json().catch(() => ({}));
+  // A 401 from a gateway or the store does not mean that the session has ended.
+  if (fault.code === 'AUTH_REQUIRED' && !path.startsWith('/api/gateway/')) location.assign('/login');
+  const { code = 'INTERNAL', message = `The request failed with HTTP ${response.status}.`, remedy = '' } = fault;
+  throw new ApiError({ code, message, remedy }, response.status);
+}
+
+/** `?a=1&b=2`, without the undefined and empty values. */
+export function queryString(values: Record<string, string | number | boolean | undefined>): string {
+  const entries = Object.entries(values).filter(([, value]) => value !== undefined && value !== '');
+  return entries.length === 0 ? '' : `?${new URLSearchParams(entries.map(([key, value]) => [key, String(value)]))}`;
+}

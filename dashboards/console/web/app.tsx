@@ -1,0 +1,135 @@
+import type { ComponentChildren, FunctionComponent } from 'preact';
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { request } from './api.ts';
+import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
+import { startLive, useIsDisconnected, useOverview } from './live.ts';
+import { AlertsPage } from './pages/alerts/index.tsx';
+import { ClusterPage } from './pages/cluster/index.tsx';
+import { DevicesPage } from './pages/devices/index.tsx';
+import { ExplorePage } from './pages/explore/index.tsx';
+import { OverviewPage } from './pages/overview/index.tsx';
+import { TopicsPage } from './pages/topics/index.tsx';
+import { startRouter, useUrl } from './router.ts';
+import { loadSession, useSession } from './session.ts';
+
+/** A page also gets the URLs below its own. The server lists the same paths in http/assets.ts. */
+const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
+  { path: '/', label: 'Overview', View: OverviewPage },
+  { path: '/devices', label: 'Devices', View: DevicesPage },
+  { path: '/explore', label: 'Explore', View: ExplorePage },
+  { path: '/topics', label: 'Topics', View: TopicsPage },
+  { path: '/alerts', label: 'Alerts', View: AlertsPage },
+  { path: '/cluster', label: 'Cluster', View: ClusterPage },
+];
+
+function pageOf(pathname: string): (typeof PAGES)[number] | undefined {
+  return PAGES.find(({ path }) => pathname === path || pathname.startsWith(`${path}/`));
+}
+
+export function App() {
+  const { pathname } = useUrl();
+  const page = pageOf(pathname);
+  const main = useRef<HTMLElement>(null);
+  const shownPath = useRef(pathname);
+  useLayoutEffect(() => {
+    startRouter((path) => pageOf(path) !== undefined);
+    loadSession();
+    startLive();
+  }, []);
+  // Like a document load, a new page starts at the top, for the keyboard and screen readers too.
+  useLayoutEffect(() => {
+    if (shownPath.current === pathname) return;
+    shownPath.current = pathname;
+    scrollTo(0, 0);
+    (main.current?.querySelector('h1') ?? main.current)?.focus({ preventScroll: true });
+  }, [pathname]);
+  const View = page?.View ?? NotFound;
+  return (
+    <>
+      <a class="skip" href="#main">
+        Skip to the content
+      </a>
+      <header class="top">
+        <Brand />
+        <nav aria-label="Pages">
+          {PAGES.map(({ path, label }) => (
+            <a key={path} href={path} aria-current={path === page?.path ? 'page' : undefined}>
+              {label}
+            </a>
+          ))}
+        </nav>
+        <MeshState />
+        <Logout />
+      </header>
+      <main id="main" ref={main} tabIndex={-1}>
+        <Boundary key={page?.path}>
+          <View />
+        </Boundary>
+      </main>
+    </>
+  );
+}
+
+function Brand() {
+  return (
+    <p class="brand">
+      <img src="/icon.svg" alt="" width="28" height="28" />
+      <b>Lattice</b> <span class="site">{useOverview()?.site}</span>
+    </p>
+  );
+}
+
+function MeshState() {
+  const overview = useOverview();
+  const { tone, words } = useIsDisconnected()
+    ? { tone: 'wait', words: ['Connection to the console lost, reconnecting'] }
+    : (overview ?? { tone: 'wait', words: ['Loading the mesh'] });
+  return (
+    <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
+      <span class="dot" aria-hidden="true" />
+      <span class="words">{words[0]}</span>
+      {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
+    </p>
+  );
+}
+
+function Logout() {
+  const session = useSession();
+  const logOut = (): void => {
+    const leave = (): void => location.assign('/login');
+    request('/logout', { method: 'POST' }).then(leave, () => location.reload());
+  };
+  return (
+    <button
+      class="quiet logout"
+      type="button"
+      title={session && `${session.username} (${session.role})`}
+      onClick={logOut}
+    >
+      Log out
+    </button>
+  );
+}
+
+/** A fault in one page leaves the navigation working. */
+function Boundary({ children }: { children: ComponentChildren }) {
+  const [error] = useErrorBoundary(reportError);
+  if (error === undefined) return children;
+  return (
+    <Page title="This page failed">
+      <ErrorMessage error={error} />
+    </Page>
+  );
+}
+
+function NotFound() {
+  return (
+    <Page title="Page not found">
+      <Card>
+        <Empty title="There is no page at this address.">
+          <a href="/">Go to the overview</a>
+        </Empty>
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,48 @@
+import { useEffect, useState } from 'preact/hooks';
+
+const FEEDBACK_MS = 2_000;
+
+/** `label` names what is copied, for screen readers. */
+export function CopyButton({ text, label }: { text: string; label: string }) {
+  const [result, setResult] = useState<string>();
+  useEffect(() => {
+    const timer = setTimeout(() => setResult(undefined), FEEDBACK_MS);
+    return () => clearTimeout(timer);
+  }, [result]);
+  return (
+    <button
+      type="button"
+      class="quiet copy"
+      onClick={async () => setResult((await copy(text)) ? 'Copied' : 'Copy failed')}
+    >
+      <span aria-live="polite">{result ?? 'Copy'}</span>
+      <span class="visually-hidden"> {label}</span>
+    </button>
+  );
+}
+
+export function CodeBlock({ text, label }: { text: string; label: string }) {
+  return (
+    <div class="code-block">
+      <pre>{text}</pre>
+      <CopyButton text={text} label={label} />
+    </div>
+  );
+}
+
+async function copy(text: string): Promise<boolean> {
+  try {
+    await navigator.clipboard.writeText(text);
+    return true;
+  } catch {
+    // There is no clipboard API over plain HTTP, except on localhost.
+    const fill = (event: ClipboardEvent): void => {
+      event.clipboardData?.setData('text/plain', text);
+      event.preventDefault();
+    };
+    document.addEventListener('copy', fill);
+    const isCopied = document.execCommand('copy');
+    document.removeEventListener('copy', fill);
+    return isCopied;
+  }
+}

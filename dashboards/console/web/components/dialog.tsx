@@ -1,0 +1,58 @@
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { useAction } from '../hooks.ts';
+import { ErrorMessage } from './layout.tsx';
+
+interface DialogProps {
+  title: string;
+  /** Called on Escape. The dialog is open for as long as it is rendered. */
+  onClose: () => void;
+  children?: ComponentChildren;
+}
+
+export function Dialog({ title, onClose, children }: DialogProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  useLayoutEffect(() => {
+    const dialog = ref.current!;
+    dialog.showModal();
+    // Closing it before it is removed returns the focus to the button that opened it.
+    return () => dialog.close();
+  }, []);
+  return (
+    <dialog ref={ref} aria-labelledby={titleId} onClose={() => ref.current?.isConnected && onClose()}>
+      <h2 id={titleId}>{title}</h2>
+      {children}
+    </dialog>
+  );
+}
+
+/** A form or a confirmation. It closes when `onSubmit` resolves, and shows the error when it rejects. */
+export function FormDialog(
+  props: DialogProps & { submitLabel: string; isDanger?: boolean; onSubmit: () => Promise<unknown> },
+) {
+  const action = useAction();
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    action.run(async () => {
+      await props.onSubmit();
+      props.onClose();
+    });
+  };
+  return (
+    <Dialog title={props.title} onClose={props.onClose}>
+      <form class="form" onSubmit={submit}>
+        {props.children}
+        <ErrorMessage error={action.error} />
+        <div class="actions">
+          <button type="button" class="quiet" onClick={props.onClose}>
+            Cancel
+          </button>
+          <button type="submit" class={props.isDanger ? 'danger' : 'primary'} aria-disabled={action.isBusy}>
+            {props.submitLabel}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,102 @@
+import type { ComponentChildren } from 'preact';
+import { useId } from 'preact/hooks';
+
+interface FieldProps {
+  label: string;
+  hint?: ComponentChildren;
+  error?: string | undefined;
+}
+
+interface ControlProps {
+  id: string;
+  'aria-describedby': string | undefined;
+  'aria-invalid': boolean;
+}
+
+type Options<Value> = readonly (readonly [value: Value, label: ComponentChildren])[];
+
+/** A label, hint and error around any control, which must take the props that it is given. */
+export function Field({
+  label,
+  hint,
+  error,
+  children,
+}: FieldProps & { children: (control: ControlProps) => ComponentChildren }) {
+  const id = useId();
+  const note = error ?? hint;
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {children({ id, 'aria-describedby': note ? `${id}-note` : undefined, 'aria-invalid': error !== undefined })}
+      {note && (
+        <p id={`${id}-note`} class={error === undefined ? 'hint' : 'field-error'}>
+          {note}
+        </p>
+      )}
+    </div>
+  );
+}
+
+interface TextFieldProps extends FieldProps {
+  value: string;
+  onInput: (value: string) => void;
+  placeholder?: string;
+  required?: boolean;
+  maxLength?: number;
+  /** Makes it a text area. */
+  rows?: number;
+}
+
+export function TextField({ label, hint, error, onInput, rows, ...rest }: TextFieldProps) {
+  const shared = {
+    ...rest,
+    autocomplete: 'off',
+    autocapitalize: 'none',
+    spellcheck: false,
+    onInput: (event: { currentTarget: { value: string } }) => onInput(event.currentTarget.value),
+  } as const;
+  return (
+    <Field label={label} hint={hint} error={error}>
+      {(control) =>
+        rows === undefined ? <input {...control} {...shared} /> : <textarea {...control} {...shared} rows={rows} />
+      }
+    </Field>
+  );
+}
+
+export function SelectField<Value extends string>(
+  props: FieldProps & { value: Value; options: Options<Value>; onChange: (value: Value) => void },
+) {
+  const { value, options, onChange, ...field } = props;
+  return (
+    <Field {...field}>
+      {(control) => (
+        <select {...control} value={value} onChange={(event) => onChange(event.currentTarget.value as Value)}>
+          {options.map(([option, label]) => (
+            <option key={option} value={option}>
+              {label}
+            </option>
+          ))}
+        </select>
+      )}
+    </Field>
+  );
+}
+
+/** A row of buttons of which one is pressed. */
+export function Segmented<Value extends string | number>(props: {
+  label: string;
+  value: Value | undefined;
+  options: Options<Value>;
+  onChange: (value: Value) => void;
+}) {
+  return (
+    <fieldset class="filters" aria-label={props.label}>
+      {props.options.map(([value, label]) => (
+        <button key={value} type="button" aria-pressed={value === props.value} onClick={() => props.onChange(value)}>
+          {label}
+        </button>
+      ))}
+    </fieldset>
+  );
+}

@@ -1,0 +1,112 @@
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect } from 'preact/hooks';
+import { ApiError } from '../api.ts';
+import type { Resource } from '../hooks.ts';
+import { useOverview } from '../live.ts';
+
+export type Tone = 'ok' | 'warn' | 'bad' | 'idle';
+
+interface SectionProps {
+  hint?: ComponentChildren;
+  /** Controls at the right of the heading. */
+  actions?: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+/** The root of every page: its heading, and the title of the tab. */
+export function Page({ title, hint, actions, children }: SectionProps & { title: string }) {
+  return (
+    <>
+      <DocumentTitle title={title} />
+      <div class="page-head">
+        <h1 tabIndex={-1}>{title}</h1>
+        {hint && <p class="hint">{hint}</p>}
+        {actions && <div class="actions">{actions}</div>}
+      </div>
+      {children}
+    </>
+  );
+}
+
+function DocumentTitle({ title }: { title: string }) {
+  const site = useOverview()?.site;
+  useLayoutEffect(() => {
+    document.title = [title, site, 'Lattice'].filter(Boolean).join(' · ');
+  }, [title, site]);
+  return null;
+}
+
+/** Tables reach the card's edges; wrap other content in `<div class="card-body">`. */
+export function Card({ title, hint, actions, children, id }: SectionProps & { title?: string; id?: string }) {
+  const titleId = useId();
+  return (
+    <section class="card" id={id} aria-labelledby={title === undefined ? undefined : titleId}>
+      {(title || actions) && (
+        <div class="card-head">
+          {title && <h2 id={titleId}>{title}</h2>}
+          {hint && <p class="hint">{hint}</p>}
+          {actions && <div class="actions">{actions}</div>}
+        </div>
+      )}
+      {children}
+    </section>
+  );
+}
+
+/** Says why there is nothing to show; the children give the next step. */
+export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
+  return (
+    <div class="empty">
+      <p class={children ? 'empty-title' : undefined}>{title}</p>
+      {children}
+    </div>
+  );
+}
+
+/** Shows nothing without an error. */
+export function ErrorMessage({ error }: { error: Error | undefined }) {
+  if (error === undefined) return null;
+  return (
+    <p class="fault" role="alert">
+      <b>{error.message}</b>
+      {error instanceof ApiError && (
+        <>
+          {` ${error.remedy} `}
+          <code>{error.code}</code>
+        </>
+      )}
+    </p>
+  );
+}
+
+/** Renders a resource's data once there is some, and its error. */
+export function Loaded<Data>(props: { resource: Resource<Data>; children: (data: Data) => ComponentChildren }) {
+  const { data, error } = props.resource;
+  return (
+    <>
+      <ErrorMessage error={error} />
+      {data === undefined ? error === undefined && <Empty title="Loading…" /> : props.children(data)}
+    </>
+  );
+}
+
+export function Badge({ tone = 'idle', children }: { tone?: Tone; children: ComponentChildren }) {
+  return (
+    <span class="badge" data-tone={tone}>
+      {children}
+    </span>
+  );
+}
+
+export function Facts({ items }: { items: readonly (readonly [label: string, value: ComponentChildren])[] }) {
+  return (
+    <dl class="facts">
+      {items.map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

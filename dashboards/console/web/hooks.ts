@@ -1,0 +1,103 @@
+import type { RefObject } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { api } from './api.ts';
+
+export interface Resource<Data> {
+  /** Undefined until the first response. A failed refresh keeps the last data. */
+  data: Data | undefined;
+  error: Error | undefined;
+  reload(): void;
+}
+
+/** Loads data whenever `key` changes, and again every `refreshMs` while the tab is visible. No key loads nothing. */
+export function useResource<Data>(
+  key: string | undefined,
+  load: (signal: AbortSignal) => Promise<Data>,
+  refreshMs?: number,
+): Resource<Data> {
+  const [state, setState] = useState<{ key?: string; data?: Data | undefined; error?: Error }>({});
+  const [reloads, setReloads] = useState(0);
+  const latest = useRef(load);
+  latest.current = load;
+  useEffect(() => {
+    if (key === undefined) return;
+    const aborter = new AbortController();
+    const { signal } = aborter;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const run = async (isRefresh: boolean): Promise<void> => {
+      try {
+        if (!isRefresh || !document.hidden) {
+          const data = await latest.current(signal);
+          if (!signal.aborted) setState({ key, data });
+        }
+      } catch (error) {
+        if (!signal.aborted) {
+          setState((old) => ({ key, data: old.key === key ? old.data : undefined, error: error as Error }));
+        }
+      }
+      if (refreshMs !== undefined && !signal.aborted) timer = setTimeout(run, refreshMs, true);
+    };
+    void run(false);
+    return () => {
+      aborter.abort();
+      clearTimeout(timer);
+    };
+  }, [key, refreshMs, reloads]);
+  const { data, error } = state.key === key ? state : {};
+  return { data, error, reload: () => setReloads((count) => count + 1) };
+}
+
+/** GETs a path of the console's API, such as `/api/gateway/shards`. */
+export function useApi<Data>(path: string | undefined, refreshMs?: number): Resource<Data> {
+  return useResource(path, (signal) => api<Data>(path!, { signal }), refreshMs);
+}
+
+export interface Action {
+  /** Runs the work unless some is in flight. Never rejects: a failure becomes `error`. */
+  run(work: () => Promise<unknown>): void;
+  isBusy: boolean;
+  error: Error | undefined;
+}
+
+/** The progress and failure of a change that the user asked for. */
+export function useAction(): Action {
+  const [state, setState] = useState<{ isBusy: boolean; error?: Error }>({ isBusy: false });
+  const isRunning = useRef(false);
+  const run = async (work: () => Promise<unknown>): Promise<void> => {
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setState({ isBusy: true });
+    try {
+      await work();
+      setState({ isBusy: false });
+    } catch (error) {
+      setState({ isBusy: false, error: error as Error });
+    }
+    isRunning.current = false;
+  };
+  return { run: (work) => void run(work), isBusy: state.isBusy, error: state.error };
+}
+
+/** The value, once it has stopped changing for `delayMs`. */
+export function useDebounced<Value>(value: Value, delayMs = 150): Value {
+  const [settled, setSettled] = useState(value);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), delayMs);
+    return () => clearTimeout(timer);
+  }, [value, delayMs]);
+  return settled;
+}
+
+/** A ref for an element, and that element's width in CSS pixels. */
+export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
+  const ref = useRef<HTMLDivElement>(null);
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const element = ref.current!;
+    const observer = new ResizeObserver(() => setWidth(element.clientWidth));
+    observer.observe(element);
+    setWidth(element.clientWidth);
+    return () => observer.disconnect();
+  }, []);
+  return [ref, width];
+}

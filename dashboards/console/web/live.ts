@@ -1,0 +1,122 @@
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import type { DeviceRow, DeviceView, MeshDelta, Overview } from '../model/types.ts';
+import { api, queryString } from './api.ts';
+import { Store, useStore } from './store.ts';
+
+/* One event stream serves the whole tab, since browsers allow only six connections to a host. */
+
+const RECONNECT_MS = 2_000;
+const NO_DEVICES = queryString({ limit: 1 });
+
+export interface LiveDevices {
+  /** The requested page of the list. */
+  rows: DeviceRow[];
+  /** Devices that match, on all pages. */
+  matched: number;
+  /** The row of the view's `device`; undefined while the console has not heard of it. */
+  device: DeviceRow | undefined;
+  /** The rows still belong to the previous view, or there are none yet. */
+  isLoading: boolean;
+}
+
+const overview = new Store<Overview | undefined>(undefined);
+const isLost = new Store(false);
+const list = new Store({ search: '', order: [] as string[], matched: 0, rows: new Map<string, DeviceRow>() });
+let wanted = NO_DEVICES;
+let stream: { source: EventSource; search: string } | undefined;
+let serverAheadMs = 0;
+
+export function startLive(): void {
+  document.addEventListener('visibilitychange', connectSoon);
+  connectSoon();
+}
+
+/** The state of the mesh; undefined until the first event. */
+export function useOverview(): Overview | undefined {
+  return useStore(overview);
+}
+
+export function useIsDisconnected(): boolean {
+  return useStore(isLost);
+}
+
+/** A live page of the device list, and optionally one more device. Only one mounted component may use it. */
+export function useDevices(view: Partial<DeviceView> & { device?: string }): LiveDevices {
+  const search = queryString({ ...view });
+  useLayoutEffect(() => {
+    wanted = search;
+    connectSoon();
+    return () => {
+      wanted = NO_DEVICES;
+      connectSoon();
+    };
+  }, [search]);
+  const state = useStore(list);
+  const isLoading = state.search !== search;
+  const isOtherPage = isLoading && state.search === NO_DEVICES;
+  return {
+    rows: isOtherPage ? [] : state.order.flatMap((id) => state.rows.get(id) ?? []),
+    matched: state.matched,
+    device: view.device === undefined ? undefined : state.rows.get(view.device),
+    isLoading,
+  };
+}
+
+/** The server's wall clock, which the browser's may differ from. */
+export function nowMs(): number {
+  return Date.now() + serverAheadMs;
+}
+
+/** `nowMs()`, rendering again every second. */
+export function useNow(): number {
+  const [, setTicks] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTicks((ticks) => ticks + 1), 1_000);
+    return () => clearInterval(timer);
+  }, []);
+  return nowMs();
+}
+
+/** Waits for the render to finish, so that one page leaving and the next arriving cost one connection. */
+function connectSoon(): void {
+  queueMicrotask(() => {
+    if (stream?.search === wanted && !document.hidden) return;
+    stream?.source.close();
+    stream = document.hidden ? undefined : connect(wanted);
+  });
+}
+
+function connect(search: string): { source: EventSource; search: string } {
+  const source = new EventSource(`/api/stream${search}`);
+  // The first event of each connection has the whole state.
+  let isFirst = true;
+  source.addEventListener('mesh', (event: MessageEvent<string>) => {
+    apply(JSON.parse(event.data), search, isFirst);
+    isFirst = false;
+  });
+  source.addEventListener('error', async () => {
+    isFirst = true;
+    isLost.set(true);
+    if (source.readyState !== EventSource.CLOSED) return;
+    // The browser does not retry after an HTTP error. If the session has expired, this opens the login page.
+    await api('/api/devices?limit=1').catch(() => {});
+    setTimeout(() => {
+      if (stream?.source !== source) return;
+      stream = undefined;
+      connectSoon();
+    }, RECONNECT_MS);
+  });
+  return { source, search };
+}
+
+function apply(delta: MeshDelta, search: string, isFirst: boolean): void {
+  serverAheadMs = delta.atMs - Date.now();
+  isLost.set(false);
+  if (delta.overview !== undefined) overview.set(delta.overview);
+  if (delta.rows === undefined && delta.order === undefined && delta.matched === undefined) return;
+  const { order = list.value.order, matched = list.value.matched } = delta;
+  const kept = new Set([...order, new URLSearchParams(search).get('device')]);
+  const rows = new Map(isFirst ? [] : [...list.value.rows].filter(([id]) => kept.has(id)));
+  for (const row of delta.rows ?? []) rows.set(row.id, row);
+  list.set({ search, order, matched, rows });
+}
