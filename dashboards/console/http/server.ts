@@ -7,8 +7,8 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import type { ApiFault, History, MeshSnapshot } from '../model/types.ts';
-import { type Asset, inlineScriptHashes, loadAssets } from './assets.ts';
+import { type ApiFault, DEVICE_SORTS, type History, type MeshSnapshot } from '../model/types.ts';
+import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
 import { type Login, LoginThrottled } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
 import type { Sessions } from './sessions.ts';
@@ -17,7 +17,8 @@ import { StreamHub } from './stream.ts';
 const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
-const HISTORY_MS_MAX = 31 * 24 * 3_600_000;
+/** Stores count time in 64-bit nanoseconds, which end in the year 2262. */
+const HISTORY_MS_MAX = 9e12;
 
 /** What the login page itself needs, and what a supervisor asks. */
 const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg'];
@@ -26,6 +27,9 @@ export const listQuery = z.object({
   query: z.string().max(100).default(''),
   show: z.enum(['all', 'online', 'silent', 'offline']).default('all'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
+  offset: z.coerce.number().int().min(0).default(0),
+  sort: z.enum(DEVICE_SORTS).default('id'),
+  order: z.enum(['asc', 'desc']).default('asc'),
 });
 const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
@@ -33,6 +37,8 @@ export const historyQuery = z.object({
   device: deviceName,
   metric: z.string().refine(isFieldName, 'not a valid metric name'),
   sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
+  fromMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
+  toMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
   points: z.coerce.number().int().min(10).max(2_000).default(300),
 });
 export const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
@@ -67,7 +73,7 @@ export interface ConsoleServerOptions {
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
   const { model, login, sessions, clock, log } = options;
   const assets = loadAssets();
-  const headers = securityHeaders(assets);
+  const headers = securityHeaders();
   const streams = new StreamHub(model, clock);
   // Requests are not logged: the address of the login link holds its token.
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES_MAX, forceCloseConnections: true });
@@ -120,7 +126,10 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return reply.header('set-cookie', sessions.open(username, request.protocol === 'https')).redirect('/', 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
-  app.get('/', async (_request, reply) => sendHtml(reply, (assets.get('/index.html') as Asset).body));
+  for (const route of PAGE_ROUTES) {
+    app.get(route, async (_request, reply) => sendHtml(reply, (assets.get('/index.html') as Asset).body));
+  }
+  app.get('/app.js', async (request, reply) => sendAsset(request, reply, await loadScript()));
   for (const [path, asset] of assets) {
     if (!path.endsWith('.html')) app.get(path, async (request, reply) => sendAsset(request, reply, asset));
   }
@@ -133,14 +142,15 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
   app.get('/api/devices', async (request) => model.devices.list(checked(listQuery, request.query), instantOf(clock)));
   app.get('/api/history', async (request): Promise<History> => {
-    const { device, metric, sinceMs, points } = checked(historyQuery, request.query);
-    const toMs = clock.wallMs();
-    const bucketMs = bucketMsOf(sinceMs, points);
+    const { device, metric, sinceMs, points, ...range } = checked(historyQuery, request.query);
+    const { toMs = clock.wallMs(), fromMs = Math.max(0, toMs - sinceMs) } = range;
+    if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
+    const bucketMs = bucketMsOf(toMs - fromMs, points);
     const rows = await options.store.history({
       site: options.site,
       device,
       metric,
-      fromMs: toMs - sinceMs,
+      fromMs,
       toMs,
       bucketMs,
     });
@@ -206,12 +216,11 @@ function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
 
-/** Nothing from elsewhere, nothing inline but the import map, no frames. OWASP Secure Headers Project. */
-function securityHeaders(assets: ReadonlyMap<string, Asset>): Record<string, string> {
-  const hashes = inlineScriptHashes((assets.get('/index.html') as Asset).body).join(' ');
+/** Nothing from elsewhere, nothing inline, no frames. OWASP Secure Headers Project. */
+function securityHeaders(): Record<string, string> {
   const policy = [
     "default-src 'none'",
-    `script-src 'self' ${hashes}`,
+    "script-src 'self'",
     "style-src 'self'",
     "img-src 'self'",
     "connect-src 'self'",

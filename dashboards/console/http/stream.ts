@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import type { DeviceRow, DeviceShow, MeshDelta } from '../model/types.ts';
+import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
 const TICK_MS = 500;
@@ -15,10 +15,7 @@ const HEARTBEAT_MS = 15_000;
 /** Silence and ages change without an event. */
 const RECHECK_MS = 2_000;
 
-export interface StreamView {
-  query: string;
-  show: DeviceShow;
-  limit: number;
+export interface StreamView extends DeviceView {
   /** A device that is sent besides the list, since its charts are open. */
   device: string | undefined;
 }
