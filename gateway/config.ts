@@ -97,6 +97,11 @@ export const gatewayConfigSchema = z.strictObject({
       backfillRateMin: z.int().min(1).default(2_000).describe('Initial and lowest backfill, in records/s.'),
       backfillRateMax: z.int().min(1).default(200_000).describe('Highest backfill rate, in records/s.'),
       backfillLatencyMsMax: z.int().min(1).default(500).describe('Write latency that slows backfill.'),
+      replayRecordsMax: z
+        .int()
+        .min(1)
+        .default(1_000_000)
+        .describe('Records that VictoriaMetrics may have unflushed before writes to it pause.'),
     })
     .prefault({})
     .describe('Writes from the buffer to the stores.'),

@@ -111,6 +111,10 @@ export const gatewayStatusSchema = z.object({
         rewrites: z.enum(['overwrites', 'keeps-both', 'unknown']).optional(),
         /** Why it is down. */
         fault: z.object({ code: z.string(), reason: z.string() }).optional(),
+        /** Records that it has acknowledged but not flushed, their limit, and those resent after its restarts. */
+        replay: z.object({ records: count, recordsMax: count.optional(), resent: count }).optional(),
+        textsOmitted: count.optional(),
+        warnings: z.array(z.string()).optional(),
       }),
     )
     .optional(),

@@ -22,6 +22,10 @@ export const storeTargetSchema = z
     username: z.string().optional().describe('Username for HTTP basic authentication.'),
     password: z.string().optional().describe('Password; for InfluxDB 2, from `influx v1 auth create`.'),
     token: z.string().optional().describe('API token instead of a password, as for InfluxDB 2 and 3.'),
+    metricsUrls: z
+      .array(z.url({ protocol: /^https?$/ }))
+      .optional()
+      .describe('More VictoriaMetrics `/metrics` URLs to watch for restarts and limits: each vmstorage and vminsert.'),
     timeoutMs: z.int().min(1).default(10_000).describe('Timeout of a request, including its response.'),
   })
   .refine(({ driver, bucket }) => bucket === undefined || driver === 'influx', {
