@@ -25,7 +25,33 @@ export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]):
     ];
   });
   const faults = new Set([...byName.values()].flat().flatMap(faultLine));
-  return [table(['STORE', 'STATE', 'BACKLOG', 'REJECTED', 'MISSED', 'DUPLICATE POINTS'], rows), ...faults].join('\n');
+  const notes = [...byName].flatMap(([name, seen]) => replayLines(name, seen));
+  return [
+    table(['STORE', 'STATE', 'BACKLOG', 'REJECTED', 'MISSED', 'DUPLICATE POINTS'], rows),
+    ...faults,
+    ...notes,
+  ].join('\n');
+}
+
+/** For a store that acknowledges before it is durable. */
+function replayLines(name: string, seen: readonly StoreStatus[]): string[] {
+  const windows = seen.flatMap(({ replay }) => replay ?? []);
+  if (windows.length === 0) return [];
+  const sum = (counts: (number | undefined)[]): number => counts.reduce<number>((total, one = 0) => total + one, 0);
+  const [held, limit] = [sum(windows.map(({ records }) => records)), sum(windows.map(({ recordsMax }) => recordsMax))];
+  const resent = sum(windows.map((window) => window.resent));
+  const texts = sum(seen.map(({ textsOmitted }) => textsOmitted));
+  const isFull = windows.some(({ records, recordsMax }) => recordsMax !== undefined && records >= recordsMax);
+  const lines = [
+    `${count(held)} records in the replay window (limit ${count(limit)}), queued until it has flushed them; ${count(resent)} resent after restarts.`,
+    ...(isFull ? ['The replay window is full, which slows writes. Raise `replication.replayRecordsMax`.'] : []),
+    ...(texts > 0 ? [`${count(texts)} text values omitted, because it stores only numbers.`] : []),
+    ...(seen.some(({ rewrites }) => rewrites === 'keeps-both')
+      ? ['It counts resent readings twice. Start it with -dedup.minScrapeInterval=1ms.']
+      : []),
+    ...new Set(seen.flatMap(({ warnings }) => warnings ?? [])),
+  ];
+  return [`${name}:`, ...lines.map((line) => `  ${line}`)];
 }
 
 function faultLine({ name, fault }: StoreStatus): string[] {

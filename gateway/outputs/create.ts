@@ -5,6 +5,7 @@ import { InfluxBucket, InfluxStore } from './influx/index.ts';
 import { LineProtocolStore } from './line-protocol-client/index.ts';
 import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
+import { VictoriaStore } from './victoria/index.ts';
 
 /** The store of a configuration. Nothing is sent before the first call. */
 export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesStore {
@@ -18,6 +19,7 @@ export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesSto
         ? new InfluxStore(config, deps)
         : new InfluxBucket(config, config.bucket, deps);
     case 'victoriametrics':
+      return new VictoriaStore(config, deps);
     case 'line-protocol':
       return new LineProtocolStore(config, deps);
   }

@@ -9,4 +9,12 @@ export { asFencedStore, asGroup, copyTargets, createStore, repairSide } from './
 export { type Policy, readPolicies, settlePolicy } from './policies.ts';
 export { type RepairCounts, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';
-export type { FencedStore, QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from './types.ts';
+export type {
+  FencedStore,
+  FlushState,
+  QuerySeries,
+  Rewrites,
+  TimeSeriesStore,
+  Volatility,
+  WriteResult,
+} from './types.ts';

@@ -10,8 +10,11 @@ export interface TimeSeriesStore {
   /** For logs and metrics, for example `influx http://127.0.0.1:8086/lattice`. */
   readonly name: string;
 
+  /** Only of a store that acknowledges a write before it is durable. */
+  readonly volatility?: Volatility;
+
   /**
-   * Writes points. Resolves once the store has them durably; what the store refused for good is in the result and is not to
+   * Writes points. Resolves once the store has them, durably unless it has `volatility`; what the store refused for good is in the result and is not to
    * be sent again. Rejects with STORE_UNREACHABLE (also for time-outs and 5xx), STORE_AUTH or STORE_MISCONFIGURED when
    * nothing is known to be stored: the same points are to be sent again later.
    */
@@ -33,6 +36,23 @@ export interface TimeSeriesStore {
   ensureDatabase(): Promise<void>;
 
   close(): Promise<void>;
+}
+
+/** Tells when acknowledged writes are safe. Both requests reject as write() does. */
+export interface Volatility {
+  /** Asks the store now. */
+  check(signal?: AbortSignal): Promise<FlushState>;
+  /** The result of a recent check, or of a new one. */
+  current(signal?: AbortSignal): Promise<FlushState>;
+  /** Why losses could go unnoticed, each with its remedy. */
+  warnings(): string[];
+}
+
+export interface FlushState {
+  /** Grows whenever the store may have lost what it had not flushed. */
+  generation: number;
+  /** A write is durable once its generation has outlived it by this long. */
+  flushMs: number;
 }
 
 /**
@@ -67,6 +87,8 @@ export interface StoreUsage {
 
 export interface WriteResult {
   rejected: RejectedPoint[];
+  /** Text values of readings that were stored without them. */
+  textsOmitted?: number;
 }
 
 export interface RejectedPoint {

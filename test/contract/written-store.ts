@@ -26,7 +26,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
   const nowNs = BigInt(Date.now()) * 1_000_000n;
   const point = (v: number): Point => ({
     ...{ measurement: 'written', tags: { device: 'd1' }, fields: { v } },
-    timeNs: nowNs + BigInt(v),
+    timeNs: nowNs + BigInt(v) * 1_000_000n,
   });
   /** Each way to call the store, as the code that it fails with. */
   const codesOf = (store: TimeSeriesStore): Promise<string[]> => {

@@ -16,7 +16,7 @@ const LOOKS_MAX = 4;
  * The driver of engines that take InfluxDB's line protocol and are asked in a language of their own: VictoriaMetrics, QuestDB, GreptimeDB.
  *
  * What is sent to them twice is theirs to make one of: `probe` finds out whether a VictoriaMetrics does, as it does when it runs with
- * `-dedup.minScrapeInterval=1ms`. It leaves out texts, and answers 204 also to lines that it could not read.
+ * `-dedup.minScrapeInterval=1ms`.
  */
 export class LineProtocolStore implements TimeSeriesStore {
   readonly name: string;

@@ -54,7 +54,7 @@ export const partitionSchema = cursorSchema.extend({
 });
 type PartitionSnapshot = z.infer<typeof partitionSchema>;
 
-/** Beyond this, as in a store outage, the newest stretches are merged. */
+/** Beyond this, as in a store outage, the two shortest neighbouring stretches are merged. */
 const STRETCHES_MAX = 8;
 /** A `replayEnd` that the broker's next state resolves. Until then it is checkpointed and shared like any other. */
 const UNKNOWN_END = Number.MAX_SAFE_INTEGER;
@@ -122,8 +122,11 @@ export class Partition {
   /** Starts a stretch that ends before `offset`. The caller fills in `counts`, and then `to`. */
   begin(offset: number, from: number): Stretch {
     if (this.#pending.length >= STRETCHES_MAX) {
-      const [one, other] = this.#pending.splice(-2) as [Stretch, Stretch];
-      this.#pending.push({
+      // Even lengths keep the cursor close behind a store that always settles late, as one with a replay window does.
+      const lengths = this.#pending.slice(1).map(({ to }, at) => to - (this.#pending[at] as Stretch).from);
+      const at = lengths.lastIndexOf(Math.min(...lengths));
+      const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
+      this.#pending.splice(at, 2, {
         ...other,
         from: one.from,
         to: Math.max(one.to, other.to),

@@ -45,6 +45,11 @@ export interface TargetStatus {
   missed: number;
   /** Why it is down. */
   fault?: Fault;
+  /** Of a store that acknowledges before it is durable: records that it has not flushed, and those resent after its restarts. */
+  replay?: { records: number; recordsMax?: number | undefined; resent: number };
+  /** Text values of readings that it cannot store. */
+  textsOmitted?: number;
+  warnings?: string[];
 }
 
 /** Refusals that are remembered until enough stores have decided; only with several stores. */
@@ -133,11 +138,17 @@ export class Replicator {
   }
 
   status(): TargetStatus[] {
-    const end = this.#options.log.durablePosition;
-    return this.#targets.map(({ store, coverage, counters, isUp, fault }) => ({
-      ...{ name: store.name, isUp, behind: coverage.missingBelow(end) },
+    const { log, replayRecordsMax: recordsMax } = this.#options;
+    const end = log.durablePosition;
+    return this.#targets.map(({ store, coverage, counters, window, isUp, fault }) => ({
+      ...{ name: store.name, isUp, behind: Math.max(0, coverage.missingBelow(end) - window.records) },
       ...{ rejected: counters.rejected, missed: counters.missed },
       ...(fault !== undefined && { fault }),
+      ...(store.volatility !== undefined && {
+        replay: { records: window.records, recordsMax, resent: counters.resent },
+        textsOmitted: counters.textsOmitted,
+        warnings: store.volatility.warnings(),
+      }),
     }));
   }
 
@@ -173,7 +184,7 @@ export class Replicator {
   }
 
   /** Positions without a record are settled too: what was damaged is waited for by nobody. */
-  #noteCopied({ span, records, rejected }: Copied): void {
+  #noteCopied({ span, records, rejected, heldMs = 0 }: Copied): void {
     let from = span.from;
     for (const { position, record } of records) {
       const reason = rejected.get(position);
@@ -183,7 +194,7 @@ export class Replicator {
         this.#settled.add({ from, to: position });
         from = position + 1;
       } else if (record.type === 'unreadable') this.#options.onUnreadable(record.bytes);
-      else this.#settle(record, this.#fateOf(position, record), position);
+      else this.#settle(record, this.#fateOf(position, record), position, heldMs);
     }
     this.#settled.add({ from, to: span.to });
   }
@@ -209,10 +220,10 @@ export class Replicator {
     return refusals >= decided ? 'rejected' : 'stored';
   }
 
-  #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {
+  #settle(record: Readable, fate: 'stored' | 'rejected', position: number, heldMs: number): void {
     const { clock, latency, onSettled } = this.#options;
     onSettled(record, fate, position);
-    if (fate === 'stored' && isCounted(record)) latency.record(clock.wallMs() - record.reading.tsMs);
+    if (fate === 'stored' && isCounted(record)) latency.record(clock.wallMs() - heldMs - record.reading.tsMs);
   }
 }
 

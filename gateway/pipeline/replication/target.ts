@@ -2,7 +2,7 @@ import type { Point } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
-import type { TimeSeriesStore } from '../../outputs/index.ts';
+import type { TimeSeriesStore, Volatility } from '../../outputs/index.ts';
 import {
   type BufferRecord,
   decodeRecord,
@@ -14,6 +14,7 @@ import {
 import { Circuit, type Fault } from './circuit.ts';
 import { Coverage, type CoverageSnapshot, type Span } from './coverage.ts';
 import { Pacer } from './pacer.ts';
+import { ReplayWindow } from './replay-window.ts';
 
 /** What holds for each store that the buffer is copied to. */
 export interface QueueOptions {
@@ -34,6 +35,8 @@ export interface QueueOptions {
   backfillRateMax: number;
   /** A write of the backlog that takes longer slows it down, ms. */
   backfillLatencyMsMax: number;
+  /** Writes pause while a store has not flushed this many records. Default: no limit. */
+  replayRecordsMax?: number;
 }
 
 /** What one write brought to the store; all of it has an end there now. */
@@ -42,6 +45,17 @@ export interface Copied {
   records: readonly LocatedRecord[];
   /** What the store refused for good, and why, by position. */
   rejected: ReadonlyMap<number, string>;
+  /** How long ago the store acknowledged it, if it then waited in the replay window. */
+  heldMs?: number;
+}
+
+type Batch = Pick<Copied, 'span' | 'records'>;
+
+/** The store's response to a write; `generation` only if it may still lose it. */
+interface Acknowledged {
+  rejected: ReadonlyMap<number, string>;
+  textsOmitted?: number | undefined;
+  generation?: number | undefined;
 }
 
 /** A record that a store refuses for good. */
@@ -66,15 +80,21 @@ const BACKFILL_WRITES_MAX = 2;
 const BEHIND_BATCHES_MAX = 12;
 /** Spans left out beyond which the live lane does not leave out another. */
 const HOLES_MAX = 64;
+/** How often a store with unflushed writes is checked for a restart. */
+const FLUSH_CHECK_MS = 2_000;
 
 /**
  * Copies the buffer to one store, on two lanes. The live lane follows the end of the log. When it has fallen behind for too long it leaves out
  * what waits and goes on at the end, and the second lane makes up for the holes, oldest first, as quickly as the store bears it.
+ *
+ * What a store acknowledges before it is durable waits in the replay window, and is covered only once it has been flushed. Until
+ * then neither the checkpoint nor the brokers' cursors pass it, so a restarted gateway or a shard's next owner writes it again.
  */
 export class Target {
   readonly coverage: Coverage;
   readonly store: TimeSeriesStore;
-  readonly counters = { batches: 0, rejected: 0, missed: 0 };
+  readonly counters = { batches: 0, rejected: 0, missed: 0, resent: 0, textsOmitted: 0 };
+  readonly window = new ReplayWindow();
   readonly #options: QueueOptions;
   readonly #events: TargetEvents;
   readonly #wants: (record: BufferRecord) => boolean;
@@ -131,7 +151,8 @@ export class Target {
   }
 
   start(): void {
-    this.#running ??= Promise.all([this.#followLive(), this.#makeUp()]);
+    const { volatility } = this.store;
+    this.#running ??= Promise.all([this.#followLive(), this.#makeUp(), volatility && this.#followFlushes(volatility)]);
   }
 
   /** Ends after the writes under way, or cuts them off: the same points are written again at the next start. */
@@ -159,6 +180,7 @@ export class Target {
     while (!signal.aborted) {
       await log.waitBeyond(this.#livePosition, signal);
       if (!isMoreThere) await delay(clock, lingerMs, signal);
+      while (this.#isWindowFull) await delay(clock, FLUSH_CHECK_MS, signal);
       if (signal.aborted) return;
       const end = log.durablePosition;
       const batch = await this.#read({ from: this.#livePosition, to: end });
@@ -193,6 +215,8 @@ export class Target {
     const { signal } = this.#stopping;
     const writes = new Set<Promise<void>>();
     while (!signal.aborted) {
+      while (this.#isWindowFull) await delay(clock, FLUSH_CHECK_MS, signal);
+      if (signal.aborted) break;
       const hole = this.#claimed.firstHole(this.#livePosition);
       if (hole === undefined) {
         await new Promise<void>((resolve) => (this.#holeOpened = resolve));
@@ -207,6 +231,46 @@ export class Target {
       writes.add(write);
     }
     await Promise.all(writes);
+  }
+
+  get #isWindowFull(): boolean {
+    const { replayRecordsMax = Number.POSITIVE_INFINITY } = this.#options;
+    return this.window.records >= replayRecordsMax && !this.#stopping.signal.aborted;
+  }
+
+  /** Covers what the store has flushed, and writes again what a restart may have lost. */
+  async #followFlushes(volatility: Volatility): Promise<void> {
+    const { clock } = this.#options;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await delay(clock, FLUSH_CHECK_MS, signal);
+      if (this.window.records === 0) continue;
+      const checkedMs = clock.monotonicMs();
+      // The writes report an outage; here it only postpones the decision.
+      const state = await volatility.check(signal).catch(() => undefined);
+      if (state === undefined) continue;
+      const { flushed, lost } = this.window.take(state, checkedMs);
+      for (const { span, rejected, acknowledgedMs } of flushed) {
+        const heldMs = clock.monotonicMs() - acknowledgedMs;
+        for await (const batch of this.#reread(span, rejected)) await this.#cover({ ...batch, heldMs });
+      }
+      for (const { span, rejected } of lost) {
+        for await (const batch of this.#reread(span, rejected)) await this.#write(batch, batch.rejected);
+      }
+    }
+  }
+
+  /** A span of the replay window in batches, without what was given up meanwhile. */
+  async *#reread({ from, to }: Span, refusals: ReadonlyMap<number, string>): AsyncGenerator<Copied> {
+    let position = from;
+    while (Math.max(position, this.coverage.floor) < to && !this.#stopping.signal.aborted) {
+      const batch = await this.#read({ from: Math.max(position, this.coverage.floor), to });
+      if (batch === undefined) return;
+      const rejected = new Map<number, string>();
+      for (const { position: at } of batch.records) if (refusals.has(at)) rejected.set(at, refusals.get(at) as string);
+      yield { ...batch, rejected };
+      position = batch.span.to;
+    }
   }
 
   async #writePaced(batch: { span: Span; records: LocatedRecord[] }): Promise<void> {
@@ -237,28 +301,47 @@ export class Target {
     return found?.map(({ position, payload }) => ({ position, record: decodeRecord(payload) }));
   }
 
-  /** One attempt, without what was given up since the one before; resolves with what was refused, by position. */
-  async #try(points: readonly { position: number; point: Point }[]): Promise<ReadonlyMap<number, string>> {
+  /** One attempt, without what was given up since the one before; */
+  async #try(points: readonly { position: number; point: Point }[]): Promise<Acknowledged> {
     const wanted = points.filter(({ position }) => !this.coverage.has(position));
     if (wanted.length === 0) {
       // Whoever asks for all whether the store is back still has to find out.
       await this.store.ping(this.#stopping.signal);
-      return NOTHING_REJECTED;
+      return { rejected: NOTHING_REJECTED };
     }
-    const { rejected } = await this.store.write(
+    const before = await this.store.volatility?.current(this.#stopping.signal);
+    const { rejected, textsOmitted } = await this.store.write(
       wanted.map(({ point }) => point),
       this.#stopping.signal,
     );
-    return new Map(rejected.map(({ index, reason }) => [wanted[index]?.position as number, reason]));
+    return {
+      rejected: new Map(rejected.map(({ index, reason }) => [wanted[index]?.position as number, reason])),
+      textsOmitted,
+      generation: before?.generation,
+    };
   }
 
-  async #write({ span, records }: { span: Span; records: readonly LocatedRecord[] }): Promise<void> {
+  /** `refusedBefore`: given for a batch that is resent, and what the store refused of it the first time. */
+  async #write({ span, records }: Batch, refusedBefore?: ReadonlyMap<number, string>): Promise<void> {
     const points = records.flatMap(({ position, record }) => {
-      return record.type === 'unreadable' || !this.#wants(record) ? [] : [{ position, point: recordPoint(record) }];
+      const isSkipped = record.type === 'unreadable' || !this.#wants(record) || refusedBefore?.has(position);
+      return isSkipped ? [] : [{ position, point: recordPoint(record) }];
     });
     const { signal } = this.#stopping;
-    const rejected = points.length === 0 ? NOTHING_REJECTED : await this.#circuit.run(() => this.#try(points), signal);
-    if (rejected === undefined) return;
+    const answer: Acknowledged | undefined =
+      points.length === 0 ? { rejected: NOTHING_REJECTED } : await this.#circuit.run(() => this.#try(points), signal);
+    if (answer === undefined) return;
+    const { generation, textsOmitted = 0 } = answer;
+    const rejected = new Map([...(refusedBefore ?? []), ...answer.rejected]);
+    this.counters.batches++;
+    if (refusedBefore === undefined) this.counters.textsOmitted += textsOmitted;
+    else this.counters.resent += points.length;
+    if (generation === undefined) await this.#cover({ span, records, rejected });
+    else this.window.add({ span, rejected, generation, acknowledgedMs: this.#options.clock.monotonicMs() });
+  }
+
+  async #cover(copied: Copied): Promise<void> {
+    const { span, records, rejected } = copied;
     if (rejected.size > 0) {
       await this.#events.keepRejected(
         records.flatMap(({ position, record }) => {
@@ -267,10 +350,9 @@ export class Target {
         }),
       );
     }
-    this.counters.batches++;
     this.counters.rejected += rejected.size;
     // The coverage and the counts change in one turn, since they are saved together and must agree.
     this.coverage.add(span);
-    this.#events.onCopied({ span, records, rejected });
+    this.#events.onCopied(copied);
   }
 }

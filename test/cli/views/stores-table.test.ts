@@ -17,6 +17,20 @@ describe('the table of stores', () => {
     ]);
   });
 
+  it('shows the replay window, omitted texts and what to change', () => {
+    const replay = { records: 5, recordsMax: 5, resent: 2 };
+    const vm = { ...store, name: 'vm', replay, textsOmitted: 3, rewrites: 'keeps-both' as const, warnings: ['Blind.'] };
+    const lines = storesTable([{ stores: [vm] }, { stores: [vm] }])?.split('\n');
+    expect(lines?.slice(2)).toEqual([
+      'vm:',
+      expect.stringMatching(/10 records in the replay window \(limit 10\).* 4 resent/),
+      expect.stringContaining('replication.replayRecordsMax'),
+      expect.stringContaining('6 text values omitted'),
+      expect.stringContaining('-dedup.minScrapeInterval=1ms'),
+      '  Blind.',
+    ]);
+  });
+
   it('names why a store is down once, with the next step', () => {
     const down = { ...store, isUp: false, fault: { code: 'STORE_MISCONFIGURED', reason: 'Unsupported path.' } };
     expect(

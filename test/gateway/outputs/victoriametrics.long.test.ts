@@ -80,7 +80,8 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
   });
 
   it('rejects only the line that is too long', async () => {
-    const points = [point(0, { v: 1 }), point(1, { text: 'x'.repeat(1_000_000) }), point(2, { v: 3 })];
+    const wide = Object.fromEntries(Array.from({ length: 50_000 }, (_, n) => [`field${n}`, n]));
+    const points = [point(0, { v: 1 }), point(1, wide), point(2, { v: 3 })];
     expect(await store.write(points)).toEqual({
       rejected: [{ index: 1, reason: expect.stringContaining('too long line') }],
     });

@@ -52,7 +52,7 @@ it('keeps readings while the path is wrong, names the cause, and then stores the
     status: 400,
     body: 'remoteAddr: "127.0.0.1:1"; requestURI: /x/write; unsupported path requested',
   };
-  const { clock, replicator, fates } = await replicate(() => reply, { driver: 'victoriametrics' }, [5_000, 6_000]);
+  const { clock, replicator, fates } = await replicate(() => reply, { driver: 'line-protocol' }, [5_000, 6_000]);
   await eventually(() => expect(replicator.isStoreUp).toBe(false));
   expect(replicator.status()[0]).toMatchObject({
     behind: 2,

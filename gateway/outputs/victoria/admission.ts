@@ -1,0 +1,119 @@
+import { type Point, ReadingPoint, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import type { Limits } from './limits.ts';
+
+export interface Admitted {
+  /** With numbers and booleans only. */
+  point: Point;
+  /** How many of a device's text values were left out. */
+  texts: number;
+}
+
+/** The latest deduplication interval of a series, and the timestamp that holds it for each field. */
+interface Slot {
+  interval: number;
+  holders: Map<string, bigint>;
+}
+
+const NS_PER_MS = 1_000_000n;
+/** A sample this close to a limit may be past it when it arrives. */
+const MARGIN_MS = 60_000;
+/** `__name__` and `db`. */
+const OWN_LABELS = ['__name__', 'db'];
+/** Every reading has these; they are not what the device measured. */
+const READING_FIELDS = new Set(['boot', 'seq', 'tq']);
+/** At this limit all are forgotten, which can hide one collision for each series. */
+const SLOTS_MAX = 200_000;
+
+/** Decides what VictoriaMetrics would drop or alter without saying so, before it is sent. */
+export class Admission {
+  readonly #slots = new Map<string, Slot>();
+
+  /** What to send, or the reason to reject the point. */
+  admit(point: Point, limits: Limits, nowMs: number): Admitted | string {
+    const { measurement, tags, fields: given, timeNs } = point;
+    const timeMs = Number(timeNs / NS_PER_MS);
+    const fault = timeFault(timeMs, limits, nowMs) ?? labelFault(tags, limits);
+    if (fault !== undefined) return fault;
+    const isReading = point instanceof ReadingPoint;
+    const fields: Point['fields'] = {};
+    const values: string[] = [];
+    let texts = 0;
+    for (const [name, value] of Object.entries(given)) {
+      const isValue = !(isReading && READING_FIELDS.has(name));
+      if (typeof value === 'string') {
+        if (isReading && isValue) texts++;
+        continue;
+      }
+      if (typeof value === 'bigint' && BigInt(Number(value)) !== value) {
+        return `VictoriaMetrics stores 64-bit floats, which cannot hold the integer ${value}`;
+      }
+      if (isTooLong(`${measurement}_${name}`, limits.labelValueBytesMax)) {
+        return `a metric name is longer than VictoriaMetrics' -maxLabelValueLen of ${limits.labelValueBytesMax} bytes`;
+      }
+      fields[name] = value;
+      if (isValue) values.push(name);
+    }
+    if (values.length === 0 && (texts > 0 || !isReading))
+      return 'VictoriaMetrics stores no text, and the point has no number';
+    // Readings are counted by this field, so it is kept, as a code that is never 0.
+    if (isReading) fields['tq'] = TIME_QUALITIES.indexOf(point.reading.timeQuality) + 1;
+    const admitted = { measurement, tags, fields, timeNs };
+    const { dedupMs = 0 } = limits;
+    if (dedupMs > 0 && !this.#claim(admitted, values, Math.ceil(timeMs / dedupMs))) {
+      return `VictoriaMetrics keeps one sample of a series per ${dedupMs} ms (-dedup.minScrapeInterval), and has another for this time`;
+    }
+    return { point: admitted, texts };
+  }
+
+  /** False if another point holds the interval for one of the fields. A point that is sent again holds it itself. */
+  #claim({ measurement, tags, timeNs }: Point, fields: readonly string[], interval: number): boolean {
+    const series = measurement + JSON.stringify(tags);
+    let slot = this.#slots.get(series);
+    if (slot?.interval !== interval) {
+      if (slot === undefined && this.#slots.size >= SLOTS_MAX) this.#slots.clear();
+      slot = { interval, holders: new Map() };
+      this.#slots.set(series, slot);
+    }
+    const { holders } = slot;
+    if (fields.some((name) => (holders.get(name) ?? timeNs) !== timeNs)) return false;
+    for (const name of fields) holders.set(name, timeNs);
+    return true;
+  }
+}
+
+function timeFault(timeMs: number, { retentionMs, futureMs }: Limits, nowMs: number): string | undefined {
+  if (timeMs < 0) return 'VictoriaMetrics stores no timestamps before 1970';
+  if (retentionMs !== undefined && timeMs < nowMs - retentionMs + MARGIN_MS) {
+    return `the timestamp is beyond VictoriaMetrics' retention of ${inDays(retentionMs)} (-retentionPeriod)`;
+  }
+  return timeMs > nowMs + futureMs - MARGIN_MS
+    ? `the timestamp is more than ${inDays(futureMs)} ahead of VictoriaMetrics' clock`
+    : undefined;
+}
+
+function labelFault(tags: Point['tags'], limits: Limits): string | undefined {
+  const labels = Object.entries(tags).filter(([, value]) => value);
+  if (labels.length + OWN_LABELS.length > limits.labelsMax) {
+    return `the point has more labels than VictoriaMetrics' -maxLabelsPerTimeseries of ${limits.labelsMax}`;
+  }
+  for (const [name, value] of labels) {
+    if (OWN_LABELS.includes(name)) return `VictoriaMetrics sets the label ${name} itself`;
+    if (isTooLong(name, limits.labelNameBytesMax)) {
+      return `a tag name is longer than VictoriaMetrics' limit of ${limits.labelNameBytesMax} bytes`;
+    }
+    if (isTooLong(value, limits.labelValueBytesMax)) {
+      return `the tag ${name} is longer than VictoriaMetrics' -maxLabelValueLen of ${limits.labelValueBytesMax} bytes`;
+    }
+  }
+  return undefined;
+}
+
+/** A UTF-16 unit takes at most three bytes. */
+function isTooLong(text: string, bytesMax: number): boolean {
+  return text.length * 3 > bytesMax && Buffer.byteLength(text) > bytesMax;
+}
+
+function inDays(ms: number): string {
+  const days = Number((ms / 86_400_000).toFixed(1));
+  return days === 1 ? '1 day' : `${days} days`;
+}

@@ -1,0 +1,1 @@
+export { VictoriaStore } from './store.ts';

@@ -1,0 +1,39 @@
+import { durationMs, type MetricsPage } from './metrics-page.ts';
+
+/** What decides whether VictoriaMetrics keeps a sample. It answers 204 either way. */
+export interface Limits {
+  /** Undefined if no process reports it, as vminsert does not. */
+  retentionMs: number | undefined;
+  futureMs: number;
+  /** 0: it keeps every sample. */
+  dedupMs: number | undefined;
+  /** The longest that an acknowledged sample stays in memory only. */
+  flushMs: number;
+  labelsMax: number;
+  labelNameBytesMax: number;
+  labelValueBytesMax: number;
+}
+
+/** Rows wait up to 2 s to become an in-memory part, and the flush itself takes time. */
+const FLUSH_MARGIN_MS = 5_000;
+
+/** The strictest of the processes' flags; where none reports a flag, the strictest default of versions since 1.79. */
+export function limitsOf(pages: readonly MetricsPage[]): Limits {
+  const all = (flag: string, parse: (text: string | undefined) => number | undefined = durationMs): number[] =>
+    pages.flatMap(({ flags }) => parse(flags.get(flag)) ?? []);
+  const lowest = (values: number[]): number | undefined => {
+    const set = values.filter((value) => value > 0);
+    return set.length === 0 ? undefined : Math.min(...set);
+  };
+  const highest = (values: number[]): number | undefined => (values.length === 0 ? undefined : Math.max(...values));
+  return {
+    retentionMs: lowest([...all('retentionPeriod'), ...all('maxBackfillAge')]),
+    futureMs: lowest(all('futureRetention')) ?? 2 * 86_400_000,
+    dedupMs: highest(all('dedup.minScrapeInterval')),
+    // A part is due after one interval, and a timer with the same interval looks for due parts.
+    flushMs: 2 * (highest(all('inmemoryDataFlushInterval')) ?? 5_000) + FLUSH_MARGIN_MS,
+    labelsMax: lowest(all('maxLabelsPerTimeseries', Number)) ?? 30,
+    labelNameBytesMax: lowest(all('maxLabelNameLen', Number)) ?? 256,
+    labelValueBytesMax: lowest(all('maxLabelValueLen', Number)) ?? 4_096,
+  };
+}

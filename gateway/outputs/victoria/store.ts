@@ -1,0 +1,52 @@
+import type { Point } from '../../../core/protocol/index.ts';
+import type { StoreConfig, StoreDeps } from '../../../core/store-client/index.ts';
+import { LineProtocolStore } from '../line-protocol-client/index.ts';
+import type { RejectedPoint, Rewrites, WriteResult } from '../types.ts';
+import { Admission } from './admission.ts';
+import { Monitor } from './monitor.ts';
+
+/** VictoriaMetrics answers 204 before it has flushed a write, and also for samples that it drops. */
+export class VictoriaStore extends LineProtocolStore {
+  readonly volatility: Monitor;
+  readonly #admission = new Admission();
+
+  constructor(config: StoreConfig, deps: StoreDeps) {
+    super(config, deps);
+    this.volatility = new Monitor(config, deps);
+  }
+
+  override async write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
+    if (points.length === 0) return { rejected: [] };
+    const monitor = this.volatility;
+    await monitor.current(signal);
+    const { limits, serverNowMs } = monitor;
+    const rejected: RejectedPoint[] = [];
+    const sent: { index: number; point: Point; texts: number }[] = [];
+    for (const [index, point] of points.entries()) {
+      const verdict = this.#admission.admit(point, limits, serverNowMs);
+      if (typeof verdict === 'string') rejected.push({ index, reason: verdict });
+      else sent.push({ index, ...verdict });
+    }
+    const admitted = sent.map(({ point }) => point);
+    const result = await super.write(admitted, signal).catch((error: unknown) => {
+      monitor.noteFailure();
+      throw error;
+    });
+    for (const { index, reason } of result.rejected) rejected.push({ index: sent[index]?.index as number, reason });
+    const textsOmitted = sent.reduce((sum, { texts }) => sum + texts, 0);
+    return { rejected: rejected.sort((a, b) => a.index - b.index), ...(textsOmitted > 0 && { textsOmitted }) };
+  }
+
+  /** From its flags if it shows them: a trial write can take ten seconds to become searchable. */
+  override async probe(signal?: AbortSignal): Promise<Rewrites> {
+    await this.volatility.check(signal);
+    const { dedupMs } = this.volatility.limits;
+    if (dedupMs === undefined) return super.probe(signal);
+    return dedupMs > 0 ? 'overwrites' : 'keeps-both';
+  }
+
+  override async close(): Promise<void> {
+    this.volatility.close();
+    await super.close();
+  }
+}
