@@ -4,6 +4,7 @@ import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { hostPort } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
+import { storeEndpointSchema } from './store-endpoint.ts';
 
 /** Where a running mesh can be reached, and with which account: what `lattice up --json` prints when it is ready. */
 export const endpointsSchema = z.object({
@@ -30,8 +31,11 @@ export const endpointsSchema = z.object({
   ),
   gateways: z.array(z.object({ id: z.string(), http: z.string(), pid: z.int() })),
   /** The first of the stores; each answers for all. */
-  store: z.object({ url: z.string(), db: z.string(), pid: z.int() }),
+  store: storeEndpointSchema.extend({ pid: z.int() }),
+  /** The embedded stores; empty if the site has an external one. */
   stores: z.array(z.object({ id: z.string(), url: z.string(), pid: z.int() })).optional(),
+  /** The members of the etcd cluster that the site uses instead of Raft. */
+  etcd: z.array(z.string()).optional(),
   console: z.string(),
   /** The address that `--listen` stands for; absent means loopback. */
   listen: z.string().optional(),

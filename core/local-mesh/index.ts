@@ -54,3 +54,4 @@ export {
   withSettings,
 } from './settings.ts';
 export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';
+export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';

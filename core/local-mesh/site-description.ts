@@ -7,7 +7,7 @@ const { brokers, gateways, store, stores } = endpointsSchema.shape;
 
 /** The addresses of a site, without its secrets. A loopback host stands for the machine that sent the description. */
 export const siteDescriptionSchema = endpointsSchema
-  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true, tlsRequired: true })
+  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true, tlsRequired: true, etcd: true })
   .extend({
     brokers: z.array(brokers.element.omit({ pid: true, http: true })),
     gateways: z.array(gateways.element.omit({ pid: true })),
@@ -32,11 +32,12 @@ export function remoteEndpoints(
   const hostFor = (host: string): string => (isLoopback(host) || isWildcard(host) ? peer : host);
   // All ports of an `up` or `serve` site accept TLS. A hand-written site lists no `tlsPort`; its URLs are used as they are.
   const isTls = url.startsWith('https:') && description.brokers.some(({ tlsPort }) => tlsPort !== undefined);
-  const urlFor = (text: string): string => {
+  const urlFor = (text: string, isOwn = true): string => {
     const { href } = Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) });
-    return (isTls ? tlsUrl(href) : href).replace(/\/$/, '');
+    return (isTls && isOwn ? tlsUrl(href) : href).replace(/\/$/, '');
   };
   const located = (part: { url: string }) => ({ ...part, url: urlFor(part.url), pid: 0 });
+  const { store } = description;
   const others = description.gateways.filter(({ id }) => id !== description.gateway);
   return endpointsSchema.parse({
     ...description,
@@ -50,7 +51,12 @@ export function remoteEndpoints(
       { id: description.gateway, http: url, pid: 0 },
       ...others.map(({ id, http }) => ({ id, http: urlFor(http), pid: 0 })),
     ],
-    store: located(description.store),
+    store: {
+      ...store,
+      url: urlFor(store.url, store.driver === undefined),
+      ...(store.queryUrl !== undefined && { queryUrl: urlFor(store.queryUrl, false) }),
+      pid: 0,
+    },
     stores: description.stores?.map(located),
     nodes: description.nodes?.map(located),
   });

@@ -3,7 +3,7 @@ import https from 'node:https';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { withDeadline } from './deadline.ts';
 import { retryAfterMsOf } from './retry-after.ts';
-import { authorizationOf, type StoreConfig, type StoreDeps } from './target.ts';
+import { authorizationOf, type StoreConfig, type StoreDeps, withoutLogin } from './target.ts';
 
 type Endpoint = Pick<StoreConfig, 'url' | 'username' | 'password' | 'token'>;
 export type HttpTarget = Endpoint & Pick<StoreConfig, 'timeoutMs'>;
@@ -95,7 +95,7 @@ export function streamRequest(store: Endpoint, request: HttpRequest): Promise<ht
 /** STORE_UNREACHABLE with the address of the store that failed. */
 export function unreachableAt(url: string, cause: unknown): LatticeError {
   const reason = cause instanceof LatticeError ? cause.message : `${messageOf(cause)}.`;
-  return new LatticeError('STORE_UNREACHABLE', `${url}: ${reason}`, { cause });
+  return new LatticeError('STORE_UNREACHABLE', `${withoutLogin(url)}: ${reason}`, { cause });
 }
 
 const transportOf = ({ url }: Endpoint): typeof http | typeof https => (url.startsWith('https:') ? https : http);

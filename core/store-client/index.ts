@@ -9,8 +9,12 @@ export {
   unescapeName,
   unquoteString,
 } from './escape.ts';
+export { createReader, readHistory } from './history.ts';
 export { type Answer, HttpClient, type HttpRequest, type RawAnswer, streamRequest } from './http-client.ts';
+export { policyDurationMs } from './influxql-reader.ts';
+export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
 export { queryOnce, resultSchema, type Series } from './query.ts';
+export { type EngineReader, hasPolicies, type MetricRange, type ReadTarget, rollupMeasurement } from './reader.ts';
 export { RetryLaterError, retryAfterMsOf } from './retry-after.ts';
-export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema } from './target.ts';
+export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema, withoutLogin } from './target.ts';

@@ -13,7 +13,7 @@ export type Series = z.output<typeof seriesSchema>;
 
 /** The result of one statement in a response of the InfluxDB 1.x API. */
 export const resultSchema = z.object({ error: z.string().optional(), series: z.array(seriesSchema).default([]) });
-const responseSchema = z.object({ error: z.string().optional(), results: z.array(resultSchema).default([]) });
+export const responseSchema = z.object({ error: z.string().optional(), results: z.array(resultSchema).default([]) });
 
 /**
  * Runs one InfluxQL statement on a connection of its own, with timestamps in epoch ms. `result` is undefined when the body is not a

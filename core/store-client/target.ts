@@ -9,8 +9,12 @@ export const storeTargetSchema = z
     driver: z
       .enum(['embedded', 'influx', 'victoriametrics', 'line-protocol'])
       .default('embedded')
-      .describe('Store type. `influx` is InfluxDB 1, 2 or 3; `victoriametrics` and `line-protocol` are write-only.'),
+      .describe('Store type. `influx` is InfluxDB 1, 2 or 3; `line-protocol` is write-only.'),
     url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store; may include a path.'),
+    queryUrl: z
+      .url({ protocol: /^https?$/ })
+      .optional()
+      .describe("Base URL for queries, such as a VictoriaMetrics cluster's vmselect. Default: `url`."),
     group: storeGroupSchema.optional().describe('Cluster of embedded stores that `url` belongs to.'),
     database: z.string().min(1).default('lattice').describe('Database name.'),
     bucket: z
@@ -47,4 +51,9 @@ export function authorizationOf({
 }: Pick<StoreConfig, 'username' | 'password' | 'token'>): Record<string, string> {
   if (token !== undefined) return { authorization: `Token ${token}` };
   return username === undefined ? {} : { authorization: basicAuthHeader(username, password ?? '') };
+}
+
+/** A URL that is safe to show: no credentials, and no trailing slash. */
+export function withoutLogin(url: string): string {
+  return Object.assign(new URL(url), { username: '', password: '' }).href.replace(/\/+$/, '');
 }

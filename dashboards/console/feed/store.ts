@@ -1,7 +1,6 @@
-import { LatticeError } from '../../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { HttpClient, queryOnce } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { createReader, HttpClient, type ReadTarget, readHistory } from '../../../core/store-client/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
@@ -15,37 +14,30 @@ export function bucketMsOf(spanMs: number, points: number): number {
   return bucketS * 1_000;
 }
 
-export interface StoreReaderOptions {
+export interface StoreReaderOptions extends Omit<ReadTarget, 'url' | 'driver' | 'timeoutMs'> {
   /** Each of them has everything, or answers for those that have. */
   urls: readonly [string, ...string[]];
-  database: string;
-  username: string;
-  password: string;
+  /** Default: embedded. */
+  driver?: ReadTarget['driver'];
 }
 
-/** Reads history over the InfluxDB 1.x HTTP API. */
+/** Reads history from the site's store, whichever engine it is. */
 export class StoreReader {
-  readonly #options: StoreReaderOptions;
-  readonly #stores: { url: string; ping: HttpClient }[];
+  readonly #stores: { target: ReadTarget; ping: HttpClient }[];
   /** The one that is asked; the next one after a failure. */
   #current = 0;
 
-  constructor(options: StoreReaderOptions) {
-    this.#options = options;
-    const { urls, username, password } = options;
+  constructor({ urls, driver = 'embedded', ...options }: StoreReaderOptions) {
     this.#stores = urls.map((address) => {
-      const url = new URL(address).origin;
-      return {
-        url,
-        ping: new HttpClient({ url, username, password, timeoutMs: PING_TIMEOUT_MS }, { clock: systemClock }),
-      };
+      const url = driver === 'embedded' ? new URL(address).origin : address;
+      const target = { ...options, driver, url, timeoutMs: QUERY_TIMEOUT_MS };
+      return { target, ping: new HttpClient({ ...target, timeoutMs: PING_TIMEOUT_MS }, { clock }) };
     });
   }
 
   /**
-   * Means of one metric of a device, [wall ms, value], in order of time, between two wall stamps.
-   * `device`, `site` and `metric` must be checked names, since they stand in the statement.
-   * Throws STORE_UNREACHABLE, STORE_AUTH or QUERY_SYNTAX.
+   * Means of one metric of a device, [wall ms, value], in order of time; from rollups where raw readings have expired.
+   * Throws STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
    */
   async history(request: {
     site: string;
@@ -55,38 +47,22 @@ export class StoreReader {
     toMs: number;
     bucketMs: number;
   }): Promise<[number, number][]> {
-    const { site, device, metric, fromMs, toMs, bucketMs } = request;
-    const rows = await this.#query(
-      `SELECT mean("${metric}") FROM "${MEASUREMENTS.reading}"` +
-        ` WHERE "site" = '${site}' AND "device" = '${device}' AND time >= ${fromMs}ms AND time <= ${toMs}ms` +
-        ` GROUP BY time(${bucketMs / 1_000}s) fill(none)`,
-    );
-    return rows.flatMap(([time, value]): [number, number][] =>
-      typeof time === 'number' && typeof value === 'number' ? [[time, value]] : [],
-    );
+    const reader = createReader(this.#stores[this.#current]!.target, { clock });
+    try {
+      return await readHistory(reader, { ...request, measurement: MEASUREMENTS.reading }, request.bucketMs);
+    } finally {
+      reader.close();
+    }
   }
 
-  /** Whether the store answers, and how long it takes, ms. */
+  /** Whether the store answers. */
   async ping(signal: AbortSignal): Promise<boolean> {
     try {
       const response = await this.#stores[this.#current]!.ping.send({ method: 'GET', path: '/ping' }, signal);
       return response.status < 500;
     } catch {
-      if (!signal.aborted) this.#current = (this.#current + 1) % this.#options.urls.length;
+      if (!signal.aborted) this.#current = (this.#current + 1) % this.#stores.length;
       return false;
     }
-  }
-
-  async #query(statement: string): Promise<(string | number | boolean | null)[][]> {
-    const { url } = this.#stores[this.#current]!;
-    const { database, username, password } = this.#options;
-    const store = { url, username, password, timeoutMs: QUERY_TIMEOUT_MS };
-    const { status, result } = await queryOnce(store, database, statement);
-    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} returned HTTP ${status}.`);
-    if (status >= 500) throw new LatticeError('STORE_UNREACHABLE', `${url} returned HTTP ${status}.`);
-    if (result === undefined)
-      throw new LatticeError('STORE_UNREACHABLE', `The response (HTTP ${status}) is not in InfluxDB format.`);
-    if (result.error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${result.error}.`);
-    return result.series[0]?.values ?? [];
   }
 }

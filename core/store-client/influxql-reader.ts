@@ -1,0 +1,119 @@
+import { z } from 'zod';
+import { tryParseJson } from '../bytes/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { MEASUREMENTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { quoteIdentifier } from './escape.ts';
+import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
+import { responseSchema, type Series } from './query.ts';
+import {
+  type Bucket,
+  checkStatus,
+  type EngineReader,
+  hasPolicies,
+  type MetricRange,
+  type ReadingCount,
+  type ReadTarget,
+  rollupMeasurement,
+} from './reader.ts';
+import { type StoreDeps, withoutLogin } from './target.ts';
+
+const UNIT_MS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000 };
+const bucketsSchema = z.object({
+  buckets: z.array(z.object({ retentionRules: z.array(z.object({ everySeconds: z.number() })) })),
+});
+
+/** Reads the embedded store and InfluxDB through the 1.x query API, which InfluxDB 2 and 3 also serve. */
+export class InfluxQlReader implements EngineReader {
+  readonly #target: ReadTarget;
+  readonly #url: string;
+  readonly #http: HttpClient;
+
+  constructor(target: ReadTarget, deps: StoreDeps) {
+    this.#target = target;
+    const url = target.queryUrl ?? target.url;
+    this.#url = withoutLogin(url);
+    this.#http = new HttpClient({ ...target, url }, deps);
+  }
+
+  async buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
+    const rest = `${whereOf(range)} GROUP BY time(${bucketMs}ms) fill(none)`;
+    const field = quoteIdentifier(range.metric);
+    const measurement = quoteIdentifier(range.measurement);
+    if (level === undefined) {
+      const rows = await this.#numbers(`SELECT mean(${field}), count(${field}) FROM ${measurement} ${rest}`);
+      return rows.map(([startMs = 0, mean = 0, count = 0]) => ({ startMs, mean, count }));
+    }
+    const sums = (['sum', 'count'] as const).map((part) => `sum(${quoteIdentifier(rollupField(range.metric, part))})`);
+    const source = hasPolicies(this.#target) ? `"${level}".${measurement}` : `"${rollupMeasurement(level)}"`;
+    const rows = await this.#numbers(`SELECT ${sums.join(', ')} FROM ${source} ${rest}`).catch((error: unknown) => {
+      // Rollups are off, or have not run yet.
+      if (error instanceof LatticeError && /retention policy not found/.test(error.message)) return [];
+      throw error;
+    });
+    return rows.map(([startMs = 0, sum = 0, count = 1]) => ({ startMs, mean: sum / count, count }));
+  }
+
+  async values(range: MetricRange): Promise<number[]> {
+    const statement = `SELECT ${quoteIdentifier(range.metric)} FROM ${quoteIdentifier(range.measurement)}`;
+    return (await this.#numbers(`${statement} ${whereOf(range)}`)).map(([, value = 0]) => value);
+  }
+
+  /** Every reading has the field `tq`, and numbered ones `seq`. */
+  async countReadings(): Promise<ReadingCount> {
+    const [series] = await this.#query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
+    return { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
+  }
+
+  async retentionMs(): Promise<number | undefined> {
+    const { database, bucket, org } = this.#target;
+    if (bucket !== undefined) {
+      // Only InfluxDB 2 has this route.
+      const { body } = await this.#get('/api/v2/buckets', { name: bucket, ...(org !== undefined && { org }) });
+      const rules = tryParseJson(body, bucketsSchema)?.buckets[0]?.retentionRules;
+      return rules && ((rules[0]?.everySeconds ?? 0) * 1_000 || Number.POSITIVE_INFINITY);
+    }
+    const [{ columns = [], values = [] } = {}] = await this.#query(
+      `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`,
+    );
+    const policy = values.find((row) => row[columns.indexOf('default')] === true);
+    return policy && policyDurationMs(String(policy[columns.indexOf('duration')]));
+  }
+
+  close(): void {
+    this.#http.close();
+  }
+
+  async #numbers(statement: string): Promise<number[][]> {
+    const [series] = await this.#query(statement);
+    return (series?.values ?? []).filter((row): row is number[] => row.every((cell) => typeof cell === 'number'));
+  }
+
+  async #query(q: string): Promise<Series[]> {
+    const { database, bucket = database } = this.#target;
+    const answer = await this.#get('/query', { q, db: bucket, epoch: 'ms' });
+    checkStatus(this.#url, answer);
+    const response = tryParseJson(answer.body, responseSchema);
+    const error = response?.error ?? response?.results[0]?.error;
+    if (error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${error}.`);
+    if (response !== undefined && answer.status === 200) return response.results[0]?.series ?? [];
+    const detail = `The response of ${this.#url} (HTTP ${answer.status}) is not in InfluxDB format.`;
+    throw new LatticeError('STORE_UNREACHABLE', detail);
+  }
+
+  #get(path: string, parameters: Record<string, string>): Promise<Answer> {
+    return this.#http.send({ method: 'GET', path, parameters }).catch((cause: unknown) => {
+      throw unreachableAt(this.#url, cause);
+    });
+  }
+}
+
+/** Of a retention policy's duration, such as 17520h0m0s. 0s is Infinity. */
+export function policyDurationMs(text: string): number {
+  const parts = [...text.matchAll(/(\d+)([hms])/g)].map(([, n, unit = '']) => Number(n) * (UNIT_MS[unit] ?? 0));
+  return parts.reduce((sum, ms) => sum + ms, 0) || Number.POSITIVE_INFINITY;
+}
+
+function whereOf({ site, device, fromMs, toMs }: MetricRange): string {
+  const text = (value: string): string => `'${value.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
+  return `WHERE "site" = ${text(site)} AND "device" = ${text(device)} AND time >= ${fromMs}ms AND time <= ${toMs}ms`;
+}

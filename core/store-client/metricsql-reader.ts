@@ -1,0 +1,203 @@
+import { z } from 'zod';
+import { tryParseJson } from '../bytes/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { MEASUREMENTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import type { Clock } from '../time/index.ts';
+import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
+import {
+  type Bucket,
+  checkStatus,
+  type EngineReader,
+  type MetricRange,
+  type ReadingCount,
+  type ReadTarget,
+  rollupMeasurement,
+} from './reader.ts';
+import { type StoreDeps, withoutLogin } from './target.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** The units of -retentionPeriod; a bare number counts months of 31 days. */
+const UNIT_MS: Record<string, number> = { h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS, y: 365 * DAY_MS, '': 31 * DAY_MS };
+/** Up to this many samples are fetched to count them without duplicates, at about 20 bytes each. */
+const EXACT_COUNT_MAX = 1_000_000;
+/** -search.maxPointsPerTimeseries is 30,000 by default. */
+const POINTS_PER_QUERY = 10_000;
+
+const sample = z.tuple([z.number(), z.string()]);
+const resultSchema = z.object({
+  isPartial: z.boolean().optional(),
+  data: z.object({ result: z.array(z.object({ value: sample.optional(), values: z.array(sample).default([]) })) }),
+});
+const exportedSchema = z.object({
+  metric: z.record(z.string(), z.string()),
+  values: z.array(z.number().nullable()),
+  timestamps: z.array(z.number()),
+});
+
+/** Reads VictoriaMetrics, which stores the field f of the measurement m as the metric m_f, with the database as the label db. */
+export class MetricsQlReader implements EngineReader {
+  readonly #database: string;
+  readonly #url: string;
+  readonly #http: HttpClient;
+  readonly #clock: Clock;
+
+  constructor(target: ReadTarget, deps: StoreDeps) {
+    this.#database = target.database;
+    const url = target.queryUrl ?? target.url;
+    this.#url = withoutLogin(url);
+    this.#http = new HttpClient({ ...target, url }, deps);
+    this.#clock = deps.clock;
+  }
+
+  async buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
+    const { measurement, metric, site, device } = range;
+    const of = (rollup: string, name: string): Promise<Map<number, number>> =>
+      this.#perBucket(rollup, this.#selector([name], { site, device }), range, bucketMs);
+    const [counts, values] = await Promise.all(
+      level === undefined
+        ? [of('count', `${measurement}_${metric}`), of('avg', `${measurement}_${metric}`)]
+        : [
+            of('sum', `${rollupMeasurement(level)}_${rollupField(metric, 'count')}`),
+            of('sum', `${rollupMeasurement(level)}_${rollupField(metric, 'sum')}`),
+          ],
+    );
+    return [...values].map(([startMs, value]) => {
+      const count = counts.get(startMs) ?? 1;
+      return { startMs, count, mean: level ? value / count : value };
+    });
+  }
+
+  async values({ measurement, metric, site, device, fromMs, toMs }: MetricRange): Promise<number[]> {
+    const series = await this.#export(this.#selector([`${measurement}_${metric}`], { site, device }), fromMs, toMs);
+    return series.flatMap(({ values }) => values.filter((value) => value !== null));
+  }
+
+  /** The timestamps in a range at which a series has any of these fields. */
+  async timestamps(
+    series: { measurement: string; tags: Record<string, string>; fields: readonly string[] },
+    fromMs: number,
+    toMs: number,
+  ): Promise<Set<number>> {
+    const names = series.fields.map((field) => `${series.measurement}_${field}`);
+    const found = await this.#export(this.#selector(names, series.tags), fromMs, toMs);
+    // A selector also matches series with further labels.
+    const own = found.filter(({ metric }) =>
+      Object.keys(metric).every((label) => label === '__name__' || label === 'db' || Object.hasOwn(series.tags, label)),
+    );
+    return new Set(own.flatMap(({ timestamps }) => timestamps));
+  }
+
+  async countReadings(): Promise<ReadingCount> {
+    // It accepts timestamps up to two days ahead. A window that starts before 1970 matches nothing.
+    const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
+    const [all, seq] = ['tq', 'seq'].map((field) => this.#selector([`${MEASUREMENTS.reading}_${field}`]));
+    const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
+      const query = `${aggregate}(${rollup}_over_time(${selector}[${endMs - DAY_MS}ms]))`;
+      const [series] = await this.#query('/api/v1/query', { query, time: seconds(endMs) });
+      return series?.value && Number(series.value[1]);
+    };
+    const [points = 0, oldestS] = await Promise.all([overAll('sum', 'count', all), overAll('min', 'tfirst', all)]);
+    const oldestMs = oldestS && oldestS * 1_000;
+    if (points > EXACT_COUNT_MAX) {
+      const [numbered = 0, dedup] = await Promise.all([overAll('sum', 'count', seq), this.deduplicates()]);
+      return { points, numbered, oldestMs, ...(!dedup && { mayCountTwice: true }) };
+    }
+    const distinct = async (selector = ''): Promise<number> => {
+      const lines = await this.#export(selector, 0, endMs);
+      const series = [...Map.groupBy(lines, ({ metric }) => JSON.stringify(metric)).values()];
+      return series.reduce((sum, parts) => sum + new Set(parts.flatMap(({ timestamps }) => timestamps)).size, 0);
+    };
+    return { points: await distinct(all), numbered: await distinct(seq), oldestMs };
+  }
+
+  /** A cluster's vmselect does not know it. */
+  async retentionMs(): Promise<number | undefined> {
+    const [, amount, unit = ''] = /^([\d.]+)([hdwy]?)$/.exec((await this.#flag('retentionPeriod')) ?? '') ?? [];
+    return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
+  }
+
+  /** Whether it keeps one of two samples with the same timestamp; undefined if it does not say. */
+  async deduplicates(): Promise<boolean | undefined> {
+    const interval = await this.#flag('dedup.minScrapeInterval');
+    return interval === undefined ? undefined : interval !== '0s';
+  }
+
+  close(): void {
+    this.#http.close();
+  }
+
+  /**
+   * A window at t covers (t - window, t], and points within -search.latencyOffset of now are replaced by older ones. So the query
+   * runs earlier, with a negative offset that makes each window exactly one bucket.
+   */
+  async #perBucket(rollup: string, selector: string, range: MetricRange, bucketMs: number) {
+    const lastMs = range.toMs - (range.toMs % bucketMs);
+    const shiftMs = Math.max(0, Math.ceil((lastMs - this.#clock.wallMs()) / HOUR_MS) * HOUR_MS) + HOUR_MS;
+    const window = `${selector}[${bucketMs}ms] offset -${shiftMs + bucketMs - 1}ms`;
+    const query = `${rollup === 'avg' ? 'avg' : 'sum'}(${rollup}_over_time(${window}))`;
+    const found = new Map<number, number>();
+    const firstMs = Math.ceil(Math.max(range.fromMs - bucketMs + 1, DAY_MS) / bucketMs) * bucketMs;
+    for (let startMs = firstMs; startMs <= lastMs; startMs += POINTS_PER_QUERY * bucketMs) {
+      const endMs = Math.min(lastMs, startMs + (POINTS_PER_QUERY - 1) * bucketMs);
+      const span = { start: seconds(startMs - shiftMs), end: seconds(endMs - shiftMs), step: `${bucketMs}ms` };
+      const [series] = await this.#query('/api/v1/query_range', { query, ...span });
+      for (const [atS, value] of series?.values ?? []) found.set(Math.round(atS * 1_000) + shiftMs, Number(value));
+    }
+    return found;
+  }
+
+  /** The last filter matches everything. It changes every second, because a cached selector misses new series for 10 s. */
+  #selector(names: readonly string[], labels: Record<string, string> = {}): string {
+    const pattern = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+    const filters = Object.entries({ db: this.#database, ...labels }).map(
+      ([label, value]) => `${label.replace(/^\d|[^\p{L}\d_]/gu, '\\$&')}=${JSON.stringify(value)}`,
+    );
+    const second = Math.floor(this.#clock.wallMs() / 1_000);
+    return `{__name__=~${JSON.stringify(pattern)},${filters.join(',')},lattice_at!="${second}"}`;
+  }
+
+  async #query(path: string, parameters: Record<string, string>) {
+    const result = tryParseJson(await this.#post(path, { ...parameters, nocache: '1' }), resultSchema);
+    if (result === undefined) throw this.#notVictoria('its response has another format');
+    if (result.isPartial) throw new LatticeError('STORE_UNREACHABLE', `${this.#url}: a vmstorage node is offline.`);
+    return result.data.result;
+  }
+
+  async #export(selector: string, fromMs: number, toMs: number): Promise<z.output<typeof exportedSchema>[]> {
+    // Whole seconds, since a fraction may be rounded inwards.
+    const span = { start: String(Math.floor(fromMs / 1_000)), end: String(Math.ceil(toMs / 1_000)) };
+    const lines = (await this.#post('/api/v1/export', { 'match[]': selector, ...span })).split('\n').filter(Boolean);
+    const series = lines.map((line) => tryParseJson(line, exportedSchema));
+    if (series.every((each) => each !== undefined)) return series;
+    throw this.#notVictoria('its export has another format');
+  }
+
+  async #post(path: string, form: Record<string, string>): Promise<string> {
+    const body = new URLSearchParams(form).toString();
+    const answer = await this.#send({ method: 'POST', path, body, contentType: 'application/x-www-form-urlencoded' });
+    checkStatus(this.#url, answer);
+    if (answer.status === 200) return answer.body;
+    const error = tryParseJson(answer.body, z.object({ error: z.string() }))?.error;
+    if (answer.status === 422 && error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${error}.`);
+    throw this.#notVictoria(`HTTP ${answer.status}`);
+  }
+
+  async #flag(name: string): Promise<string | undefined> {
+    const { body } = await this.#send({ method: 'GET', path: '/metrics' });
+    return new RegExp(`^flag\\{name="${name}", ?value="([^"]*)"`, 'm').exec(body)?.[1];
+  }
+
+  #send(request: Parameters<HttpClient['send']>[0]): Promise<Answer> {
+    return this.#http.send(request).catch((cause: unknown) => {
+      throw unreachableAt(this.#url, cause);
+    });
+  }
+
+  #notVictoria(reason: string): LatticeError {
+    const advice = 'A cluster is queried at vmselect, as in http://HOST:8481/select/0/prometheus';
+    return new LatticeError('STORE_MISCONFIGURED', `${this.#url} does not answer MetricsQL (${reason}). ${advice}.`);
+  }
+}
+
+const seconds = (ms: number): string => String(ms / 1_000);

@@ -1,0 +1,60 @@
+import { LatticeError } from '../errors/index.ts';
+import type { RollupLevel } from '../protocol/index.ts';
+import type { Answer, HttpTarget } from './http-client.ts';
+import type { StoreConfig } from './target.ts';
+
+export type ReadTarget = HttpTarget & Pick<StoreConfig, 'driver' | 'database' | 'bucket' | 'org' | 'queryUrl'>;
+
+/** One metric of one device, between two timestamps in epoch ms, both included. */
+export interface MetricRange {
+  measurement: string;
+  site: string;
+  device: string;
+  metric: string;
+  fromMs: number;
+  toMs: number;
+}
+
+export interface Bucket {
+  startMs: number;
+  mean: number;
+  count: number;
+}
+
+export interface ReadingCount {
+  /** All readings, and those with a sequence number. */
+  points: number;
+  numbered: number;
+  /** The timestamp of the oldest, from a store whose retention is always on. */
+  oldestMs?: number | undefined;
+  /** A reading that was written twice may have been counted twice. */
+  mayCountTwice?: true;
+}
+
+/**
+ * What Lattice asks of a store, whatever its query language. Each method rejects with STORE_UNREACHABLE, STORE_AUTH,
+ * STORE_MISCONFIGURED or QUERY_SYNTAX.
+ */
+export interface EngineReader {
+  /** The buckets that have data, oldest first; from the rollups of `level`, or else from raw readings. */
+  buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]>;
+  /** The raw values, for a short range. */
+  values(range: MetricRange): Promise<number[]>;
+  countReadings(): Promise<ReadingCount>;
+  /** How long raw readings are kept: Infinity for ever, undefined if the store does not say. */
+  retentionMs(): Promise<number | undefined>;
+  close(): void;
+}
+
+/** Whether rollups are in retention policies of their own. Otherwise they are in `rollupMeasurement`. */
+export function hasPolicies({ driver, bucket }: Pick<StoreConfig, 'driver' | 'bucket'>): boolean {
+  return driver === 'embedded' || (driver === 'influx' && bucket === undefined);
+}
+
+export const rollupMeasurement = (level: RollupLevel): string => `rollup_${level}`;
+
+/** Throws for the statuses that mean the same on every engine. */
+export function checkStatus(url: string, { status }: Answer): void {
+  if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} returned HTTP ${status}.`);
+  if (status >= 500 || status === 429) throw new LatticeError('STORE_UNREACHABLE', `${url} returned HTTP ${status}.`);
+}

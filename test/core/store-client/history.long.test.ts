@@ -1,0 +1,115 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import {
+  createReader,
+  type EngineReader,
+  hasPolicies,
+  readHistory,
+  storeTargetSchema,
+} from '../../../core/store-client/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import {
+  ask,
+  PASSWORD,
+  sendLines,
+  startEmbedded,
+  startInfluxd,
+  startVictoriaMetrics,
+  type TestServer,
+  USERNAME,
+} from '../../store/servers.ts';
+import { describeWithPeers, type Peer } from '../../support/peers.ts';
+
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const ENGINES: [string, Peer[], () => Promise<TestServer>, number][] = [
+  ['embedded', [], startEmbedded, Number.POSITIVE_INFINITY],
+  ['influx', ['influxd'], startInfluxd, Number.POSITIVE_INFINITY],
+  [
+    'victoriametrics',
+    ['victoria-metrics'],
+    () => startVictoriaMetrics('-retentionPeriod=2y', '-search.latencyOffset=30s'),
+    730 * DAY,
+  ],
+];
+
+for (const [driver, peers, start, retentionMs] of ENGINES) {
+  describeWithPeers(`reading from ${driver}`, peers, () => {
+    let server: TestServer;
+    let reader: EngineReader;
+    let nowMs: number;
+    let today: number;
+    const history = (spanMs: number, bucketMs: number, metric = 'air.t-1') =>
+      readHistory(
+        reader,
+        { measurement: 'reading', site: 'home', device: "o'1", metric, fromMs: nowMs - spanMs, toMs: nowMs + 999.5 },
+        bucketMs,
+      );
+    const write = async (line: string, ms: number, rp?: string): Promise<void> => {
+      const { status } = await sendLines(
+        server.url,
+        'lattice',
+        `${line} ${ms}`,
+        {},
+        { precision: 'ms', ...(rp && { rp }) },
+      );
+      expect(status).toBe(204);
+    };
+
+    beforeAll(async () => {
+      server = await start();
+      const target = { driver, url: server.url, username: USERNAME, password: PASSWORD };
+      reader = createReader(storeTargetSchema.parse(target), { clock });
+      nowMs = Math.floor(Date.now() / 1_000) * 1_000;
+      today = nowMs - (nowMs % DAY);
+      await ask(server.url, { q: 'CREATE DATABASE lattice' });
+    });
+    afterAll(async () => {
+      reader?.close();
+      await server?.stop();
+    });
+
+    it('has no history and no readings at first', async () => {
+      expect(await history(400 * DAY, DAY)).toEqual([]);
+      expect(await reader.countReadings()).toMatchObject({ points: 0, numbered: 0 });
+      expect(await reader.retentionMs()).toBe(retentionMs);
+    });
+
+    it('puts each reading into its bucket, up to the present second, and counts a repeated one once', async () => {
+      const reading = (fields: string, ms: number) => write(`reading,site=home,device=o'1 ${fields},tq="sync"`, ms);
+      await reading('air.t-1=1,seq=1i', nowMs - 5_000);
+      await reading('air.t-1=3', nowMs - 4_001);
+      await reading('air.t-1=7,airXt-1=0,seq=2i', nowMs);
+      await reading('air.t-1=7,seq=2i', nowMs);
+      await expect
+        .poll(() => history(MINUTE, 1_000))
+        .toEqual([
+          [nowMs - 5_000, 2],
+          [nowMs, 7],
+        ]);
+      await expect.poll(() => reader.countReadings()).toMatchObject({ points: 3, numbered: 2 });
+    });
+
+    it('fills the time before the raw readings from minute rollups, then from hour rollups', async () => {
+      const usesPolicies = hasPolicies(storeTargetSchema.parse({ driver, url: server.url }));
+      const rollup = async (level: string, ms: number, sum: number, count: number): Promise<void> => {
+        const rest = `site=home,device=o'1 air.t-1_sum=${sum},air.t-1_count=${count}i`;
+        if (!usesPolicies) return write(`rollup_${level},${rest}`, ms);
+        await ask(server.url, { q: `CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1` });
+        await write(`reading,${rest}`, ms, level);
+      };
+      await rollup('1m', today - 10 * DAY, 10, 1);
+      await rollup('1m', today - 10 * DAY + MINUTE, 90, 3);
+      await rollup('1h', today - 10 * DAY, 100, 4);
+      await rollup('1h', today - 300 * DAY + HOUR, 8, 2);
+      await expect
+        .poll(async () => (await history(365 * DAY, DAY)).slice(0, 2))
+        .toEqual([
+          [today - 300 * DAY, 4],
+          [today - 10 * DAY, 25],
+        ]);
+      expect((await history(12 * DAY, 30_000)).slice(0, 2)).toEqual([
+        [today - 10 * DAY, 10],
+        [today - 10 * DAY + MINUTE, 30],
+      ]);
+    });
+  });
+}
