@@ -2,9 +2,11 @@ import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
+import { storeTargetSchema } from '../../core/store-client/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
+const target = storeTargetSchema.shape;
 const port = z.int().min(0).max(65_535);
 
 /** The configuration of the console's process. */
@@ -41,10 +43,17 @@ const fieldsSchema = z.strictObject({
     .describe('Gateways to monitor.'),
   store: z
     .strictObject({
+      driver: target.driver,
       url: z.url().describe('Base URL of the store.'),
+      queryUrl: target.queryUrl,
       others: z.array(z.url()).default([]).describe('Failover store URLs.'),
       database: z.string().min(1).describe('Database name.'),
-      username: z.string().optional().describe("Store username. Default: the console's machine account."),
+      bucket: z.string().min(1).optional().describe('InfluxDB 2 bucket or InfluxDB 3 database; replaces `database`.'),
+      token: target.token,
+      username: z
+        .string()
+        .optional()
+        .describe("Store username. Default: the console's machine account, for an embedded store."),
       password: z.string().optional().describe("Store password. Default: that of the console's machine account."),
     })
     .describe('Time-series store to query.'),

@@ -38,10 +38,10 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     model.apply(event, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
 
   const store = new StoreReader({
+    // An external store must not see the console's own password.
+    ...(config.store.driver === 'embedded' && { username: 'console', password }),
+    ...config.store,
     urls: [config.store.url, ...config.store.others],
-    database: config.store.database,
-    username: config.store.username ?? 'console',
-    password: config.store.password ?? password,
   });
   const conflator = new Conflator(clock, (topic, payload, count) => apply({ type: 'message', topic, payload, count }));
   const feed = new BrokerFeed({

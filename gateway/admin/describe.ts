@@ -1,4 +1,9 @@
-import { loadEndpoints, type SiteDescription, siteDescriptionSchema } from '../../core/local-mesh/index.ts';
+import {
+  loadEndpoints,
+  type SiteDescription,
+  siteDescriptionSchema,
+  storeEndpointOf,
+} from '../../core/local-mesh/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 import type { StoreConfig } from '../../core/store-client/index.ts';
 import { brokerUrlFor, readCas, type TlsConfig } from '../../core/tls/index.ts';
@@ -38,7 +43,7 @@ export function describeSite(
           brokers: admin.brokers.map((broker) => ({ ...broker, wsPort: 0, ...(isTls(broker) && { usesTls: true }) })),
           ...(tls?.caFile && { ca: readCas(tls), tlsRequired: tls.required }),
           gateways: admin.gateways,
-          store: { url: Object.assign(new URL(store.url), { username: '', password: '' }).href, db: store.database },
+          store: storeEndpointOf(store),
           stores: store.group?.members.map(({ name, url }) => ({ id: name, url })),
         }
       : loadEndpoints(admin.meshDir);
