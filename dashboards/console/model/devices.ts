@@ -118,11 +118,14 @@ export class DeviceTable {
   }
 
   /** One page of the rows that match. Ties are in order of their ids (numbers in them by value). */
-  list({ query, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
+  list({ query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+    const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const matches = this.#inOrder(sort, order, now).filter(
       (device) =>
-        words.every((word) => device.text.includes(word)) && (show === 'all' || stateOf(device, now) === show),
+        (chosen?.has(device.id) ?? true) &&
+        words.every((word) => device.text.includes(word)) &&
+        (show === 'all' || stateOf(device, now) === show),
     );
     return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }

@@ -14,6 +14,7 @@ import {
   parseMeshTopic,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
+import { ClockOffsetLog } from './clock-offsets.ts';
 import { DeadLetterList } from './dead-letters.ts';
 import { deliveryOf } from './delivery.ts';
 import { DeviceTable, type Instant } from './devices.ts';
@@ -61,6 +62,7 @@ const BROKERS_MAX = 64;
  */
 export class MeshModel {
   readonly devices = new DeviceTable();
+  readonly clockOffsets = new ClockOffsetLog();
   readonly #site: string;
   readonly #brokers = new Map<string, Broker>();
   readonly #gateways = new Map<string, Gateway>();
@@ -117,7 +119,7 @@ export class MeshModel {
       listeningTo: this.#listeningTo,
       brokers,
       gateways,
-      time: timeOf([...this.#gateways].map(([id, { time }]) => ({ id, time }))),
+      time: this.#time(),
       store: this.#store,
       account: accountOf(this.#account(), gateways, this.#missing.count(now.monotonicMs)),
       delivery: deliveryOf([...this.#gateways.values()].flatMap(({ told }) => told ?? [])),
@@ -226,8 +228,14 @@ export class MeshModel {
       },
     };
     gateway.time = status.time;
+    const clock = this.#time()?.rows.find((row) => row.id === id);
+    if (clock !== undefined) this.clockOffsets.add(clock, now.wallMs);
     gateway.told = status;
     this.#missing.add(this.#account().missing, now.monotonicMs);
+  }
+
+  #time(): Overview['time'] {
+    return timeOf([...this.#gateways].map(([id, { time }]) => ({ id, time })));
   }
 
   #account(): ReadingAccount {

@@ -1,5 +1,5 @@
 import type { ClockFault, ReadingAccount } from '../../../core/protocol/index.ts';
-import type { AccountRow, GatewayRow, Overview } from './types.ts';
+import type { AccountRow, GatewayRow, Overview, Problem } from './types.ts';
 
 /** The account of the whole mesh, as its gateways told it last. `overdue` comes from the course of the sums. */
 export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], overdue: number): AccountRow {
@@ -12,10 +12,10 @@ export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], 
   };
 }
 
-type Parts = Omit<Overview, 'tone' | 'words'>;
+type Parts = Omit<Overview, 'tone' | 'words' | 'problems'>;
 
 /** What a person should know of the mesh, the worst first. */
-export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
+export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'problems'> {
   const bad = [
     ...downWords('broker', parts.brokers),
     ...downWords('gateway', parts.gateways),
@@ -26,9 +26,11 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
     ...parts.brokers.flatMap(({ id, health }) =>
       health?.journalFault ? [`${named('broker', id)} cannot write its journal (${health.journalFault})`] : [],
     ),
-    ...(parts.delivery?.openGaps ?? []),
     ...clockWords(parts, 'alarmed'),
     ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
+  ];
+  const losses = [
+    ...(parts.delivery?.openGaps ?? []),
     ...(parts.account.lost > 0 ? [`${counted(parts.account.lost, 'reading')} lost to disk corruption`] : []),
     ...(parts.account.overdue > 0 ? [`${counted(parts.account.overdue, 'reading')} missing`] : []),
   ];
@@ -50,14 +52,22 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words'> {
               : [`${named('gateway', id)} cannot write to the store`]),
           ],
     ),
-    ...(parts.devices.offline > 0 ? [`${counted(parts.devices.offline, 'device')} offline`] : []),
-    ...(parts.devices.silent > 0 ? [`${counted(parts.devices.silent, 'device')} silent`] : []),
   ];
-  if (bad.length > 0) return { tone: 'bad', words: [...bad, ...warn] };
-  if (warn.length > 0) return { tone: 'warn', words: warn };
-  if (parts.listeningTo === null) return { tone: 'warn', words: ['Connecting to a broker'] };
-  if (parts.devices.total === 0) return { tone: 'ok', words: ['Running, waiting for the first device'] };
-  return { tone: 'ok', words: ['Everything is running'] };
+  const problems: Problem[] = [
+    ...bad.map((text) => ({ tone: 'bad', subject: 'cluster', text }) as const),
+    ...losses.map((text) => ({ tone: 'bad', subject: 'delivery', text }) as const),
+    ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
+    ...(['offline', 'silent'] as const)
+      .filter((state) => parts.devices[state] > 0)
+      .map(
+        (subject) =>
+          ({ tone: 'warn', subject, text: `${counted(parts.devices[subject], 'device')} ${subject}` }) as const,
+      ),
+  ];
+  if (problems[0] !== undefined) return { tone: problems[0].tone, words: problems.map(({ text }) => text), problems };
+  if (parts.listeningTo === null) return { tone: 'warn', words: ['Connecting to a broker'], problems };
+  if (parts.devices.total === 0) return { tone: 'ok', words: ['Running, waiting for the first device'], problems };
+  return { tone: 'ok', words: ['Everything is running'], problems };
 }
 
 /** Of those that answer: a gateway alone knows of no leader when it is the one that is cut off. */

@@ -126,11 +126,28 @@ export interface DeadLetterRow {
   by: string;
 }
 
+/** GET /api/clock-offsets */
+export interface ClockOffsets {
+  atMs: number;
+  /** [wall ms, ms ahead of mesh time], oldest first. */
+  gateways: { id: string; points: [number, number][] }[];
+}
+
+/** Something that needs an operator's attention. */
+export interface Problem {
+  tone: 'warn' | 'bad';
+  text: string;
+  /** Where to look: the nodes, the delivery of readings, or the devices in that state. */
+  subject: 'cluster' | 'delivery' | 'offline' | 'silent';
+}
+
 export interface Overview {
   site: string;
   tone: 'ok' | 'warn' | 'bad';
   /** The state of the mesh in words, the worst first. */
   words: string[];
+  /** The worst first. */
+  problems: Problem[];
   devices: { total: number; online: number; silent: number; offline: number; forgotten: number };
   readingsPerS: number;
   /** Messages that were no reading, since the console started. */
@@ -184,6 +201,8 @@ export type DeviceSort = (typeof DEVICE_SORTS)[number];
 export interface DeviceView {
   /** Words that must all occur in the id, label, location or metadata. */
   query: string;
+  /** Only these ids, separated by commas. */
+  ids?: string | undefined;
   show: DeviceShow;
   limit: number;
   offset?: number;

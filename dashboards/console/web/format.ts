@@ -24,6 +24,21 @@ export function duration(ms: number): string {
   return s < 172_800 ? `${Math.round(s / 3_600)} h` : `${Math.round(s / 86_400)} d`;
 }
 
+/** A setting, without rounding: 1 h 30 min. */
+export function exactDuration(ms: number): string {
+  const parts = {
+    d: ms / 86_400_000,
+    h: (ms / 3_600_000) % 24,
+    min: (ms / 60_000) % 60,
+    s: (ms / 1_000) % 60,
+    ms: ms % 1_000,
+  };
+  const texts = Object.entries(parts).flatMap(([unit, amount]) =>
+    amount >= 1 ? [`${Math.floor(amount)} ${unit}`] : [],
+  );
+  return texts.join(' ') || '0 s';
+}
+
 /** A time of which microseconds matter: 12 µs, 1.25 ms, 34 ms, and as `duration` from there. */
 export function fine(ms: number): string {
   if (ms < 0.9995) return `${Math.round(ms * 1_000)} µs`;

@@ -20,18 +20,29 @@ export interface Histories {
 
 const REFRESH_MS = { min: 3_000, max: 60_000 };
 
+export function boundsOf(range: TimeRange): { fromMs: number; toMs: number } {
+  if ('fromMs' in range) return range;
+  const toMs = Math.round(nowMs());
+  return { fromMs: Math.max(0, toMs - range.spanMs), toMs };
+}
+
 /** The stored means of each series, in at most `points` buckets. */
+export async function fetchHistories(
+  series: readonly Series[],
+  range: TimeRange,
+  points: number,
+  signal?: AbortSignal,
+): Promise<Histories> {
+  const bounds = boundsOf(range);
+  const histories = await Promise.all(
+    series.map((each) => api<History>(`/api/history${queryString({ ...each, ...bounds, points })}`, { signal })),
+  );
+  return { ...bounds, bucketMs: histories[0]!.bucketMs, histories };
+}
+
+/** Like fetchHistories. A range that follows the clock is refreshed. */
 export function useHistories(series: readonly Series[], range: TimeRange, points = 600): Resource<Histories> {
-  const load = async (signal: AbortSignal): Promise<Histories> => {
-    const toMs = 'spanMs' in range ? Math.round(nowMs()) : range.toMs;
-    const fromMs = 'spanMs' in range ? Math.max(0, toMs - range.spanMs) : range.fromMs;
-    const histories = await Promise.all(
-      series.map(({ device, metric }) =>
-        api<History>(`/api/history${queryString({ device, metric, fromMs, toMs, points })}`, { signal }),
-      ),
-    );
-    return { fromMs, toMs, bucketMs: histories[0]!.bucketMs, histories };
-  };
+  const load = (signal: AbortSignal): Promise<Histories> => fetchHistories(series, range, points, signal);
   const refreshMs =
     'spanMs' in range ? Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, range.spanMs / 300)) : undefined;
   return useResource(series.length === 0 ? undefined : JSON.stringify([series, range, points]), load, refreshMs);

@@ -1,3 +1,3 @@
 export { Chart, type Line } from './chart.tsx';
-export { type Series, type TimeRange, useHistories } from './history.ts';
+export { boundsOf, fetchHistories, type Series, type TimeRange, useHistories } from './history.ts';
 export { MetricChart } from './metric-chart.tsx';

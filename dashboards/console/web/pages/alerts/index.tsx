@@ -1,5 +1,142 @@
-import { Page } from '../../components/index.ts';
+import { useState } from 'preact/hooks';
+import type { AlertDeliveries, AlertEvent, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { NewRuleDialog } from './new-rule.tsx';
+import { Rules } from './rules.tsx';
+import { SilenceDialog } from './silence.tsx';
+
+const REFRESH_MS = 3_000;
+const HISTORY_MAX = 500;
+const PAGE_SIZE = 20;
 
 export function AlertsPage() {
-  return <Page title="Alerts" />;
+  const alerts = useApi<AlertsView>('/api/gateway/alerts', REFRESH_MS);
+  const [isAdding, setAdding] = useState(false);
+  return (
+    <Page
+      title="Alerts"
+      actions={
+        useIsOperator() && (
+          <button type="button" class="primary" onClick={() => setAdding(true)}>
+            New rule
+          </button>
+        )
+      }
+    >
+      <Loaded resource={alerts}>
+        {(view) => (
+          <>
+            {view.rules.length > 0 && <Active view={view} onChange={alerts.reload} />}
+            <Rules view={view} onChange={alerts.reload} />
+            <History />
+            {view.rules.some(({ destinations }) => destinations.length > 0) && <Notifications {...view.deliveries} />}
+          </>
+        )}
+      </Loaded>
+      {isAdding && <NewRuleDialog onSaved={alerts.reload} onClose={() => setAdding(false)} />}
+    </Page>
+  );
+}
+
+function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) {
+  const [silencing, setSilencing] = useState<{ rule: string; device: string }>();
+  const conditions = new Map(view.rules.map(({ name, when }) => [name, when]));
+  return (
+    <Card title="Active alerts">
+      <Table
+        label="Active alerts"
+        rows={view.active}
+        rowKey={({ rule, device }) => `${rule} ${device}`}
+        pageSize={PAGE_SIZE}
+        empty={<Empty title="No alert is firing or pending." />}
+        columns={[
+          { label: 'Rule', cell: ({ rule }) => <b>{rule}</b> },
+          {
+            label: 'State',
+            cell: ({ state, isSilenced }) => (
+              <>
+                {state === 'firing' ? <Badge tone="bad">Firing</Badge> : <Badge tone="warn">Pending</Badge>}{' '}
+                {isSilenced && <Badge>Silenced</Badge>}
+              </>
+            ),
+          },
+          { label: 'Device or node', cell: ({ device }) => device },
+          { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
+          {
+            label: 'Value',
+            class: 'num',
+            cell: ({ value }) => value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
+          },
+          { label: 'Began', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
+          useIsOperator() && {
+            label: 'Actions',
+            class: 'row-actions',
+            cell: ({ rule, device }) => (
+              <button
+                type="button"
+                class="quiet"
+                aria-label={`Silence ${rule} on ${device}`}
+                onClick={() => setSilencing({ rule, device })}
+              >
+                Silence
+              </button>
+            ),
+          },
+        ]}
+      />
+      {silencing && <SilenceDialog {...silencing} onSaved={onChange} onClose={() => setSilencing(undefined)} />}
+    </Card>
+  );
+}
+
+function History() {
+  const history = useApi<AlertEvent[]>(`/api/gateway/alerts/history?limit=${HISTORY_MAX}`, REFRESH_MS);
+  return (
+    <Card title="History" hint={history.data?.length === HISTORY_MAX && `the latest ${HISTORY_MAX} events`}>
+      <Loaded resource={history}>
+        {(events) => (
+          <Table
+            label="Alert history"
+            rows={events}
+            rowKey={({ rule, device, state, atMs }) => `${rule} ${device} ${state} ${atMs}`}
+            pageSize={PAGE_SIZE}
+            empty={<Empty title="No alert has fired yet." />}
+            columns={[
+              { label: 'Time', cell: ({ atMs }) => <Time atMs={atMs} /> },
+              {
+                label: 'Event',
+                cell: ({ state, isSilenced }) => (
+                  <>
+                    {state === 'firing' ? <Badge tone="bad">Fired</Badge> : <Badge tone="ok">Resolved</Badge>}{' '}
+                    {isSilenced && <Badge>Silenced</Badge>}
+                  </>
+                ),
+              },
+              { label: 'Rule', cell: ({ rule }) => rule },
+              { label: 'Summary', class: 'wide', cell: ({ summary }) => summary },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function Notifications({ delivered, queued, retried, failed, dropped, lastError }: AlertDeliveries) {
+  const counts = { Delivered: delivered, Queued: queued, Retries: retried, Failed: failed, Dropped: dropped };
+  return (
+    <Card title="Notifications">
+      <div class="card-body">
+        <Facts items={Object.entries(counts).map(([label, value]) => [label, count(value)])} />
+        {lastError && (
+          <p class="hint">
+            Last error, <Ago atMs={lastError.atMs} />: {lastError.rule} to {lastError.destination}: {lastError.reason}
+          </p>
+        )}
+      </div>
+    </Card>
+  );
 }

@@ -1,5 +1,41 @@
-import { Page } from '../../components/index.ts';
+import type { FunctionComponent } from 'preact';
+import type { Overview } from '../../../model/types.ts';
+import { Empty, Page } from '../../components/index.ts';
+import { useOverview } from '../../live.ts';
+import { useUrl } from '../../router.ts';
+import { AuditLog } from './audit-log.tsx';
+import { Clocks } from './clocks.tsx';
+import { DeadLetters } from './dead-letters.tsx';
+import { Losses } from './losses.tsx';
+import { Nodes } from './nodes.tsx';
+import { Rollouts } from './rollouts.tsx';
+import { Shards } from './shards.tsx';
+
+const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: Overview }>[] }[] = [
+  { path: '/cluster', label: 'Nodes', parts: [Nodes, Clocks, Shards] },
+  { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
+  { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
+  { path: '/cluster/audit-log', label: 'Audit log', parts: [AuditLog] },
+];
 
 export function ClusterPage() {
-  return <Page title="Cluster" />;
+  const { pathname } = useUrl();
+  const overview = useOverview();
+  const tab = TABS.find(({ path }) => path === pathname) ?? TABS[0]!;
+  return (
+    <Page title="Cluster">
+      <nav class="tabs" aria-label="Cluster">
+        {TABS.map(({ path, label }) => (
+          <a key={path} href={path} aria-current={path === tab.path ? 'page' : undefined}>
+            {label}
+          </a>
+        ))}
+      </nav>
+      {overview === undefined ? (
+        <Empty title="Loading…" />
+      ) : (
+        tab.parts.map((Part, index) => <Part key={index} overview={overview} />)
+      )}
+    </Page>
+  );
 }

@@ -1,5 +1,93 @@
-import { Page } from '../../components/index.ts';
+import type { AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import type { Overview } from '../../../model/types.ts';
+import { Ago, Badge, Card, Empty, Page } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useApi } from '../../hooks.ts';
+import { useOverview } from '../../live.ts';
+import { useIsOperator } from '../../session.ts';
+import { Accounting } from './accounting.tsx';
+import { MeshMap } from './map.tsx';
+
+const ALERTS_SHOWN = 8;
+const REFRESH_MS = 5_000;
 
 export function OverviewPage() {
-  return <Page title="Overview" />;
+  const overview = useOverview();
+  if (overview === undefined) return <Page title="Overview" hint="Loading…" />;
+  return (
+    <Page title="Overview">
+      {overview.devices.total === 0 && overview.listeningTo !== null && <FirstDevice />}
+      <Attention overview={overview} />
+      {overview.gateways.length > 0 && <Accounting overview={overview} />}
+      <MeshMap overview={overview} />
+    </Page>
+  );
 }
+
+function FirstDevice() {
+  return (
+    <Card>
+      <Empty title="No devices yet">
+        {useIsOperator() ? (
+          <>
+            <p>Add a device to get its connection settings, then watch its first reading arrive.</p>
+            <a class="primary" href="/add-device">
+              Add your first device
+            </a>
+          </>
+        ) : (
+          <p>An operator can add the first one.</p>
+        )}
+      </Empty>
+    </Card>
+  );
+}
+
+function Attention({ overview }: { overview: Overview }) {
+  const alerts = useApi<AlertsView>(overview.gateways.length > 0 ? '/api/gateway/alerts' : undefined, REFRESH_MS);
+  const firing = alerts.data?.active.filter(({ state }) => state === 'firing') ?? [];
+  const { problems } = overview;
+  if (firing.length === 0 && problems.length === 0 && alerts.error === undefined) return null;
+  return (
+    <Card title="Needs attention" id="attention">
+      <ul class="attention">
+        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, sinceMs, firedAtMs, isSilenced }) => (
+          <li key={`${rule} ${device}`}>
+            <Badge tone={isSilenced ? 'idle' : 'bad'}>{isSilenced ? 'Silenced' : 'Firing'}</Badge>
+            <a href="/alerts">
+              {rule} on {device}
+            </a>
+            <span class="hint">
+              {alerts.data?.rules.find(({ name }) => name === rule)?.when} · <Ago atMs={firedAtMs ?? sinceMs} />
+            </span>
+          </li>
+        ))}
+        {firing.length > ALERTS_SHOWN && (
+          <li>
+            <Badge tone="bad">Firing</Badge>
+            <a href="/alerts">{count(firing.length - ALERTS_SHOWN)} more alerts</a>
+          </li>
+        )}
+        {problems.map(({ tone, text, subject }) => (
+          <li key={text}>
+            <Badge tone={tone}>{tone === 'bad' ? 'Critical' : 'Warning'}</Badge>
+            <a href={LINKS[subject]}>{text}</a>
+          </li>
+        ))}
+        {alerts.error && (
+          <li>
+            <Badge tone="warn">Warning</Badge>
+            <a href="/alerts">The state of the alerts is unknown: {alerts.error.message}</a>
+          </li>
+        )}
+      </ul>
+    </Card>
+  );
+}
+
+const LINKS: Record<Overview['problems'][number]['subject'], string> = {
+  cluster: '/cluster',
+  delivery: '/cluster/dead-letters',
+  offline: '/devices?show=offline',
+  silent: '/devices?show=silent',
+};

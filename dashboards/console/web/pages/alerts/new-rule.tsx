@@ -1,0 +1,100 @@
+import { useState } from 'preact/hooks';
+import type { ALERT_CONDITIONS, AlertRuleRequest, WebhookFormat } from '../../../../../core/protocol/alert-rules.ts';
+import { gateway } from '../../api.ts';
+import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { durationMsOf } from './duration.ts';
+
+type Example = (typeof ALERT_CONDITIONS)[number]['when'];
+
+/** Only the protocol's type is imported, which keeps its schemas out of the page. */
+const KINDS: Record<Example, [label: string, hint: string]> = {
+  'temperature > -15': ['A value crosses a threshold', 'A metric, one of > >= < <= == !=, and a value.'],
+  silent: ['A device goes silent', 'No readings arrive for the duration below.'],
+  anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
+  'node down': ['A node is down', 'A broker or gateway stops reporting.'],
+  'disk filling': ['A disk is filling', 'For another limit, write: disk > 80%'],
+  'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
+  'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
+};
+const THRESHOLD: Example = 'temperature > -15';
+const FORMATS = [
+  ['', 'Detect from the URL'],
+  ['json', 'JSON'],
+  ['ntfy', 'ntfy'],
+  ['slack', 'Slack'],
+] as const;
+const BLANK = { name: '', when: '', for: '', device: '', hysteresis: '', webhook: '', to: '', smtp: '', from: '' };
+
+export function NewRuleDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
+  const [form, setForm] = useState(BLANK);
+  const [kind, setKind] = useState<Example>(THRESHOLD);
+  const [format, setFormat] = useState<WebhookFormat | ''>('');
+  const bind = (key: keyof typeof BLANK) => ({
+    value: form[key],
+    onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
+  });
+  const chooseKind = (example: Example): void => {
+    setKind(example);
+    setForm({ ...form, when: example === THRESHOLD ? '' : example, hysteresis: '' });
+  };
+  const save = async (): Promise<void> => {
+    await gateway('/alerts/rules', { body: requestOf(form, format) });
+    onSaved();
+  };
+  return (
+    <FormDialog title="New rule" submitLabel="Create rule" onSubmit={save} onClose={onClose}>
+      <div class="field-row">
+        <TextField label="Name" placeholder="freezer-warm" required maxLength={64} {...bind('name')} />
+        <SelectField
+          label="Notify when"
+          value={kind}
+          options={Object.entries(KINDS).map(([example, [label]]) => [example as Example, label])}
+          onChange={chooseKind}
+        />
+      </div>
+      <TextField label="Condition" placeholder={kind} hint={KINDS[kind][1]} required {...bind('when')} />
+      <div class="field-row">
+        <TextField label="Duration" placeholder="default" hint="How long it must hold, such as 5m." {...bind('for')} />
+        <TextField label="Devices" placeholder="all" hint="A name; * matches anything." {...bind('device')} />
+      </div>
+      {kind === THRESHOLD && (
+        <TextField
+          label="Hysteresis"
+          placeholder="default"
+          hint="How far back past the threshold the value must go to recover."
+          {...bind('hysteresis')}
+        />
+      )}
+      <div class="field-row">
+        <TextField label="Webhook URL" placeholder="optional" {...bind('webhook')} />
+        <SelectField label="Format" value={format} options={FORMATS} onChange={setFormat} />
+      </div>
+      <TextField label="E-mail to" placeholder="optional" hint="Separate addresses with commas." {...bind('to')} />
+      {form.to.trim() !== '' && (
+        <div class="field-row">
+          <TextField label="SMTP server" placeholder="smtps://user:password@host" required {...bind('smtp')} />
+          <TextField label="Sender" placeholder="the first recipient" {...bind('from')} />
+        </div>
+      )}
+    </FormDialog>
+  );
+}
+
+function requestOf(form: typeof BLANK, format: WebhookFormat | ''): AlertRuleRequest {
+  const text = (key: keyof typeof BLANK): string | undefined => form[key].trim() || undefined;
+  const [url, hysteresis] = [text('webhook'), text('hysteresis')];
+  if (hysteresis !== undefined && !/^\d*\.?\d+$/.test(hysteresis))
+    throw new Error('Hysteresis must be a number such as 0.5.');
+  const to = form.to.split(/[\s,;]+/).filter(Boolean);
+  return {
+    name: form.name.trim(),
+    when: form.when,
+    forMs: text('for') === undefined ? undefined : durationMsOf('Duration', form.for),
+    device: text('device'),
+    hysteresis: hysteresis === undefined ? undefined : Number(hysteresis),
+    destinations: [
+      ...(url === undefined ? [] : [{ channel: 'webhook', url, format: format || undefined } as const]),
+      ...(to.length === 0 ? [] : [{ channel: 'email', to, smtp: form.smtp.trim(), from: text('from') } as const]),
+    ],
+  };
+}

@@ -1,0 +1,118 @@
+import { useState } from 'preact/hooks';
+import { gateway } from '../../api.ts';
+import { Badge, Card, Empty, FormDialog, Loaded, Table, Time, type Tone } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+
+const REFRESH_MS = 3_000;
+
+/** An item of the gateway's GET /rollouts. */
+interface Rollout {
+  id: string;
+  name: string;
+  version: number;
+  by: string;
+  startedAtMs: number;
+  phase: 'telling' | 'watching' | 'halting' | 'halted' | 'done';
+  reason?: string;
+  wave: number;
+  waves: { devices: number; updated: number; failed: number; away: number }[];
+  failures: { device: string; reason: string }[];
+}
+
+const PHASES: Record<Rollout['phase'], [label: string, tone: Tone, action?: 'Halt' | 'Resume']> = {
+  telling: ['In progress', 'warn', 'Halt'],
+  watching: ['In progress', 'warn', 'Halt'],
+  halting: ['Halting', 'bad'],
+  halted: ['Halted', 'bad', 'Resume'],
+  done: ['Complete', 'ok'],
+};
+
+export function Rollouts() {
+  const rollouts = useApi<Rollout[]>('/api/gateway/rollouts', REFRESH_MS);
+  const isOperator = useIsOperator();
+  const [asked, setAsked] = useState<{ rollout: Rollout; action: 'Halt' | 'Resume' }>();
+  const actionButton = (rollout: Rollout) => {
+    const action = PHASES[rollout.phase][2];
+    return (
+      action && (
+        <button
+          type="button"
+          class="quiet"
+          aria-label={`${action} ${releaseOf(rollout)}`}
+          onClick={() => setAsked({ rollout, action })}
+        >
+          {action}
+        </button>
+      )
+    );
+  };
+  return (
+    <Card title="Rollouts">
+      <Loaded resource={rollouts}>
+        {(rows) => (
+          <Table
+            label="Rollouts"
+            rows={rows.toReversed()}
+            rowKey={({ id }) => id}
+            pageSize={20}
+            empty={
+              <Empty title="No rollouts yet">
+                <p>
+                  A rollout updates devices over the air in waves. See <code>lattice rollout --help</code> to start one.
+                </p>
+              </Empty>
+            }
+            columns={[
+              { label: 'Release', cell: (rollout) => <b>{releaseOf(rollout)}</b> },
+              { label: 'State', cell: ({ phase }) => <Badge tone={PHASES[phase][1]}>{PHASES[phase][0]}</Badge> },
+              { label: 'Progress', class: 'wide', cell: (rollout) => <Progress {...rollout} /> },
+              { label: 'Started', cell: ({ startedAtMs }) => <Time atMs={startedAtMs} /> },
+              { label: 'By', cell: ({ by }) => by },
+              isOperator && { label: 'Actions', class: 'row-actions', cell: actionButton },
+            ]}
+          />
+        )}
+      </Loaded>
+      {asked && (
+        <FormDialog
+          title={`${asked.action} the rollout of ${releaseOf(asked.rollout)}?`}
+          submitLabel={`${asked.action} rollout`}
+          isDanger={asked.action === 'Halt'}
+          onSubmit={() =>
+            gateway(`/rollouts/${encodeURIComponent(asked.rollout.id)}/${asked.action.toLowerCase()}`, {
+              method: 'POST',
+            }).then(rollouts.reload)
+          }
+          onClose={() => setAsked(undefined)}
+        >
+          <p>
+            {asked.action === 'Halt' ? 'No further devices get the release.' : 'The remaining devices get the release.'}
+          </p>
+        </FormDialog>
+      )}
+    </Card>
+  );
+}
+
+function releaseOf({ name, version }: Rollout): string {
+  return `${name} version ${version}`;
+}
+
+function Progress({ wave, waves, reason, failures }: Rollout) {
+  const sum = (key: keyof Rollout['waves'][number]): string =>
+    count(waves.reduce((total, each) => total + each[key], 0));
+  return (
+    <>
+      Wave {wave} of {waves.length}: {sum('updated')} of {sum('devices')} updated, {sum('failed')} failed, {sum('away')}{' '}
+      offline
+      {reason && <p class="hint warning">{reason}</p>}
+      {failures.map((failure) => (
+        <p key={failure.device} class="hint">
+          {failure.device}: {failure.reason}
+        </p>
+      ))}
+    </>
+  );
+}

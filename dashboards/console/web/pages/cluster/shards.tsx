@@ -1,0 +1,100 @@
+import { useState } from 'preact/hooks';
+import type { ShardsView } from '../../../../../core/protocol/index.ts';
+import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shard-weight.ts';
+import { ApiError, gateway } from '../../api.ts';
+import { Card, Empty, Field, FormDialog, Loaded, Table } from '../../components/index.ts';
+import { useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+
+const REFRESH_MS = 5_000;
+
+export function Shards() {
+  const shards = useApi<ShardsView>('/api/gateway/shards', REFRESH_MS);
+  const isStatic = shards.error instanceof ApiError && shards.error.status === 404;
+  return (
+    <Card title="Shards" hint="A shard's owner stores its readings, and its standby takes over when the owner fails">
+      {isStatic ? (
+        <Empty title="The gateways use static shard assignment." />
+      ) : (
+        <Loaded resource={shards}>{(view) => <ShardMap view={view} onChange={shards.reload} />}</Loaded>
+      )}
+    </Card>
+  );
+}
+
+function ShardMap({ view: { members, shards, weights }, onChange }: { view: ShardsView; onChange: () => void }) {
+  const [editing, setEditing] = useState<{ id: string; weight: string }>();
+  const countOf = (role: 'owner' | 'standBy' | 'next') => (id: string) =>
+    shards.filter((shard) => shard[role] === id).length;
+  const weightText = (id: string): string => {
+    const { set = 1, factor = 1 } = weights[id] ?? {};
+    return factor < 1 ? `${set}, reduced to ${Math.round(factor * 100)}% by load` : String(set);
+  };
+  const colorOf = (id: string): number => members.indexOf(id) % 8;
+  return (
+    <>
+      <div class="card-body">
+        <div class="shard-map" role="img" aria-label={`${shards.length} shards by owner; the table has the counts`}>
+          {shards.map(({ shard, owner, standBy }) => (
+            <span
+              key={shard}
+              data-color={colorOf(owner)}
+              title={`Shard ${shard}: owner ${owner}, standby ${standBy ?? 'none'}`}
+            />
+          ))}
+        </div>
+      </div>
+      <Table
+        label="Shards"
+        rows={members}
+        rowKey={(id) => id}
+        columns={[
+          { label: 'Gateway', cell: (id) => <b data-color={colorOf(id)}>{id}</b> },
+          { label: 'Owner of', class: 'num', cell: countOf('owner') },
+          { label: 'Standby for', class: 'num', cell: countOf('standBy') },
+          { label: 'Taking over', class: 'num', cell: countOf('next') },
+          { label: 'Weight', class: 'num', cell: weightText },
+          useIsOperator() && {
+            label: 'Actions',
+            class: 'row-actions',
+            cell: (id) => (
+              <button
+                type="button"
+                class="quiet"
+                aria-label={`Set weight of ${id}`}
+                onClick={() => setEditing({ id, weight: String(weights[id]?.set ?? 1) })}
+              >
+                Set weight
+              </button>
+            ),
+          },
+        ]}
+      />
+      {editing && (
+        <FormDialog
+          title={`Shard weight of ${editing.id}`}
+          submitLabel="Save"
+          onSubmit={() =>
+            gateway(`/shards/weights/${editing.id}`, { body: { weight: Number(editing.weight) } }).then(onChange)
+          }
+          onClose={() => setEditing(undefined)}
+        >
+          <Field label="Weight" hint="Gateways get shards in proportion to their weights. 0 drains this one.">
+            {(control) => (
+              <input
+                {...control}
+                type="number"
+                min={0}
+                max={SHARD_WEIGHT_MAX}
+                step="any"
+                required
+                defaultValue={editing.weight}
+                onInput={(event) => setEditing({ ...editing, weight: event.currentTarget.value })}
+              />
+            )}
+          </Field>
+        </FormDialog>
+      )}
+    </>
+  );
+}
