@@ -27,6 +27,7 @@ export const listQuery = z.object({
   query: z.string().max(100).default(''),
   show: z.enum(['all', 'online', 'silent', 'offline']).default('all'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
+  ids: z.string().max(2_000).optional(),
   offset: z.coerce.number().int().min(0).default(0),
   sort: z.enum(DEVICE_SORTS).default('id'),
   order: z.enum(['asc', 'desc']).default('asc'),
@@ -141,6 +142,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return { atMs: now.wallMs, overview: model.overview(now), ...list };
   });
   app.get('/api/devices', async (request) => model.devices.list(checked(listQuery, request.query), instantOf(clock)));
+  app.get('/api/clock-offsets', async () => model.clockOffsets.snapshot(clock.wallMs()));
   app.get('/api/history', async (request): Promise<History> => {
     const { device, metric, sinceMs, points, ...range } = checked(historyQuery, request.query);
     const { toMs = clock.wallMs(), fromMs = Math.max(0, toMs - sinceMs) } = range;
