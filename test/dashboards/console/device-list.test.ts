@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest';
+import { deviceMetaSchema } from '../../../core/protocol/index.ts';
+import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
+import type { DeviceView } from '../../../dashboards/console/model/types.ts';
+
+const at = (ms: number) => ({ wallMs: ms, monotonicMs: ms });
+
+function site() {
+  const table = new DeviceTable();
+  for (const [index, id] of ['d10', 'd2', 'd1'].entries())
+    table.decoded(id, { readings: 1, values: { t: 1 } }, at(index));
+  table.meta('d1', deviceMetaSchema.parse({ name: 'Porch', area: 'Garden' }), at(3));
+  table.describe('d3', { label: 'Freezer', location: 'Cellar' }, at(3));
+  const list = (view: Partial<DeviceView>) => table.list({ query: '', show: 'all', limit: 10, ...view }, at(4));
+  return {
+    table,
+    list,
+    ids: (view: Partial<DeviceView>) =>
+      list(view)
+        .rows.map(({ id }) => id)
+        .join(' '),
+  };
+}
+
+it.each<[Partial<DeviceView>, string]>([
+  [{}, 'd1 d2 d3 d10'],
+  [{ order: 'desc' }, 'd10 d3 d2 d1'],
+  [{ sort: 'name' }, 'd2 d10 d3 d1'],
+  [{ sort: 'location' }, 'd3 d1 d2 d10'],
+  [{ sort: 'location', order: 'desc' }, 'd1 d3 d2 d10'],
+  [{ sort: 'lastSeen', order: 'desc' }, 'd1 d2 d10 d3'],
+  [{ sort: 'state' }, 'd3 d1 d2 d10'],
+  [{ query: 'cellar FREEZER' }, 'd3'],
+  [{ ids: 'd1,d2,gone' }, 'd1 d2'],
+])('lists %j as %s', (view, expected) => expect(site().ids(view)).toBe(expected));
+
+it('sorts before it pages, and counts every match', () => {
+  const { list } = site();
+  expect(list({ sort: 'name', offset: 1, limit: 2 })).toMatchObject({
+    matched: 4,
+    rows: [{ id: 'd10' }, { id: 'd3' }],
+  });
+  expect(list({ offset: 4 })).toEqual({ matched: 4, rows: [] });
+});
+
+it("prefers an operator's label and location to what the device reports, until they are cleared", () => {
+  const { table, ids } = site();
+  expect(ids({ sort: 'name' })).toBe('d2 d10 d3 d1');
+  table.describe('d1', { label: 'Attic', location: 'Roof' }, at(4));
+  expect(table.row('d1', at(4))).toMatchObject({ name: 'Attic', area: 'Roof' });
+  expect(ids({ sort: 'name' })).toBe('d1 d2 d10 d3');
+  table.describe('d1', {}, at(4));
+  expect(table.row('d1', at(4))).toMatchObject({ name: 'Porch', area: 'Garden' });
+  expect(ids({ query: 'attic' })).toBe('');
+});
