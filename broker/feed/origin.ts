@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
-import type { FeedCursor, FeedRequest, FeedResult } from '../../core/protocol/index.ts';
+import type { BrokerFindings, FeedCursor, FeedRequest, FeedResult, Inquiry } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
@@ -21,6 +21,7 @@ export interface FeedOriginOptions {
   random: Random;
   /** How long commits are gathered into one record. */
   commitDelayMs: number;
+  inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
 }
 
 /** More concurrent requests are answered with an error. */
@@ -54,6 +55,10 @@ export class FeedOrigin {
     this.#requests += 1;
     try {
       if (request.type === 'state') return await this.#state(consumer);
+      if (request.type === 'inspect') {
+        if (consumer.site !== this.#options.site) return { type: 'otherSite' };
+        return { type: 'findings', findings: this.#options.inspect(request.inquiry, request.topics, consumer.allows) };
+      }
       const offsets: Offsets =
         request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);
       if (!this.#checkEpoch(request.epoch, offsets))

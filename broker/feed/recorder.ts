@@ -71,12 +71,13 @@ export class FeedRecorder {
     return shard === NO_SHARD ? undefined : { shard, ...this.contextOf(account) };
   }
 
-  /** Journals a QoS 0 message if its topic is ingested. */
-  record({ topic, payload, properties }: VolatileMessage, account: string): void {
+  /** Journals a QoS 0 message if its topic is ingested, and returns its receipt. */
+  record({ topic, payload, properties }: VolatileMessage, account: string): Receipt | undefined {
     const receipt = this.receiptOf(topic, account);
-    if (receipt === undefined) return;
+    if (receipt === undefined) return undefined;
     const packet = generate({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
     this.recordPacket(packet, 0, packet.length, receipt.shard, withProperties(receipt, properties));
+    return receipt;
   }
 
   /** Journals the QoS 0 PUBLISH packet at [start, end). */

@@ -11,6 +11,7 @@ export interface FeedDeps extends BrokerDataDeps {
   federation: LinkFederation;
   /** Called when the journal refuses QoS 0 messages. */
   onRefused: (error: unknown, messages: number) => void;
+  inspect: ConstructorParameters<typeof FeedOrigin>[0]['inspect'];
 }
 
 export interface Feed {
@@ -22,7 +23,7 @@ export interface Feed {
 }
 
 export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
-  const { store, federation, clock, onRefused } = deps;
+  const { store, federation, clock, onRefused, inspect } = deps;
   const random = deps.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
   const isClockSynced = (): boolean => Number.isFinite(deps.clockUncertaintyMs?.() ?? 0);
@@ -36,7 +37,7 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
     delayMs: delaysMs.qos0,
     onRefused,
   });
-  const origin = new FeedOrigin({ site, store, clock, random, commitDelayMs: delaysMs.commit });
+  const origin = new FeedOrigin({ site, store, clock, random, commitDelayMs: delaysMs.commit, inspect });
   const relay = new FeedRelay({
     site,
     origin,

@@ -116,6 +116,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     }
     const route = this.#routeOf(bytes, topicStart, topicEnd);
     if (route === undefined || this.#fastPath.isShared(route.topic)) return false;
+    if (this.#fastPath.observer.follows(route.topic, this.connection)) return false;
     // A batch does not record publishers, which No Local needs.
     if (this.connection.sender.session.subscriptions.hasNoLocal(route.topic)) return false;
     this.hasPublished = true;

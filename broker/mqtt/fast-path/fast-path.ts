@@ -12,7 +12,13 @@ import {
   type VolatileMessage,
   volatileMessage,
 } from '../../persistence/state/index.ts';
-import { type CleanReceiver, type Connection, disconnectFor, type MessageRouter } from '../server/index.ts';
+import {
+  type CleanReceiver,
+  type Connection,
+  type DeviceObserver,
+  disconnectFor,
+  type MessageRouter,
+} from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import { FastPathConnection } from './fast-path-connection.ts';
@@ -39,6 +45,7 @@ export interface FastPathOptions {
   /** How long its publishers are held then, without an acknowledgement, before they are sent away. */
   holdMs: number;
   recorder: FeedRecorder;
+  observer: DeviceObserver;
   /** How long readings may wait to share a sync. */
   readingDelayMs: number;
 }
@@ -61,6 +68,7 @@ export class FastPath {
   readonly commandTopic: string;
   readonly routes: RouteTable;
   readonly recorder: FeedRecorder;
+  readonly observer: DeviceObserver;
   readonly clock: Clock;
   readonly #options: FastPathOptions;
   #batch = new PacketBatch();
@@ -78,6 +86,7 @@ export class FastPath {
     this.commandTopic = options.commandTopic;
     this.routes = new RouteTable(options.messageRouter, (topic) => options.recorder.shardOf(topic));
     this.recorder = options.recorder;
+    this.observer = options.observer;
     this.clock = options.clock;
     options.store.beforeAppend = () => this.#seal();
   }

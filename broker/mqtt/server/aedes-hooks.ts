@@ -55,7 +55,7 @@ export function replaceRouting(hooks: AedesHooks): void {
       .finally(() => client.closed && presence.detach(connection.client))
       .then(
         () => done(null, true),
-        (error: unknown) => done(connectHandler.refuse(connection, error), false),
+        (error: unknown) => done(connectHandler.refuse(connection, error, username), false),
       );
   };
   aedes.authorizePublish = (client, packet, done) => {

@@ -10,6 +10,7 @@ import { forwardedProperties } from '../../properties/index.ts';
 import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
 import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
+import type { DeviceObserver } from './device-observer.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { connackOf } from './replies.ts';
 import type { ThrottledLog } from './throttled-log.ts';
@@ -26,6 +27,7 @@ export interface ConnectHandlerOptions {
   counters: Counters;
   authenticator: Authenticator;
   log: ThrottledLog;
+  observer: DeviceObserver;
   isDraining: () => boolean;
   offline: OfflineSessions;
   serverReference: () => string;
@@ -101,6 +103,7 @@ export class ConnectHandler {
     if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(client.id, identity);
     await claim(connection, identity.username);
     await this.#openSession(connection, identity, permissions);
+    this.#options.observer.loggedIn(identity.username, address);
   }
 
   /** An MQTT 5 client may start a new persistent session, or resume one that then ends with the connection. */
@@ -141,13 +144,15 @@ export class ConnectHandler {
   }
 
   /** Counts and logs a refusal; returns it with the code that its CONNACK is to carry. */
-  refuse(connection: Connection, error: unknown): Error & { returnCode: number } {
-    const { counters, log } = this.#options;
+  refuse(connection: Connection, error: unknown, username: string | undefined): Error & { returnCode: number } {
+    const { counters, log, observer } = this.#options;
     const reason = error instanceof LatticeError ? error : new LatticeError('INTERNAL', messageOf(error));
     const { client, address, identity } = connection;
     connection.refusal = reason;
     counters.refused += 1;
     log.warn({ code: reason.code, clientId: client.id, address, username: identity?.username }, reason.message);
+    const names = { username: username || connection.certificate?.device?.name, clientId: clientIdOf(client.id) };
+    observer.loginRefused({ address, account: identity?.username, ...names }, reason);
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
   }
 

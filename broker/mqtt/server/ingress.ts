@@ -30,6 +30,7 @@ import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
+import type { DeviceObserver } from './device-observer.ts';
 import type { MessageRouter } from './message-router.ts';
 
 /** A PUBLISH or a last will as Aedes hands it over. */
@@ -73,6 +74,7 @@ export interface IngressOptions {
   limits: BrokerLimits;
   recorder: FeedRecorder;
   feed: FeedRelay;
+  observer: DeviceObserver;
   /** Chooses members of the shared subscriptions that match a topic. */
   shares: ShareRouter<Session>;
   /** Told of each QoS 0, not retained message that was published here and that somebody elsewhere may want. */
@@ -198,7 +200,7 @@ export class Ingress {
 
   /** A message that a bridge took from the other broker. Resolves once it is durable (or QoS 0), and routed. */
   async takeBridged(clientId: string, message: BridgedMessage): Promise<void> {
-    const { store, counters, recorder } = this.#options;
+    const { store, counters, recorder, observer } = this.#options;
     const { path, ...packet } = message;
     const isReplay = this.#isReplay(message);
     await new Promise<void>((resolve, reject) => {
@@ -209,14 +211,18 @@ export class Ingress {
       if (packet.qos > 0 || packet.retain) {
         const record = { ...this.#recordOf(packet, clientId), clientId, path: [...path] };
         if (isReplay && record.receipt !== undefined) record.receipt.shard = NO_SHARD;
-        store.commitWith(record, route, (error) => {
+        const committed = (): void => {
+          observer.received(packet, clientId, record.receipt);
+          route();
+        };
+        store.commitWith(record, committed, (error) => {
           if (!isReplay) store.state.feed.forgetBridged(packet.topic);
           reject(error);
         });
         return;
       }
       const volatile = volatileMessage(packet.topic, packet.payload, { ...packet, marks: { via: clientId, path } });
-      recorder.record(volatile, clientId);
+      observer.received(packet, clientId, recorder.record(volatile, clientId));
       // It must not overtake what came over the same bridge before it.
       store.after(() => {
         this.#routeVolatile(volatile);
@@ -247,6 +253,7 @@ export class Ingress {
     const { payload } = packet;
     const topic = packet.topic.slice(0, REFUSED_TOPIC_CHARS_MAX);
     log.warn({ code: error.code, username: identity?.username, clientId: client.id, address, topic }, error.message);
+    this.#options.observer.publishRefused({ address, account: identity?.username }, error, topic);
     const device = isMeshName(identity?.username ?? '') ? (identity?.username as string) : brokerId;
     const letter = deadLetter({
       code: error.code,
@@ -259,7 +266,8 @@ export class Ingress {
     this.#routeVolatile(volatileMessage(meshTopic(site, device, 'deadletter'), Buffer.from(JSON.stringify(letter))));
   }
 
-  #takeVolatile(connection: Connection, { topic, payload, properties }: IncomingPacket, done: Done): void {
+  #takeVolatile(connection: Connection, packet: IncomingPacket, done: Done): void {
+    const { topic, payload, properties } = packet;
     const message = volatileMessage(topic, payload, { properties, publisher: connection.client.id });
     this.#options.counters.published += 1;
     const route = (): void => {
@@ -268,7 +276,8 @@ export class Ingress {
     };
     // Seals this client's earlier messages into the journal first.
     if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
-    this.#options.recorder.record(message, connection.identity?.username ?? '');
+    const account = connection.identity?.username ?? '';
+    this.#options.observer.received(packet, account, this.#options.recorder.record(message, account));
     if (connection.pendingPublishes === 0) {
       route();
       return;
@@ -282,9 +291,10 @@ export class Ingress {
   }
 
   #takeDurable(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
-    const { store, counters } = this.#options;
+    const { store, counters, observer } = this.#options;
+    const account = connection.identity?.username ?? '';
     const record: PublishRecord = {
-      ...this.#recordOf(packet, connection.identity?.username ?? ''),
+      ...this.#recordOf(packet, account),
       clientId: connection.client.id,
     };
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;
@@ -298,11 +308,15 @@ export class Ingress {
       () => {
         connection.pendingPublishes -= 1;
         counters.published += 1;
+        observer.received(packet, account, record.receipt);
         done();
       },
       (error) => {
         connection.pendingPublishes -= 1;
         if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
+        // The error's own message names server paths.
+        const refusal = new LatticeError(codeOf(error), "The broker's journal cannot be written.");
+        observer.publishRefused({ address: connection.address, account }, refusal, packet.topic);
         this.#hold(packet, error, done);
       },
     );

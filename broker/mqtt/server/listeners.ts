@@ -10,8 +10,10 @@ import type { Clock } from '../../../core/time/index.ts';
 import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
 import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
-import { type StrictStream, strictDuplex, TurnEnd, type ViolationContext } from '../validation/index.ts';
+import { loginNamesIn, type StrictStream, strictDuplex, TurnEnd, type ViolationContext } from '../validation/index.ts';
 import { Admission } from './admission.ts';
+import type { Connection } from './connection.ts';
+import type { DeviceObserver } from './device-observer.ts';
 import { type SharedRead, sharedReader } from './shared-read.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
@@ -20,7 +22,8 @@ export interface ListenersOptions {
   clock: Clock;
   log: Logger;
   /** Serves MQTT on a stream that carries nothing but valid packets. */
-  serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => void;
+  serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => Connection;
+  observer: DeviceObserver;
   onSocket?: (socket: net.Socket) => void;
   /** Told of each connection that was refused or cut off before Aedes saw it. */
   onRefused: () => void;
@@ -38,7 +41,7 @@ export interface Listeners {
 
 /** Listens for MQTT over TCP, and over WebSocket if a port is given for it; with TLS too if there is a certificate. Throws PORT_TAKEN, CERTIFICATE_INVALID. */
 export async function openListeners(options: ListenersOptions): Promise<Listeners> {
-  const { config, clock, log } = options;
+  const { config, clock, log, observer } = options;
   const { host, port, wsPort, tlsPort } = config.listen;
   const { limits } = config;
   const throttled = new ThrottledLog(log, clock);
@@ -53,9 +56,12 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   ): void => {
     options.onSocket?.(socket);
     const address = socket.remoteAddress ?? 'unknown';
-    const onViolation = (error: LatticeError, { clientId }: ViolationContext): void => {
+    const onViolation = (error: LatticeError, { clientId, username }: ViolationContext): void => {
       options.onRefused();
       throttled.warn({ code: error.code, clientId, address }, error.message);
+      const account = connection.identity?.username;
+      if (account === undefined) observer.loginRefused({ address, clientId, username }, error);
+      else observer.publishRefused({ address, account }, error);
     };
     const { packetBytesMax, connectPacketBytesMax, connectTimeoutMs } = limits;
     const onAccepted = (): void => {
@@ -63,13 +69,17 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       onClient();
     };
     const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, turnEnd, onChunk };
-    options.serve(strictDuplex(stream, bounds, onViolation), address, certificateOf(socket));
+    const connection = options.serve(strictDuplex(stream, bounds, onViolation), address, certificateOf(socket));
   };
 
   const tls = TlsAcceptor.of(config.tls, {
     asksForCertificate: true,
     handshakeTimeoutMs: limits.connectTimeoutMs,
-    warn: (fields, message) => throttled.warn(fields, message),
+    warn: (fields, message) => {
+      throttled.warn(fields, message);
+      if (fields.code === 'TLS_FAILED')
+        observer.loginRefused(fields, new LatticeError(fields.code, `${message}: ${fields.reason}.`));
+    },
   });
   if (tls === undefined && tlsPort !== undefined)
     throw new LatticeError('CONFIG_INVALID', 'listen.tlsPort needs tls.certFile and tls.keyFile.');
@@ -87,7 +97,11 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     onChunk((first) => {
       timer.cancel();
       if (isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), (secure) => serve(secure, secure));
-      if (isTlsOnly) return refuse('TLS_REQUIRED', 'refused an unencrypted connection');
+      if (isTlsOnly) {
+        const client = { address: socket.remoteAddress ?? 'unknown', ...loginNamesIn(first) };
+        observer.loginRefused(client, new LatticeError('TLS_REQUIRED', 'The client connected without TLS.'));
+        return refuse('TLS_REQUIRED', 'refused an unencrypted connection');
+      }
       let take: (chunk: Buffer) => void = () => {};
       serve(socket, socket, { onChunk: (callback) => (take = callback) });
       onChunk(take);

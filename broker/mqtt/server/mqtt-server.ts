@@ -13,6 +13,7 @@ import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.
 import type { AedesClient, AedesInside } from './aedes-types.ts';
 import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
+import type { DeviceObserver } from './device-observer.ts';
 import type { Ingress } from './ingress.ts';
 import { KeyRotation } from './key-rotation.ts';
 import { LivePersistence } from './live-persistence.ts';
@@ -37,6 +38,7 @@ export interface MqttServerOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
+  observer: DeviceObserver;
   roaming: Roaming;
   isDraining: () => boolean;
   /** The other brokers that clients can use, as an MQTT 5 Server Reference. */
@@ -133,6 +135,12 @@ export class MqttServer {
     return this.#aedes.connectedClients;
   }
 
+  isConnected(account: string): boolean {
+    return Object.values(this.#aedes.clients).some(
+      (client) => client && this.#connections.of(client)?.identity?.username === account,
+    );
+  }
+
   /** The connected clients that have to go when the broker drains. */
   leavers(): { close(): void }[] {
     return Object.values(this.#aedes.clients).flatMap((client) => {
@@ -165,7 +173,7 @@ export class MqttServer {
   }
 
   /** Serves MQTT on a stream. */
-  serve(stream: StrictStream, address: string, certificate?: ClientCertificate): void {
+  serve(stream: StrictStream, address: string, certificate?: ClientCertificate): Connection {
     const client = this.#aedes.handle(stream);
     const connection = this.#connections.open(client, stream, address, certificate);
     // Synchronous, unlike the original: a takeover must not wait for the old client to read.
@@ -180,6 +188,7 @@ export class MqttServer {
       onDone: () => fastPath?.slowDone(),
     }).start();
     stream.once('close', () => this.#presence.detach(client));
+    return connection;
   }
 
   /** Durably discards an account's persistent sessions here, queues included. */

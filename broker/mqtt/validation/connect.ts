@@ -101,15 +101,17 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
     if (willFault !== undefined) return willFault;
     if (!takeField()) return overrun('will message');
   }
+  let username: string | undefined;
   if (hasUserName) {
     if (!takeField()) return overrun('user name');
     const userNameFault = textFault(bytes, fieldStart, at, 'user name');
     if (userNameFault !== undefined) return userNameFault;
+    if (rejected) username = asBuffer(bytes).toString('utf8', fieldStart, at);
   }
   if (hasPassword && !takeField()) return overrun('password');
   if (at !== end) return malformed('MQTT-3.1.3-1', `${end - at} trailing bytes after the last field of CONNECT`);
   if (rejected) {
-    return { ...malformed('MQTT-3.1.3-8', 'A persistent session requires a client id'), connackCode: 2 };
+    return { ...malformed('MQTT-3.1.3-8', 'A persistent session requires a client id'), connackCode: 2, username };
   }
   return { clientId, ...summary };
 }

@@ -44,6 +44,7 @@ export interface StrictStream extends Duplex {
 export interface ViolationContext {
   /** The client id of CONNECT; undefined when none has come, empty when the broker makes one up. */
   clientId: string | undefined;
+  username?: string | undefined;
 }
 
 /** How long a client has to read the last packet, before and after authentication. */
@@ -265,10 +266,10 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (this.#socketEnded && !this.#refused && !this.destroyed) this.push(null);
   }
 
-  violate({ error, connackCode, reasonCode = REASON.malformedPacket }: Violation): void {
+  violate({ error, connackCode, username, reasonCode = REASON.malformedPacket }: Violation): void {
     if (this.destroyed) return;
     const { connect, isMqtt5 } = this.#scanner;
-    this.#onViolation(error, { clientId: connect?.clientId });
+    this.#onViolation(error, { clientId: connect?.clientId, username });
     if (isMqtt5 && error.code !== 'CONNECT_TIMEOUT') {
       const cmd = this.isAccepted ? 'disconnect' : 'connack';
       // The Maximum Packet Size of an invalid CONNECT is unknown.

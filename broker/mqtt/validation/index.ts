@@ -1,4 +1,5 @@
 export { type StrictStream, strictDuplex, type ViolationContext } from './duplex.ts';
+export { loginNamesIn } from './login-names.ts';
 export { Outbox, TurnEnd } from './outbox.ts';
 export type { PacketInterceptor } from './packet-interceptor.ts';
 export { DISCONNECT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE } from './packets.ts';

@@ -7,6 +7,8 @@ export interface Violation {
   connackCode?: 1 | 2;
   /** For MQTT 5 clients. Default: Malformed Packet. */
   reasonCode?: number;
+  /** Of a CONNECT that was refused for its client id. */
+  username?: string | undefined;
 }
 
 /** PACKET_MALFORMED; `clause` is the number of the normative statement in MQTT 3.1.1, or the section where it has none. */

@@ -191,6 +191,7 @@ export class OriginReader {
           receivedMs,
           account,
           shard,
+          origin: this.#origin,
           tieBreak: salt + sequence,
           isLive: nowMs - receivedMs < LIVE_MS,
           isInherited: offset < inheritedEnd,

@@ -30,6 +30,8 @@ type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 export interface Arrival extends InputMessage {
   /** Of the feed. */
   shard?: number;
+  /** The broker whose feed brought it. */
+  origin?: string;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
   /** Whether it shows the device's present state, even if the clock was set back. */
@@ -63,7 +65,23 @@ export interface Decoded {
   refusals: Refusal[];
 }
 
+/** What one message gave. */
+export interface DecodedMessage {
+  records: Readable[];
+  refusals: Refusal[];
+  duplicates: StampedReading[];
+}
+
+/** Follows messages for traces. */
+export interface IntakeObserver {
+  readonly isTracing: boolean;
+  /** Called only while `isTracing`. */
+  decoded(arrival: Arrival, message: DecodedMessage): void;
+  buffered(record: Readable, position: number): void;
+}
+
 export interface DecoderOptions {
+  observer?: IntakeObserver;
   dedupIndex: DedupIndex;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
@@ -91,6 +109,8 @@ export class Decoder {
   readonly #removedMs = new Map<string, number>();
   #decoded: Decoded = { records: [], refusals: [] };
   readonly #decoding: DecodeOptions;
+  /** Of the message being decoded, while a trace runs. */
+  #duplicates: StampedReading[] | undefined;
 
   constructor(options: DecoderOptions) {
     this.#options = options;
@@ -103,8 +123,21 @@ export class Decoder {
     const decoded: Decoded = { records: [], refusals: [] };
     this.#decoded = decoded;
     this.#decoding.nowMs = nowMs;
-    for (const arrival of arrivals) this.#decodeOne(arrival);
+    const { observer } = this.#options;
+    if (observer?.isTracing) for (const arrival of arrivals) observer.decoded(arrival, this.#decodeTraced(arrival));
+    else for (const arrival of arrivals) this.#decodeOne(arrival);
     return decoded;
+  }
+
+  #decodeTraced(arrival: Arrival): DecodedMessage {
+    const { records, refusals } = this.#decoded;
+    const before = { records: records.length, refusals: refusals.length };
+    const duplicates: StampedReading[] = [];
+    this.#duplicates = duplicates;
+    this.#decodeOne(arrival);
+    this.#duplicates = undefined;
+    const added = records.slice(before.records).map(({ record }) => record);
+    return { records: added, refusals: refusals.slice(before.refusals), duplicates };
   }
 
   #decodeOne(arrival: Arrival): void {
@@ -213,8 +246,10 @@ export class Decoder {
     const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
     if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict, arrival);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
-    if (verdict === 'duplicate') this.#options.dedupIndex.countDuplicate();
-    else this.#decoded.records.push({ record: { type: 'reading', reading }, keptMs: keptMsOf(arrival) });
+    if (verdict === 'duplicate') {
+      this.#options.dedupIndex.countDuplicate();
+      this.#duplicates?.push(reading);
+    } else this.#decoded.records.push({ record: { type: 'reading', reading }, keptMs: keptMsOf(arrival) });
   }
 }
 

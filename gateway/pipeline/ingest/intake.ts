@@ -174,6 +174,7 @@ export class Intake {
 
   #appended({ record, keptMs }: DecodedRecord, position: number, bytes: number): void {
     this.#options.recent?.note(position, record, bytes);
+    this.#options.observer?.buffered(record, position);
     const isNew = noteRecord(this.#options, record);
     if (isNew && record.type === 'reading') this.#options.onTaken?.(record.reading, keptMs);
     this.noteKnown(position);

@@ -63,6 +63,7 @@ export class TestOrigin {
       shards[SHARD] = { ...this.cursor, received: this.messages.length, oldest: this.oldest };
       return { type: 'state', epoch: this.epoch, site: 'home', shards };
     }
+    if (request.type === 'inspect') return { type: 'otherSite' };
     if (request.epoch !== this.epoch) return { type: 'error', reason: 'epoch', detail: '' };
     if (request.type === 'fetch') return this.#fetch(new Map(request.from).get(SHARD)!);
     for (const cursor of request.cursors)

@@ -1,0 +1,188 @@
+import { createHmac, randomBytes } from 'node:crypto';
+import { type AccountDirectory, ROLES } from '../../../core/auth/index.ts';
+import type { LatticeError } from '../../../core/errors/index.ts';
+import { createInputRouter } from '../../../core/inputs/index.ts';
+import {
+  type BrokerFindings,
+  type Inquiry,
+  MESH_ROOT,
+  meshTopic,
+  type Rejection,
+  type Sighting,
+  TRACE_LIMITS,
+  type TraceHop,
+} from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { clip, DeviceMatcher, type Occurrence, RejectionLog, type Trace, Traces } from '../../../core/trace/index.ts';
+import type { BrokerConfig } from '../../config/config.ts';
+import { Permissions } from '../../mqtt/auth/index.ts';
+import type { Connection, DeviceObserver, ObservedMessage, RefusedClient } from '../../mqtt/server/index.ts';
+import { NO_SHARD, type Receipt } from '../../persistence/state/index.ts';
+import { loginReason, OTHER_USERNAME, strangerReason } from './login-reason.ts';
+
+export interface DeviceWatchOptions {
+  config: Pick<BrokerConfig, 'id' | 'site' | 'acl' | 'inputs'>;
+  directory: AccountDirectory;
+  clock: Clock;
+  isConnected: (account: string) => boolean;
+}
+
+/** At the limit the account that logged in longest ago is forgotten. */
+const LOGINS_MAX = 20_000;
+/** Commands, logs and discovery, which well-configured firmware sends and no input reads. */
+const CHATTER =
+  /^(\$|(cmnd|homeassistant|tasmota\/discovery|zigbee2mqtt\/bridge|esphome\/discover)\/)|\/(set|get|command|rpc|debug|announce|RESULT|INFO[23])$/;
+const NOTHING = { hiddenTopics: [], logins: [], rejections: [], unattributed: [], isFull: false, filtered: [] };
+
+/** A broker's part in rejections and traces. */
+export class DeviceWatch implements DeviceObserver {
+  readonly #options: DeviceWatchOptions;
+  readonly #matcher: DeviceMatcher;
+  readonly #traces: Traces<Sighting>;
+  readonly #logins = new Map<string, { address: string; atMs: number }>();
+  /** Separate logs, so that made-up names cannot evict the entries of real accounts. */
+  readonly #ofAccounts = new RejectionLog();
+  /** By a MAC of the name, which may be a password. */
+  readonly #ofStrangers = new RejectionLog();
+  readonly #unattributed = new RejectionLog();
+  readonly #macKey = randomBytes(32);
+
+  constructor(options: DeviceWatchOptions) {
+    this.#options = options;
+    this.#matcher = new DeviceMatcher(options.config.site, createInputRouter(options.config.inputs));
+    this.#traces = new Traces(options.clock, TRACE_LIMITS.brokerMessagesMax);
+  }
+
+  follows(topic: string, publisher: Pick<Connection, 'identity'>): boolean {
+    return this.#traces.open.length > 0 && this.#tracesOf(topic, publisher.identity?.username ?? '').length > 0;
+  }
+
+  loggedIn(account: string, address: string): void {
+    this.#logins.delete(account);
+    if (this.#logins.size >= LOGINS_MAX) this.#logins.delete(this.#logins.keys().next().value as string);
+    this.#logins.set(account, { address, atMs: this.#nowMs() });
+  }
+
+  loginRefused({ address, account, username, clientId }: RefusedClient, error: LatticeError): void {
+    const refusal = (reason: string): Occurrence => this.#occurrence('login', error.code, reason, address);
+    const name = account ?? username;
+    if (name && (account !== undefined || this.#isKnown(name))) {
+      this.#refuseAccount(name, refusal(loginReason(error, name, this.#options.directory)));
+      return;
+    }
+    const anonymous = refusal(strangerReason(error));
+    if (clientId && this.#isKnown(clientId)) {
+      this.#refuseAccount(clientId, name && error.code === 'AUTH_FAILED' ? refusal(OTHER_USERNAME) : anonymous);
+    } else if (!name) this.#unattributed.add(address, anonymous);
+    if (!name) return;
+    this.#ofStrangers.add(this.#macOf(name), anonymous);
+    this.#stop(anonymous, (trace) => trace.device === name && this.#matcher.accountsOf(trace).length > 0, true);
+  }
+
+  publishRefused({ address, account = '' }: RefusedClient, error: LatticeError, topic?: string): void {
+    const refusal = { ...this.#occurrence('publish', error.code, error.message, address), account, topic };
+    this.#ofAccounts.add(account, refusal);
+    this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
+  }
+
+  received({ topic, payload, qos, retain }: ObservedMessage, account: string, receipt: Receipt | undefined): void {
+    if (this.#traces.open.length === 0 || (retain && payload.length === 0)) return;
+    if (receipt === undefined ? topic.startsWith(`${MESH_ROOT}/`) || CHATTER.test(topic) : receipt.shard === NO_SHARD)
+      return;
+    const { id: broker } = this.#options.config;
+    const receivedMs = receipt?.receivedMs ?? this.#nowMs();
+    const at = { hop: 'broker', node: broker, atMs: receivedMs } as const;
+    const unread =
+      'No input reads this topic, so only subscribers get it. Add a rule under `inputs.rules` to store it.';
+    const hop: TraceHop =
+      receipt === undefined
+        ? { ...at, state: 'stopped', code: 'NO_INPUT', detail: unread }
+        : { ...at, state: 'passed', detail: `received ${payload.length} bytes at QoS ${qos}` };
+    for (const trace of this.#tracesOf(topic, account)) {
+      const id = trace.idOf({ broker, receivedMs, topic, payload });
+      this.#traces.add(trace, id, { id, broker, receivedMs, topic, account, shard: receipt?.shard, hops: [hop] });
+    }
+  }
+
+  /** Answers a gateway. `passesLinks`: whether link filters let a topic reach it. */
+  inspect(inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean): BrokerFindings {
+    const { config, directory, isConnected } = this.#options;
+    const role = ROLES.find((each) => each === inquiry.user.role) ?? 'client';
+    const permissions = new Permissions({ ...config, directory }, { username: inquiry.user.username, role }, '');
+    if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
+      return { ...NOTHING, isForbidden: true, account: 'none' };
+    // No ACL covers a `$` topic that a device made up.
+    const mayRead = (topic: string | undefined): boolean =>
+      topic === undefined || topic.startsWith('$') || permissions.mayRead(topic);
+    const accounts = this.#matcher.accountsOf(inquiry);
+    const record = accounts.map((account) => directory.records.get(account)).find((each) => each !== undefined);
+    // A reader could otherwise test guesses at a password that somebody typed as a username.
+    const isOperator = role === 'operator';
+    const trace = this.#traces.renew(inquiry);
+    const sightings = trace && [...trace.entries.values()].filter(({ id }) => isOperator || !id.startsWith('?'));
+    return {
+      isForbidden: false,
+      hiddenTopics: topics.filter((topic) => !mayRead(topic)),
+      account: record === undefined ? 'none' : record.isRemoved ? 'removed' : 'registered',
+      logins: accounts.flatMap((account) => {
+        const login = this.#logins.get(account);
+        return login === undefined ? [] : { ...login, broker: config.id, account, isOpen: isConnected(account) };
+      }),
+      rejections: [
+        ...this.#ofAccounts.find((each, account) => this.#concerns(inquiry, each, account) && mayRead(each.topic)),
+        ...(isOperator && accounts.length > 0 ? this.#ofStrangers.of(this.#macOf(inquiry.device)) : []),
+      ],
+      unattributed: isOperator ? this.#unattributed.find(() => true) : [],
+      sightings: sightings?.filter(({ topic }) => mayRead(topic)),
+      isFull: trace?.isFull ?? false,
+      filtered: (sightings ?? []).flatMap(({ id, topic }) => (topic === undefined || passesLinks(topic) ? [] : id)),
+    };
+  }
+
+  stop(): void {
+    this.#traces.stop();
+  }
+
+  #tracesOf(topic: string, account: string): Trace<Sighting>[] {
+    return this.#traces.open.filter((trace) => this.#matcher.matches(trace, topic, account));
+  }
+
+  #concerns(subject: Trace<Sighting> | Inquiry, { topic }: Pick<Rejection, 'topic'>, account: string): boolean {
+    if (topic !== undefined) return this.#matcher.matches(subject, topic, account);
+    return this.#matcher.accountsOf(subject).includes(account);
+  }
+
+  #refuseAccount(account: string, refusal: Occurrence): void {
+    this.#ofAccounts.add(account, refusal);
+    this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
+  }
+
+  /** Adds a refusal to the traces that it concerns. The id of a stranger's begins with `?`. */
+  #stop(refusal: Occurrence, concerns: (trace: Trace<Sighting>) => boolean, isStranger = false): void {
+    const { node, atMs, code, reason, stage, address, account, topic } = refusal;
+    for (const trace of this.#traces.open.filter(concerns)) {
+      const id = `${isStranger ? '?' : ''}${node}/refused/${atMs}/${trace.entries.size}`;
+      const detail = clip(stage === 'login' ? `Login from ${address} refused. ${reason}` : reason);
+      const hops: TraceHop[] = [{ hop: 'broker', node, atMs, state: 'stopped', code, detail }];
+      this.#traces.add(trace, id, { id, broker: node, receivedMs: atMs, topic: topic && clip(topic), account, hops });
+    }
+  }
+
+  #occurrence(stage: Rejection['stage'], code: string, reason: string, address: string): Occurrence {
+    return { atMs: this.#nowMs(), node: this.#options.config.id, stage, code, reason, address };
+  }
+
+  /** A device with a derived password has no record, and is known only once it has logged in. */
+  #isKnown(name: string): boolean {
+    const { records, users, lockOuts } = this.#options.directory;
+    return records.has(name) || users.has(name) || lockOuts.has(name) || this.#logins.has(name);
+  }
+
+  #macOf(name: string): string {
+    return createHmac('sha256', this.#macKey).update(name).digest('base64');
+  }
+
+  #nowMs(): number {
+    return Math.floor(this.#options.clock.wallMs());
+  }
+}

@@ -1,0 +1,1 @@
+export { DeviceWatch } from './device-watch.ts';

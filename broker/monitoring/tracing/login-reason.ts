@@ -1,0 +1,21 @@
+import type { AccountDirectory } from '../../../core/auth/index.ts';
+import type { LatticeError } from '../../../core/errors/index.ts';
+
+export const UNKNOWN_ACCOUNT =
+  'Unknown account, or wrong password for a device that was never added; `lattice device add` creates the account.';
+export const OTHER_USERNAME = 'A client with this client id sent an unknown username.';
+
+/** The reason for a refused login under a known name. It says more than the client itself is told. */
+export function loginReason(error: LatticeError, name: string, directory: AccountDirectory): string {
+  if (error.code !== 'AUTH_FAILED') return error.message;
+  if (directory.records.get(name)?.isRemoved) return 'The account was removed.';
+  if (!error.message.startsWith('Wrong username or password')) return error.message;
+  if (directory.lockOuts.has(name)) return 'Wrong password, or one that `lattice device lock-out` revoked.';
+  return 'Wrong password, or one that has been replaced.';
+}
+
+/** The reason for a refused login under an unknown name, which it must not quote. */
+export function strangerReason({ code, message }: LatticeError): string {
+  if (code === 'AUTH_FAILED') return UNKNOWN_ACCOUNT;
+  return code === 'AUTH_THROTTLED' ? 'Too many failed logins.' : message;
+}

@@ -1,0 +1,2 @@
+export { PipelineWatch } from './pipeline-watch.ts';
+export { SiteInspector } from './site-inspector.ts';

@@ -1,0 +1,149 @@
+import { ERROR_CODES } from '../../../core/errors/index.ts';
+import {
+  deviceKey,
+  type Inquiry,
+  type Rejection,
+  type StampedReading,
+  TRACE_LIMITS,
+  type TraceHop,
+} from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { clip, type DeviceMatcher, RejectionLog, type Subject, type Trace, Traces } from '../../../core/trace/index.ts';
+import type { LocatedRecord, Readable } from '../buffer/index.ts';
+import type { Arrival, DecodedMessage, IntakeObserver, Refusal } from '../ingest/index.ts';
+import type { RejectedRecord, TargetStatus } from '../replication/index.ts';
+import type { Findings } from './findings.ts';
+import { Journey } from './journey.ts';
+
+export interface PipelineWatchOptions {
+  gateway: string;
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  matcher: DeviceMatcher;
+  /** The names of the stores that are to have a record. */
+  storesOf: (record: Readable) => string[];
+  stores: () => TargetStatus[];
+  /** Why the buffer takes nothing now. */
+  bufferFault: () => Pick<TraceHop, 'code' | 'detail'> | undefined;
+}
+
+/** A broker's clock may be behind by this much without its first messages passing for a backlog. */
+const CLOCK_SLACK_MS = 250;
+/** A trace takes no more messages once it follows this many readings. */
+const READINGS_MAX = 10_000;
+
+/** A gateway's part in rejections and traces. While no trace runs, each hook returns after one check. */
+export class PipelineWatch implements IntakeObserver {
+  readonly #options: PipelineWatchOptions;
+  readonly #traces: Traces<Journey>;
+  readonly #rejections = new RejectionLog();
+  /** Messages with readings that some store has yet to take. */
+  readonly #moving = new Set<Journey>();
+
+  constructor(options: PipelineWatchOptions) {
+    this.#options = options;
+    this.#traces = new Traces(options.clock, TRACE_LIMITS.gatewayMessagesMax, ({ entries }) => {
+      for (const journey of entries.values()) this.#moving.delete(journey);
+    });
+  }
+
+  get isTracing(): boolean {
+    return this.#traces.open.length > 0;
+  }
+
+  decoded(arrival: Arrival, message: DecodedMessage): void {
+    const { gateway, clock, matcher, storesOf } = this.#options;
+    const { origin: broker, topic, account, receivedMs, shard } = arrival;
+    if (broker === undefined) return;
+    for (const trace of this.#traces.open) {
+      if (receivedMs < trace.startedMs - CLOCK_SLACK_MS) continue;
+      // Some payloads name their devices themselves, and may name several.
+      const own = partOf(message, trace);
+      if (own === undefined && !matcher.matches(trace, topic, account)) continue;
+      const id = trace.idOf({ ...arrival, broker });
+      const sighting = { id, broker, receivedMs, topic, account, shard };
+      const journey = new Journey(sighting, own ?? message, { gateway, clock, storesOf });
+      if (!journey.isSettled) this.#moving.add(journey);
+      this.#traces.add(trace, id, journey, readingsIn(trace) + journey.readings >= READINGS_MAX);
+    }
+  }
+
+  buffered(record: Readable, position: number): void {
+    if (this.#moving.size === 0) return;
+    for (const journey of this.#moving) journey.buffered(record, position);
+  }
+
+  copied(store: string, records: readonly LocatedRecord[]): void {
+    for (const journey of this.#moving) {
+      journey.copied(store, records);
+      if (journey.isSettled) this.#moving.delete(journey);
+    }
+  }
+
+  invalid({ source, topic, account, error }: Refusal): void {
+    const subject = source === undefined ? `${account} ${clip(topic)}` : deviceKey(source.site, source.device);
+    this.#reject(subject, { stage: 'decoder', code: error.code, reason: error.message, topic, account });
+  }
+
+  /** Call before `copied` for the same write. */
+  rejected(store: string, rejected: readonly RejectedRecord[]): void {
+    for (const { record, reason } of rejected) {
+      if (record.type !== 'reading') continue;
+      const subject = deviceKey(record.reading.site, record.reading.device);
+      this.#reject(subject, { stage: 'store', code: 'STORE_REJECTED', reason: `${store}: ${reason}` });
+      for (const journey of this.#moving) journey.rejected(store, record.reading, reason);
+    }
+  }
+
+  dropped({ site, device, position }: Subject & { position: number }): void {
+    this.#reject(deviceKey(site, device), {
+      stage: 'buffer',
+      code: 'BUFFER_BOUND',
+      reason: ERROR_CODES.BUFFER_BOUND.what,
+    });
+    for (const journey of this.#moving) journey.dropped(position);
+  }
+
+  has(inquiry: Inquiry): boolean {
+    return this.#traces.has(inquiry);
+  }
+
+  /** `sightings` is undefined without a trace, also when there is no room for another. */
+  inspect(inquiry: Inquiry): Pick<Findings, 'rejections' | 'sightings' | 'isFull' | 'bufferFault'> {
+    const { matcher, stores, bufferFault } = this.#options;
+    const key = deviceKey(inquiry.site, inquiry.device);
+    const rejections = this.#rejections.find(
+      ({ topic, account = '' }, subject) =>
+        subject === key || (topic !== undefined && matcher.matches(inquiry, topic, account)),
+    );
+    const trace = this.#traces.renew(inquiry);
+    const state = { stores: stores(), bufferFault: bufferFault() };
+    const sightings = trace && Array.from(trace.entries.values(), (journey) => journey.sighting(state));
+    return { rejections, sightings, isFull: trace?.isFull ?? false, bufferFault: state.bufferFault };
+  }
+
+  stop(): void {
+    this.#traces.stop();
+  }
+
+  #reject(subject: string, cause: Pick<Rejection, 'stage' | 'code' | 'reason' | 'topic' | 'account'>): void {
+    const { gateway, clock } = this.#options;
+    this.#rejections.add(subject, { ...cause, node: gateway, atMs: Math.floor(clock.wallMs()) });
+  }
+}
+
+/** What a message gave for one device; undefined if nothing. */
+function partOf({ records, refusals, duplicates }: DecodedMessage, subject: Subject): DecodedMessage | undefined {
+  const isOwn = (source: Pick<StampedReading, 'site' | 'device'> | undefined): boolean =>
+    source?.device === subject.device && source.site === subject.site;
+  const part = {
+    records: records.filter((record) => record.type === 'reading' && isOwn(record.reading)),
+    refusals: refusals.filter(({ source }) => isOwn(source)),
+    duplicates: duplicates.filter(isOwn),
+  };
+  return part.records.length + part.refusals.length + part.duplicates.length > 0 ? part : undefined;
+}
+
+function readingsIn({ entries }: Trace<Journey>): number {
+  return [...entries.values()].reduce((sum, { readings }) => sum + readings, 0);
+}

@@ -1,0 +1,152 @@
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  type BrokerFindings,
+  type DeviceRejections,
+  INSPECT_TOPICS_MAX,
+  type Inquiry,
+  inquirySchema,
+  TRACE_LIMITS,
+  type TraceView,
+} from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
+import type { FeedClient } from '../feed/index.ts';
+import { type Findings, findingsSchema, mergeRejections, mergeTrace } from './findings.ts';
+import type { PipelineWatch } from './pipeline-watch.ts';
+
+export interface SiteInspectorOptions {
+  config: { id: string; members: readonly string[] };
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  watch: PipelineWatch;
+  feed: Pick<FeedClient, 'request'>;
+  /** Without it, other gateways cannot be asked. */
+  agreement: Pick<Agreement, 'transport' | 'onMembers'> | undefined;
+  /** The owner of each shard. */
+  owners: () => string[];
+  lastSeenMs: (site: string, device: string) => number | undefined;
+}
+
+const BROKER_TIMEOUT_MS = 2_000;
+const GATEWAY_TIMEOUT_MS = 2 * BROKER_TIMEOUT_MS + 500;
+const ARM = defineMethod({ name: 'trace.arm', request: inquirySchema, reply: z.null() });
+const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
+
+/**
+ * Asks the whole site about a device. Every gateway asks every broker: gateways reach each other without the brokers, so
+ * together they see both sides of a link that is down.
+ */
+export class SiteInspector {
+  readonly #options: SiteInspectorOptions;
+  readonly #rpc: Rpc | undefined;
+  readonly #stopListening: (() => void) | undefined;
+  #members: readonly string[];
+
+  constructor(options: SiteInspectorOptions) {
+    const { agreement, config, watch } = options;
+    this.#options = options;
+    this.#members = config.members;
+    this.#stopListening = agreement?.onMembers((names) => {
+      this.#members = names;
+    });
+    // Responses are large and frequent, and repeating a call does no harm.
+    const limits = { answerAgeMsMax: GATEWAY_TIMEOUT_MS };
+    this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
+    this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
+    this.#rpc?.handle(ARM, async (inquiry) => {
+      watch.inspect(inquiry);
+      return null;
+    });
+  }
+
+  /** Throws TOPIC_FORBIDDEN, UNREACHABLE. */
+  async rejections(inquiry: Inquiry): Promise<DeviceRejections> {
+    return mergeRejections(await this.#gather(inquiry), this.#members);
+  }
+
+  /** Starts, renews or ends a trace. Throws TOPIC_FORBIDDEN, TRACE_LIMIT, UNREACHABLE. */
+  async trace(inquiry: Inquiry): Promise<TraceView> {
+    const { watch, clock, lastSeenMs } = this.#options;
+    if (!watch.has(inquiry) && !inquiry.trace?.end) await this.#arm(inquiry);
+    const all = await this.#gather(inquiry);
+    return {
+      nowMs: Math.floor(clock.wallMs()),
+      ...mergeTrace(all),
+      lastSeenMs: lastSeenMs(inquiry.site, inquiry.device),
+      ...mergeRejections(all, this.#members),
+    };
+  }
+
+  stop(): void {
+    this.#stopListening?.();
+    this.#rpc?.stop();
+    this.#options.watch.stop();
+  }
+
+  /** Gateways start before brokers, so that none misses a message that a broker reports. */
+  async #arm(inquiry: Inquiry): Promise<void> {
+    // Refuses a user who may not read the device before any trace takes up room.
+    await this.#gather({ ...inquiry, trace: undefined });
+    if (this.#options.watch.inspect(inquiry).sightings === undefined) {
+      const { tracesMax, tracesPerUserMax } = TRACE_LIMITS;
+      throw new LatticeError('TRACE_LIMIT', `The limit is ${tracesMax} traces, and ${tracesPerUserMax} for each user.`);
+    }
+    await this.#askPeers((rpc, peer) => rpc.call(peer, ARM, inquiry, { deadlineMs: BROKER_TIMEOUT_MS }));
+  }
+
+  async #gather(inquiry: Inquiry): Promise<Findings[]> {
+    const [own, others] = await Promise.all([
+      this.#findings(inquiry),
+      this.#askPeers((rpc, peer) => rpc.call(peer, INSPECT, inquiry, { deadlineMs: GATEWAY_TIMEOUT_MS })),
+    ]);
+    const all = [own, ...others];
+    const answers = all.flatMap(({ brokers }) => brokers.flatMap(([, findings]) => findings ?? []));
+    if (answers.length === 0) throw new LatticeError('UNREACHABLE', 'No gateway is connected to a broker.');
+    if (answers.some(({ isForbidden }) => isForbidden))
+      throw new LatticeError(
+        'TOPIC_FORBIDDEN',
+        `"${inquiry.user.username}" may not read the device ${inquiry.device}.`,
+      );
+    return all;
+  }
+
+  async #askPeers<T>(ask: (rpc: Rpc, peer: string) => Promise<T>): Promise<T[]> {
+    const { config, agreement } = this.#options;
+    const rpc = this.#rpc;
+    if (rpc === undefined) return [];
+    const peers = this.#members.filter((name) => name !== config.id && agreement?.transport.isUp(name));
+    const results = await Promise.allSettled(peers.map((peer) => ask(rpc, peer)));
+    return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  }
+
+  /** Only brokers know the ACLs, so a gateway reveals nothing of its own unless one of them has checked the topics. */
+  async #findings(inquiry: Inquiry): Promise<Findings> {
+    const { config, watch, feed, owners } = this.#options;
+    const { rejections, sightings, ...state } = watch.inspect(inquiry);
+    const named = [...rejections, ...(sightings ?? [])].flatMap(({ topic }) => topic ?? []);
+    const topics = [...new Set(named)].slice(0, INSPECT_TOPICS_MAX);
+    const listed = await feed.request({ type: 'origins' }, BROKER_TIMEOUT_MS);
+    const origins = listed.type === 'origins' ? listed.origins : [];
+    const brokers: Findings['brokers'] = [];
+    const ask = async (origin: string): Promise<void> => {
+      const result = await feed.request({ type: 'inspect', origin, inquiry, topics }, BROKER_TIMEOUT_MS);
+      if (result.type !== 'otherSite') brokers.push([origin, result.type === 'findings' ? result.findings : null]);
+    };
+    await Promise.all(origins.map(({ id }) => ask(id)));
+    const answers: BrokerFindings[] = brokers.flatMap(([, findings]) => findings ?? []);
+    const isVisible = ({ topic }: { topic?: string | undefined }): boolean =>
+      answers.length > 0 &&
+      (topic === undefined || (topics.includes(topic) && !answers.some((each) => each.hiddenTopics.includes(topic))));
+    return {
+      ...{ gateway: config.id, via: origins[0]?.id, brokers, owners: owners(), ...state },
+      rejections: rejections.filter(isVisible),
+      sightings: sightings?.filter(isVisible),
+    };
+  }
+}

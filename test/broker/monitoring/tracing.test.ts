@@ -1,0 +1,139 @@
+import { describe, expect, it } from 'vitest';
+import {
+  type BrokerFindings,
+  FEED_REQUEST_TOPIC,
+  FEED_RESPONSE_TOPIC,
+  type Inquiry,
+} from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
+import { accountWriter, removeDevice } from '../support/accounts.ts';
+import { connect, credentials, startBroker } from '../support/harness.ts';
+
+const OPERATOR = { username: 'olga', role: 'operator' };
+const READER = { username: 'rita', role: 'reader' };
+
+/** A broker, and a gateway's way to ask it. */
+async function start(parts: Record<string, unknown> = {}) {
+  const { port } = await startBroker({ site: 'home', ...parts });
+  const { mqtt } = await connect(port, credentials('gateway', 'gateway-1'));
+  const feed = new FeedClient(systemClock, async (payload) => void mqtt.publish(FEED_REQUEST_TOPIC, payload));
+  mqtt.on('message', (topic, payload) => topic === FEED_RESPONSE_TOPIC && feed.deliver(payload));
+  const inspect = async (
+    device: string,
+    more: Partial<Inquiry> = {},
+    topics: string[] = [],
+  ): Promise<BrokerFindings> => {
+    const inquiry = { site: 'home', device, user: OPERATOR, ...more };
+    const result = await feed.request({ type: 'inspect', origin: 'b1', inquiry, topics }, 10_000);
+    if (result.type !== 'findings') throw new Error(JSON.stringify(result));
+    return result.findings;
+  };
+  const refused = (options: Parameters<typeof connect>[1]) => expect(connect(port, options)).rejects.toThrow();
+  return { port, inspect, refused };
+}
+
+describe("a broker's rejections", () => {
+  it('distinguishes a wrong password, a removed account and an unknown one', async () => {
+    const { port, inspect, refused } = await start();
+    await (await accountWriter(port))('plug', {});
+    await removeDevice(port, 'old');
+    for (const username of ['plug', 'plug', 'ghost']) await refused({ username, password: 'guess' });
+    await refused(credentials('device', 'old'));
+    expect(await inspect('plug')).toMatchObject({
+      account: 'registered',
+      rejections: [{ stage: 'login', code: 'AUTH_FAILED', node: 'b1', count: 2 }],
+    });
+    expect((await inspect('plug')).rejections[0]?.reason).toMatch(/^Wrong password/);
+    expect(await inspect('old')).toMatchObject({
+      account: 'removed',
+      rejections: [{ reason: 'The account was removed.' }],
+    });
+    expect((await inspect('ghost')).rejections[0]?.reason).toMatch(/^Unknown account/);
+    expect((await inspect('plug', { site: 'barn' })).rejections).toEqual([]);
+  });
+
+  it('neither shows a password typed as a username nor lets a reader test guesses at it', async () => {
+    const { port, inspect, refused } = await start();
+    await (await accountWriter(port))('plug', {});
+    const trace = { id: 't' };
+    await inspect('hunter2', { user: READER, trace });
+    await refused({ username: 'hunter2', password: 'plug', clientId: 'plug' });
+    const findings = await inspect('plug');
+    expect(findings.rejections.map(({ reason }) => reason)).toEqual([expect.stringContaining('unknown username')]);
+    expect(JSON.stringify([findings, await inspect('hunter2')])).not.toContain('hunter2');
+    expect(await inspect('hunter2', { user: READER, trace })).toMatchObject({ rejections: [], sightings: [] });
+  });
+
+  it('lists a refused client id, a forbidden topic and a packet that is too large', async () => {
+    const { port, inspect, refused } = await start({ limits: { packetBytesMax: 2_048 } });
+    await refused({ ...credentials('device', 'plug'), clientId: 'x'.repeat(1_100) });
+    (await connect(port, credentials('device', 'plug'))).mqtt.publish('tele/plug/SENSOR', '{}');
+    (await connect(port, credentials('device', 'plug'))).mqtt.publish('mesh/v1/home/plug/state', 'x'.repeat(4_000));
+    await expect
+      .poll(async () => (await inspect('plug')).rejections.map(({ code, topic }) => [code, topic]).sort())
+      .toEqual([
+        ['CLIENT_ID_TAKEN', undefined],
+        ['PACKET_TOO_LARGE', undefined],
+        ['TOPIC_FORBIDDEN', 'tele/plug/SENSOR'],
+      ]);
+    expect((await inspect('other')).rejections).toEqual([]);
+  });
+
+  it("applies the user's ACL to the device and to each topic", async () => {
+    const acl = ['mesh/v1/home/safe/#', 'tele/#'].map((deny) => ({ users: ['rita'], access: 'subscribe', deny }));
+    const { port, inspect } = await start({ acl });
+    (await connect(port, credentials('device', 'plug'))).mqtt.publish('tele/plug/SENSOR', '{}');
+    await expect.poll(async () => (await inspect('plug')).rejections).toHaveLength(1);
+    expect(await inspect('plug', { user: READER }, ['tele/plug/STATE', 'plug/status'])).toMatchObject({
+      isForbidden: false,
+      rejections: [],
+      hiddenTopics: ['tele/plug/STATE'],
+    });
+    const forbidden = await inspect('safe', { user: READER, trace: { id: 't' } });
+    expect([forbidden.isForbidden, forbidden.sightings]).toEqual([true, undefined]);
+  });
+});
+
+describe("a broker's trace", () => {
+  it.each([0, 1, 2] as const)(
+    'sees the next messages at QoS %i, also on a connection that is under way',
+    async (qos) => {
+      const { port, inspect } = await start({
+        acl: ['zigbee2mqtt/#', 'odd/#'].map((allow) => ({ users: ['hub'], access: 'publish', allow })),
+      });
+      const { mqtt } = await connect(port, credentials('device', 'hub'));
+      await mqtt.publishAsync('zigbee2mqtt/lamp', '{"before":1}', { qos: 1 });
+      const trace = { id: 't' };
+      expect(await inspect('hub.lamp', { trace })).toMatchObject({
+        sightings: [],
+        logins: [{ account: 'hub', isOpen: true }],
+      });
+      for (const topic of ['zigbee2mqtt/door', 'zigbee2mqtt/lamp/set', 'zigbee2mqtt/lamp', 'odd/lamp/power'])
+        await mqtt.publishAsync(topic, '{}', { qos });
+      await expect
+        .poll(async () => (await inspect('hub.lamp', { trace })).sightings)
+        .toMatchObject([
+          {
+            topic: 'zigbee2mqtt/lamp',
+            account: 'hub',
+            hops: [{ state: 'passed', detail: `received 2 bytes at QoS ${qos}` }],
+          },
+          { topic: 'odd/lamp/power', hops: [{ state: 'stopped', code: 'NO_INPUT' }] },
+        ]);
+    },
+  );
+
+  it('stops recording at its limit, and loses no message', async () => {
+    const { port, inspect } = await start();
+    const subscriber = await connect(port);
+    await subscriber.mqtt.subscribeAsync('mesh/v1/home/plug/state', { qos: 1 });
+    const { mqtt } = await connect(port, credentials('device', 'plug'));
+    await inspect('plug', { trace: { id: 't' } });
+    const payloads = Array.from({ length: 150 }, (_, n) => `{"n":${n}}`);
+    await Promise.all(payloads.map((payload) => mqtt.publishAsync('mesh/v1/home/plug/state', payload, { qos: 1 })));
+    const { sightings, isFull } = await inspect('plug', { trace: { id: 't' } });
+    expect([sightings?.length, isFull]).toEqual([100, true]);
+    await expect.poll(() => subscriber.payloads()).toEqual(payloads);
+  });
+});
