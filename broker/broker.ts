@@ -15,6 +15,7 @@ import { MetricsServer } from './monitoring/metrics/index.ts';
 import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
 import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
+import { DeviceWatch } from './monitoring/tracing/index.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -92,6 +93,7 @@ class RunningBroker implements Broker {
   readonly #offline: OfflineSessions;
   readonly #federation: LinkFederation;
   readonly #feed: Feed;
+  readonly #watch: DeviceWatch;
   readonly #bridges: Bridges;
   readonly #healthSources: HealthSources;
   readonly #balancer: Balancer;
@@ -167,8 +169,12 @@ class RunningBroker implements Broker {
       mustFollow: (topic: string) => this.#federation.mustFollow(topic),
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
+    const isConnected = (account: string): boolean => this.#server.isConnected(account);
+    const observer = new DeviceWatch({ config, directory: authenticator.directory, clock, isConnected });
+    this.#watch = observer;
     this.#feed = createFeed(config, {
       ...deps,
+      inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
       store,
       federation: this.#federation,
       onRefused: (error, messages) => {
@@ -181,6 +187,7 @@ class RunningBroker implements Broker {
     const ingress = new Ingress({
       ...shared,
       feed: relay,
+      observer,
       brokerId: config.id,
       log,
       limits: config.limits,
@@ -201,6 +208,7 @@ class RunningBroker implements Broker {
     const own = {
       readingDelayMs: WRITE_DELAYS_MS[config.wear].reading,
       commandTopic,
+      observer,
       onWanted,
       onRefused,
       holdMs: HOLD_MS,
@@ -226,6 +234,7 @@ class RunningBroker implements Broker {
       store,
       messageRouter,
       ingress,
+      observer,
       roaming: this.#roaming,
       offline,
       serverReference: () => this.#balancer.serverReference(),
@@ -337,6 +346,7 @@ class RunningBroker implements Broker {
         clock,
         log,
         serve: (stream, address, certificate) => this.#server.serve(stream, address, certificate),
+        observer: this.#watch,
         onSocket: (socket) => this.#traffic.watch(socket),
         onRefused: () => {
           this.#counters.refused += 1;
@@ -376,6 +386,7 @@ class RunningBroker implements Broker {
     // Those whom the server does not know, since they never sent a CONNECT, would hold the listeners open.
     await this.#listeners?.close();
     this.#feed.stop();
+    this.#watch.stop();
     await this.#store.close();
   }
 

@@ -17,6 +17,8 @@ import {
   meshTopic,
   parseMeshTopic,
   parseShardTopic,
+  SHARD_COUNT,
+  shardPreference,
   shardsOwnedBy,
   sumAccounts,
 } from '../core/protocol/index.ts';
@@ -35,6 +37,7 @@ import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from './pipeline/dead-letters/index.ts';
 import { FeedClient } from './pipeline/feed/index.ts';
 import { MeshClient } from './pipeline/ingest/index.ts';
+import { SiteInspector } from './pipeline/trace/index.ts';
 import {
   bufferDirectoryOf,
   checkGatewayFormats,
@@ -100,6 +103,7 @@ class Gateway {
   readonly #topics: GatewayTopics;
   /** Undefined where shards never move. */
   #shards: ShardParts | undefined;
+  #inspector: SiteInspector | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -204,6 +208,7 @@ class Gateway {
   async #stop(api: FastifyInstance): Promise<void> {
     this.#health?.cancel();
     const stops = [
+      () => this.#inspector?.stop(),
       () => this.#readings.feed.stop(),
       () => this.#client.stop(),
       () => this.#accounts.stop(),
@@ -237,7 +242,21 @@ class Gateway {
   async #listen(): Promise<{ api: FastifyInstance; url: string }> {
     const { http, tls } = this.#config;
     const { registry, replicator } = this.#readings;
+    this.#inspector = new SiteInspector({
+      ...{
+        config: this.#config,
+        clock: this.#site.meshClock,
+        random: this.#deps.random.fork('trace'),
+        log: this.#deps.log,
+      },
+      ...{ watch: this.#readings.watch, feed: this.#feedClient, agreement: this.#site.agreement },
+      owners: () =>
+        this.#shards?.service.roles.entries.map(({ owner }) => owner) ??
+        Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, this.#config.members)[0] ?? ''),
+      lastSeenMs: (site, device) => this.#fleet.device(site, device, registry.get(site, device))?.lastSeenMs,
+    });
     const api = createApi({
+      trace: this.#inspector,
       authenticator: this.#authenticator,
       status: () => this.#wholeStatus(),
       health: () => ({

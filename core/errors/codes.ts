@@ -159,6 +159,10 @@ export const ERROR_CODES = {
     what: "The account's ACL does not allow this topic.",
     remedy: 'Grant the topic with `lattice device acl` or `lattice user acl`.',
   },
+  TRACE_LIMIT: {
+    what: 'Too many traces are running.',
+    remedy: 'End another `lattice trace`. One that was killed expires within 15 seconds.',
+  },
   PUBLISH_REFUSED: {
     what: 'The broker rejected the message.',
     remedy: "Check the broker's log for an ACL denial, an oversized message or a full disk.",

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { SHARD_COUNT } from './shards.ts';
+import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from './trace.ts';
 
 /**
  * The feed: gateways read ingested messages from the journal of the broker that received them (the origin), much as Kafka
@@ -48,6 +49,14 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     origin: name,
     epoch: name,
     cursors: z.array(feedCursorSchema).max(SHARD_COUNT),
+  }),
+  /** Rejections and traces use the feed's route to the brokers. */
+  z.object({
+    type: z.literal('inspect'),
+    id: count,
+    origin: name,
+    inquiry: inquirySchema,
+    topics: z.array(z.string()).max(INSPECT_TOPICS_MAX),
   }),
 ]);
 export type FeedRequest = z.infer<typeof feedRequestSchema>;
@@ -98,6 +107,9 @@ export type FeedResult =
     }
   | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean }
   | { type: 'committed' }
+  | { type: 'findings'; findings: BrokerFindings }
+  /** A broker is inspected only by its own site. */
+  | { type: 'otherSite' }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
   | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string };
 export type FeedResponse = FeedResult & { id: number };

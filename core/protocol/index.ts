@@ -244,4 +244,25 @@ export {
   TOPIC_KINDS,
   type TopicKind,
 } from './topics.ts';
+export {
+  type BrokerFindings,
+  brokerFindingsSchema,
+  type DeviceLogin,
+  type DeviceRejections,
+  deviceRejectionsSchema,
+  INSPECT_TOPICS_MAX,
+  type Inquiry,
+  inquirySchema,
+  type Rejection,
+  rejectionSchema,
+  type Sighting,
+  sightingSchema,
+  TRACE_LIMITS,
+  type TracedMessage,
+  type TraceHop,
+  type TraceView,
+  traceHopSchema,
+  traceRequestSchema,
+  traceViewSchema,
+} from './trace.ts';
 export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';

@@ -23,6 +23,7 @@ import { keepSessions, type SessionState } from './sessions.ts';
 import { type ShadowsApi, shadowRoutes } from './shadows.ts';
 import { type ShardsApi, shardsRoutes } from './shards.ts';
 import { type TimeService, timeRoutes } from './time.ts';
+import { type TraceApi, traceRoutes } from './trace.ts';
 
 export interface ApiOptions {
   authenticator: Authenticator;
@@ -54,6 +55,7 @@ export interface ApiOptions {
   shards?: ShardsApi | undefined;
   deadLetters?: DeadLettersApi;
   gaps?: GapsApi;
+  trace?: TraceApi;
   /** Left out where this gateway takes part in no agreement. */
   jobs?: JobsApi | undefined;
   /** Left out where the gateways have no connections of their own. */
@@ -103,6 +105,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (options.shadows !== undefined) {
     void app.register(shadowRoutes(options.shadows), { prefix: '/devices/:site/:device/shadow' });
   }
+  if (options.trace !== undefined) void app.register(traceRoutes(options.trace), { prefix: '/devices/:site/:device' });
   void app.register(timeRoutes(options.time), { prefix: '/time' });
   void app.register(shardsRoutes(options.shards), { prefix: '/shards' });
   if (options.deadLetters !== undefined) {

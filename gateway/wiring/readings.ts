@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
+import { createInputRouter } from '../../core/inputs/index.ts';
 import {
   type DeliveryGap,
   type DeliveryStatus,
@@ -10,6 +11,7 @@ import {
   sumAccounts,
 } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+import { DeviceMatcher } from '../../core/trace/index.ts';
 import { VERSION } from '../../core/version.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
@@ -44,6 +46,7 @@ import {
   Replicator,
   RewriteProbes,
 } from '../pipeline/replication/index.ts';
+import { PipelineWatch } from '../pipeline/trace/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
 import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
@@ -96,6 +99,7 @@ export interface ReadingsOptions {
 export class Readings {
   readonly registry: DeviceRegistry;
   readonly discovery: Discovery;
+  readonly watch: PipelineWatch;
   readonly intake: Intake;
   readonly feed: FeedConsumer;
   readonly replicator: Replicator;
@@ -123,7 +127,14 @@ export class Readings {
       publish: (topic, payload) => publish(topic, payload, false),
       onLetter: (site) => devices.gatherer?.add(site, 'deadletters'),
     });
-    this.#unstored = new Unstored({ ...options, notices });
+    this.watch = new PipelineWatch({
+      ...{ gateway: config.id, clock: meshClock },
+      matcher: new DeviceMatcher(config.site, createInputRouter(config.inputs)),
+      storesOf: (record) => this.replicator.storesOf(record),
+      stores: () => this.replicator.status(),
+      bufferFault: () => (this.fault ? { code: codeOf(this.fault), detail: messageOf(this.fault) } : undefined),
+    });
+    this.#unstored = new Unstored({ ...options, notices, watch: this.watch });
     this.registry = new DeviceRegistry((entry) => this.discovery.noteChanged(entry));
     this.discovery = new Discovery({
       ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
@@ -148,6 +159,7 @@ export class Readings {
     });
     this.intake = new Intake(
       {
+        observer: this.watch,
         ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally },
         registry: liveStateSink({
           registry: this.registry,
@@ -178,6 +190,7 @@ export class Readings {
       ...config.replication,
       onSettled: (record, fate, position) => this.#settle(record, fate, position),
       onCopied: (store, records) => {
+        this.watch.copied(store.name, records);
         // Rollups are computed where questions are asked.
         if (stores.indexOf(store) < asked) for (const { record } of records) this.#noteTouched(record);
       },

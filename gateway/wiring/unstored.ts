@@ -12,6 +12,7 @@ import {
 } from '../pipeline/dead-letters/index.ts';
 import type { Intake, Refusal } from '../pipeline/ingest/index.ts';
 import type { RejectedRecord } from '../pipeline/replication/index.ts';
+import type { PipelineWatch } from '../pipeline/trace/index.ts';
 import type { GatewayDeps } from './deps.ts';
 
 type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>;
@@ -30,6 +31,7 @@ export interface UnstoredOptions {
   recovered: Recovered;
   letters: DeadLetterStore;
   notices: DeadLetters;
+  watch: PipelineWatch;
 }
 
 /** Records each reading that gives no new point: in the counts, under its device, and as a dead letter or a gap. */
@@ -46,6 +48,7 @@ export class Unstored {
 
   dropped(reading: Source & { position: number }): void {
     const { config, recovered } = this.#options;
+    this.#options.watch.dropped(reading);
     this.recount(reading, reading.position, 'dropped');
     this.#noteDevice(reading, CAUSES.dropped);
     const loss = { id: `${config.id}/dropped`, node: config.id, cause: CAUSES.dropped.code, count: 1 };
@@ -61,6 +64,7 @@ export class Unstored {
   async invalid(refusal: Refusal): Promise<void> {
     const { topic, payload, receivedMs, tieBreak, error } = refusal;
     const { code, message: reason } = error;
+    this.#options.watch.invalid(refusal);
     const payloadBase64 = Buffer.from(payload.subarray(0, MESSAGE_BYTES_MAX)).toString('base64');
     const message = {
       code,
@@ -78,6 +82,7 @@ export class Unstored {
   }
 
   async rejectedByStore(rejected: readonly RejectedRecord[], store: string): Promise<void> {
+    this.#options.watch.rejected(store, rejected);
     const atMs = this.#nowMs();
     await this.#keep(rejected.map((one) => ({ ...one, atMs, store })));
     for (const { record, reason } of rejected) {

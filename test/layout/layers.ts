@@ -10,7 +10,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['files'],
     ['command', 'config', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'inputs', 'process', 'wal'],
-    ['encryption', 'net'],
+    ['encryption', 'net', 'trace'],
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],
     ['device', 'line-protocol', 'local-mesh'],

@@ -3,6 +3,6 @@ export { Coverage } from './coverage.ts';
 export { RecentLatency } from './latency.ts';
 export { placedOwners } from './owners.ts';
 export { cutProgress, progressBelow, type ReplicationProgress, replicationProgressSchema } from './progress.ts';
-export { type Consistency, Replicator, type ReplicatorOptions } from './replicator.ts';
+export { type Consistency, Replicator, type ReplicatorOptions, type TargetStatus } from './replicator.ts';
 export { RewriteProbes } from './rewrites.ts';
 export type { RejectedRecord } from './target.ts';

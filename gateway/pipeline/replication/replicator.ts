@@ -106,6 +106,11 @@ export class Replicator {
     return Math.min(this.position, ...online.map(({ coverage }) => coverage.floor));
   }
 
+  /** The names of the stores that are to have a record. */
+  storesOf(record: BufferRecord): string[] {
+    return this.#options.stores.filter((_store, at) => this.#owners.isOwner(at, record)).map(({ name }) => name);
+  }
+
   isSettled(position: number): boolean {
     return this.#settled.has(position);
   }

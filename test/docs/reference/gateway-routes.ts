@@ -5,9 +5,12 @@ import { siteDescriptionSchema } from '../../../core/local-mesh/index.ts';
 import {
   clockStatusSchema,
   deliveryGapSchema,
+  deviceRejectionsSchema,
   gatewayStatusSchema,
   shardsViewSchema,
   timeTargetSchema,
+  traceRequestSchema,
+  traceViewSchema,
 } from '../../../core/protocol/index.ts';
 import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/protocol/shadow/document.ts';
 import * as admin from '../../../gateway/admin/index.ts';
@@ -141,6 +144,15 @@ export const GATEWAY: Api = {
       summary: 'Delete dead letters.',
       body: choiceSchema,
       response: z.object({ discarded: z.int() }),
+    },
+    'GET /devices/{site}/{device}/rejections': {
+      summary: "List a device's recent refused logins and rejected messages, from all brokers and gateways.",
+      response: deviceRejectionsSchema,
+    },
+    'POST /devices/{site}/{device}/trace': {
+      summary: "Start or renew a trace of a device's next messages, and return all that it has seen. Readers may too.",
+      body: traceRequestSchema,
+      response: traceViewSchema,
     },
     'GET /gaps': { summary: 'List losses of readings.', response: z.object({ gaps: z.array(deliveryGapSchema) }) },
     'POST /gaps/acknowledge': {
