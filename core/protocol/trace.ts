@@ -44,7 +44,7 @@ export const traceHopSchema = z.object({
   hop: z.enum(['broker', 'link', 'gateway', 'decoder', 'buffer', 'store']),
   node: text.describe('The broker, gateway or store.'),
   atMs: z.number().optional().describe('Mesh time in Unix ms; absent while the message waits.'),
-  state: z.enum(['passed', 'waiting', 'stopped', 'ignored']),
+  state: z.enum(['passed', 'waiting', 'stopped', 'ignored', 'unknown']),
   code: text.optional(),
   detail: text,
 });
@@ -63,7 +63,9 @@ export const sightingSchema = z.object({
 export type Sighting = z.infer<typeof sightingSchema>;
 
 export const tracedMessageSchema = sightingSchema.extend({
-  outcome: z.enum(['stored', 'waiting', 'stopped', 'ignored']).describe('`ignored`: valid, but without a reading.'),
+  outcome: z
+    .enum(['stored', 'waiting', 'stopped', 'ignored', 'unknown'])
+    .describe('`ignored`: valid, but without a reading. `unknown`: its gateway could not trace it.'),
 });
 export type TracedMessage = z.infer<typeof tracedMessageSchema>;
 

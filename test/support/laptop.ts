@@ -30,7 +30,7 @@ export class Laptop {
   }
 
   /** Starts a long-running command, and resolves once its standard output matches. */
-  start(line: string, ready: RegExp): Promise<{ stdout: string; kill(): Promise<unknown> }> {
+  start(line: string, ready: RegExp): Promise<{ stdout: string; output(): string; kill(): Promise<unknown> }> {
     const child = spawn(process.execPath, [ENTRY, ...line.split(' ')], { cwd: this.folder, env: this.#env });
     const closed = once(child, 'close');
     this.#running.set(child, closed);
@@ -45,7 +45,7 @@ export class Laptop {
       });
       child.stdout.on('data', (chunk) => {
         stdout += chunk;
-        if (ready.test(stdout)) resolve({ stdout, kill });
+        if (ready.test(stdout)) resolve({ stdout, output: () => stdout, kill });
       });
       void closed.then(() => reject(new Error(`lattice ${line} ended: ${stdout}${stderr}`)));
     });

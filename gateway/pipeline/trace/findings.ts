@@ -24,6 +24,8 @@ export const findingsSchema = z.object({
   bufferFault: traceHopSchema.pick({ code: true, detail: true }).optional(),
   rejections: z.array(rejectionSchema),
   sightings: z.array(sightingSchema).optional(),
+  /** Its trace covers the messages received from this time on. */
+  sinceMs: z.number().optional(),
   isFull: z.boolean(),
 });
 export type Findings = z.infer<typeof findingsSchema>;
@@ -85,7 +87,7 @@ function hopsToGateway(
   return [...first, { hop: 'link', node: via, atMs: hops[0]?.atMs, state: 'passed', detail: `relayed from ${broker}` }];
 }
 
-function nextHop({ id, broker }: Sighting, shard: number, all: readonly Findings[]): TraceHop {
+function nextHop({ id, broker, receivedMs }: Sighting, shard: number, all: readonly Findings[]): TraceHop {
   const kept = `The message stays in the journal of ${broker}.`;
   const owner = all.find(({ gateway, owners }) => owners[shard] === gateway);
   if (owner === undefined) {
@@ -108,12 +110,19 @@ function nextHop({ id, broker }: Sighting, shard: number, all: readonly Findings
     return { hop: 'link', node: via, state: 'stopped', code: 'LINK_FILTERED', detail };
   }
   if (bufferFault !== undefined) return { hop: 'buffer', node, state: 'waiting', ...bufferFault };
-  const isBlind = owner.isFull || owner.sightings === undefined;
-  const detail = isBlind ? `${node} has no room to trace it.` : `Not yet fetched from shard ${shard}.`;
-  return { hop: 'gateway', node, state: 'waiting', detail };
+  const at = { hop: 'gateway', node } as const;
+  if (owner.isFull || owner.sinceMs === undefined)
+    return { ...at, state: 'unknown', detail: `${node} has reached a limit of tracing.` };
+  if (receivedMs < owner.sinceMs)
+    return {
+      ...at,
+      state: 'unknown',
+      detail: `${node} joined the trace after the message arrived, as after a restart.`,
+    };
+  return { ...at, state: 'waiting', detail: `Not yet fetched from shard ${shard}.` };
 }
 
 function withOutcome(sighting: Sighting, hops: TraceHop[]): TracedMessage {
-  const states = ['waiting', 'stopped', 'ignored'] as const;
+  const states = ['waiting', 'stopped', 'ignored', 'unknown'] as const;
   return { ...sighting, hops, outcome: states.find((state) => hops.some((hop) => hop.state === state)) ?? 'stored' };
 }

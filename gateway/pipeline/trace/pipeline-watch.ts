@@ -109,7 +109,7 @@ export class PipelineWatch implements IntakeObserver {
   }
 
   /** `sightings` is undefined without a trace, also when there is no room for another. */
-  inspect(inquiry: Inquiry): Pick<Findings, 'rejections' | 'sightings' | 'isFull' | 'bufferFault'> {
+  inspect(inquiry: Inquiry): Pick<Findings, 'rejections' | 'sightings' | 'sinceMs' | 'isFull' | 'bufferFault'> {
     const { matcher, stores, bufferFault } = this.#options;
     const key = deviceKey(inquiry.site, inquiry.device);
     const rejections = this.#rejections.find(
@@ -119,7 +119,8 @@ export class PipelineWatch implements IntakeObserver {
     const trace = this.#traces.renew(inquiry);
     const state = { stores: stores(), bufferFault: bufferFault() };
     const sightings = trace && Array.from(trace.entries.values(), (journey) => journey.sighting(state));
-    return { rejections, sightings, isFull: trace?.isFull ?? false, bufferFault: state.bufferFault };
+    const sinceMs = trace && trace.startedMs - CLOCK_SLACK_MS;
+    return { rejections, sightings, sinceMs, isFull: trace?.isFull ?? false, bufferFault: state.bufferFault };
   }
 
   stop(): void {

@@ -1,0 +1,75 @@
+import { duration, oneLine, table } from '../../../core/command/output.ts';
+import { escapeField } from '../../../core/command/terminal.ts';
+import type { Rejection, TracedMessage, TraceHop, TraceView } from '../../../core/protocol/index.ts';
+
+const LISTED_MAX = 5;
+
+const clockTime = (ms: number): string => `${new Date(ms).toISOString().slice(11, 23)}Z`;
+const ago = (ms: number, nowMs: number): string => `${duration(Math.max(0, nowMs - ms))} ago`;
+const indented = (text: string): string => text.replace(/^/gm, '  ');
+
+export function messageText({ topic, account, receivedMs, hops, outcome }: TracedMessage): string {
+  const title = `${topic ?? 'Connection'}${account ? ` from ${account}` : ''}`;
+  const rows = hops.map(({ atMs, hop, node, state, code, detail }) => [
+    atMs === undefined ? '' : clockTime(atMs),
+    hop,
+    node,
+    state === 'stopped' || state === 'waiting' ? `${state.toUpperCase()}${code ? ` ${code}` : ''}: ${detail}` : detail,
+  ]);
+  const at = (state: TraceHop['state']): string =>
+    hops.flatMap((hop) => (hop.state === state ? `the ${hop.hop} (${hop.node})` : [])).join(' and ');
+  const lastMs = Math.max(receivedMs, ...hops.map(({ atMs = 0 }) => atMs));
+  const verdict = {
+    stored: `Stored in ${duration(lastMs - receivedMs)}.`,
+    ignored: 'Nothing to store; not counted.',
+    stopped: `Stopped at ${at('stopped')}.`,
+    unknown: `Not followed beyond ${at('unknown')}; \`lattice status\` shows whether readings were lost.`,
+    waiting: `Still waiting at ${at('waiting')}.`,
+  }[outcome];
+  const body = `${table(['MESH TIME', 'HOP', 'NODE', 'RESULT'], rows)}\n${escapeField(verdict)}`;
+  return `\n${escapeField(title)}\n${indented(body)}`;
+}
+
+export function blockedText({ hops }: TracedMessage): string {
+  const waits = hops.filter(({ state, code }) => state === 'waiting' && code !== undefined);
+  return waits
+    .map(({ hop, node, code, detail }) => escapeField(`Waiting at the ${hop} (${node}). ${code}: ${detail}`))
+    .join('\n');
+}
+
+/** Whether nothing in the site has the name. */
+export function isUnknown({ account, logins, lastSeenMs }: TraceView): boolean {
+  return account === 'none' && logins.length === 0 && lastSeenMs === undefined;
+}
+
+/** What the site knows of the device, apart from the trace. */
+export function stateText(device: string, view: TraceView): string {
+  const { account, logins, lastSeenMs, nowMs, unreachable } = view;
+  const lines: string[] = [];
+  const login = logins.toSorted((one, other) => Number(other.isOpen) - Number(one.isOpen) || other.atMs - one.atMs)[0];
+  if (isUnknown(view)) lines.push(`Unknown name: no account, login or reading is known for ${device}.`);
+  else {
+    if (account === 'removed') lines.push('Its account was removed.');
+    if (login !== undefined) {
+      const where = `to ${login.broker} as ${login.account} from ${login.address}`;
+      const when = ago(login.atMs, nowMs);
+      lines.push(login.isOpen ? `Connected ${where}, ${when}.` : `Not connected. It last connected ${where}, ${when}.`);
+    } else if (account !== 'none') lines.push('It has never connected since the brokers started.');
+    lines.push(
+      lastSeenMs === undefined ? `No reading of ${device} is known.` : `Last reading: ${ago(lastSeenMs, nowMs)}.`,
+    );
+  }
+  if (unreachable.length > 0) lines.push(`Unreachable, so not traced: ${unreachable.join(', ')}.`);
+  return lines.map(escapeField).join('\n');
+}
+
+export function rejectionsText(title: string, rejections: readonly Rejection[], nowMs: number): string[] {
+  if (rejections.length === 0) return [];
+  const rows = rejections
+    .slice(0, LISTED_MAX)
+    .map(({ atMs, count, node, address = '', code, reason }) => [
+      ...[ago(atMs, nowMs), String(count), node, address],
+      `${code}: ${oneLine(reason, 200)}`,
+    ]);
+  return [title, indented(table(['LAST', 'COUNT', 'NODE', 'CLIENT', 'REASON'], rows))];
+}

@@ -1,0 +1,134 @@
+import { randomUUID } from 'node:crypto';
+import { resolve } from 'node:path';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { answerOf, gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { deviceId, type TracedMessage, type TraceView, traceViewSchema } from '../../../core/protocol/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { durationMs } from '../../arguments/duration.ts';
+import { gatewayDevices } from '../../clients/gateway-api.ts';
+import { printJson, untilToldToEnd } from '../../clients/site.ts';
+import { Selection } from './selection.ts';
+import { blockedText, isUnknown, messageText, rejectionsText, stateText } from './text.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+  device: string;
+  count: number;
+  timeout: string;
+}
+
+const POLL_INTERVAL_MS = 500;
+const REQUEST_TIMEOUT_MS = 12_000;
+const SIMILAR_MAX = 5;
+
+/** Throws USAGE, UNREACHABLE, AUTH_FAILED, TOPIC_FORBIDDEN, TRACE_LIMIT. */
+export async function trace({ data, json, device: name, count, timeout }: Options): Promise<number> {
+  // A URL cannot have these as a segment.
+  if (/^\.{0,2}$/.test(name)) throw new LatticeError('USAGE', 'Specify a device name; see `lattice device list`.');
+  const device = deviceId(name);
+  const endpoints = loadEndpoints(resolve(data));
+  const poll = poller(endpoints, device);
+  const interrupted = untilToldToEnd();
+  const report = (event: object, text: () => string): void => {
+    if (json) printJson(event);
+    else process.stdout.write(`${text()}\n`);
+  };
+  const reportMessage = (message: TracedMessage): void =>
+    report({ type: 'message', ...message }, () => messageText(message));
+
+  let view = await poll();
+  const deadlineMs = systemClock.monotonicMs() + durationMs(timeout);
+  report({ type: 'start', site: endpoints.site, device, ...stateOf(view) }, () => {
+    const wanted = count === 1 ? 'the next message' : `the next ${count} messages`;
+    return `${stateText(device, view)}\nTracing ${wanted} of ${device}; timeout ${timeout}.`;
+  });
+  const selection = new Selection(count);
+  let isCutOff = false;
+  for (;;) {
+    const { ended, blocked } = selection.update(view.messages);
+    for (const message of ended) reportMessage(message);
+    for (const message of blocked) report({ type: 'waiting', ...message }, () => blockedText(message));
+    const isExhausted = view.isFull && selection.counted.every(({ outcome }) => outcome !== 'waiting');
+    if (selection.isComplete || isExhausted || interrupted.aborted || systemClock.monotonicMs() >= deadlineMs) break;
+    await delay(systemClock, POLL_INTERVAL_MS, interrupted);
+    try {
+      view = await poll();
+      isCutOff = false;
+    } catch (error) {
+      if (!(error instanceof LatticeError) || error.code !== 'UNREACHABLE') throw error;
+      if (!isCutOff) process.stderr.write(`Warning: ${error.message} Retrying; messages may be missed.\n`);
+      isCutOff = true;
+    }
+  }
+  // If this fails, the trace expires.
+  if (!isCutOff) await poll(true).catch(() => {});
+
+  const { counted } = selection;
+  for (const message of counted) if (message.outcome === 'waiting') reportMessage(message);
+  const stored = counted.filter(({ outcome }) => outcome === 'stored').length;
+  const similar = counted.length === 0 && view.lastSeenMs === undefined ? await similarNames(endpoints, name) : [];
+  const totals = { wanted: count, traced: counted.length, stored, similar };
+  report({ type: 'end', ...totals, ...stateOf(view) }, () => summaryText(device, view, totals));
+  if (stored === count) return EXIT.ok;
+  return isCutOff ? EXIT.unreachable : EXIT.failed;
+}
+
+function stateOf({ messages: _messages, ...state }: TraceView): Omit<TraceView, 'messages'> {
+  return state;
+}
+
+function summaryText(
+  device: string,
+  view: TraceView,
+  { wanted, traced, stored, similar }: { wanted: number; traced: number; stored: number; similar: string[] },
+): string {
+  const lines = [traced === 0 ? '\nNo reading arrived.' : `\nStored ${stored} of ${traced}.`];
+  if (traced > 0 && traced < wanted) lines.push(`Only ${traced} of ${wanted} messages arrived.`);
+  if (traced < wanted && view.isFull) lines.push('The trace reached its limit of messages.');
+  if (traced > 0) return lines.join('\n');
+  lines.push(stateText(device, view), ...rejectionsText('Recent rejections:', view.rejections, view.nowMs));
+  if (!view.logins.some(({ isOpen }) => isOpen))
+    lines.push(...rejectionsText('Failed connections that named no account:', view.unattributed, view.nowMs));
+  if (similar.length > 0) lines.push(`Similar names: ${similar.join(', ')}.`);
+  else if (isUnknown(view)) lines.push('`lattice device list` shows the known devices.');
+  return lines.join('\n');
+}
+
+/** Returns a function that starts, renews or ends one trace, at whichever gateway responds. */
+function poller(endpoints: Endpoints, device: string): (end?: boolean) => Promise<TraceView> {
+  const id = randomUUID();
+  const gateways = [...endpoints.gateways];
+  return async (end = false) => {
+    let fault = new LatticeError('UNREACHABLE', 'No gateway responded.');
+    for (const gateway of [...gateways]) {
+      try {
+        const url = `${gateway.http}/devices/${endpoints.site}/${device}/trace`;
+        const response = await gatewayRequest(url, {
+          account: endpoints,
+          body: { id, end },
+          timeoutMs: REQUEST_TIMEOUT_MS,
+        });
+        return traceViewSchema.parse(await answerOf(response, false));
+      } catch (error) {
+        if (error instanceof LatticeError && error.code !== 'UNREACHABLE') throw error;
+        if (error instanceof LatticeError) fault = error;
+        gateways.push(...gateways.splice(gateways.indexOf(gateway), 1));
+      }
+    }
+    throw fault;
+  };
+}
+
+async function similarNames(endpoints: Endpoints, name: string): Promise<string[]> {
+  const lists = endpoints.gateways.slice(0, 2).map((gateway) => gatewayDevices(endpoints, gateway));
+  const devices = await Promise.any(lists).catch(() => []);
+  const wanted = name.toLowerCase();
+  return devices
+    .map(({ device }) => device)
+    .filter(
+      (device) => device !== name && (device.toLowerCase().includes(wanted) || wanted.includes(device.toLowerCase())),
+    )
+    .slice(0, SIMILAR_MAX);
+}
