@@ -40,6 +40,7 @@ import { addStoreCommands } from './commands/store/command.ts';
 import { addSubCommand } from './commands/sub/command.ts';
 import { addTimeCommands } from './commands/time/command.ts';
 import { addTopCommand } from './commands/top/command.ts';
+import { addTraceCommand } from './commands/trace/command.ts';
 import { addUpCommand } from './commands/up/command.ts';
 import { addUserCommands } from './commands/user/command.ts';
 
@@ -50,6 +51,7 @@ Examples:
   $ lattice sub                 stream readings
   $ lattice status              check health and delivery
   $ lattice doctor              find where readings get stuck
+  $ lattice trace kitchen       follow a device's next message
 
 Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
 4 refused for safety or lock held, 5 lock lost or card partly written.`;
@@ -76,6 +78,7 @@ export function createProgram(entry: string): Command {
   addDecodeCommand(program);
   addTopCommand(program);
   addDoctorCommand(program);
+  addTraceCommand(program);
 
   program.commandsGroup('Devices and updates:');
   addSimCommand(program);

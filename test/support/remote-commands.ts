@@ -15,6 +15,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['device lock-out plug', /locked out/],
   ['device show plug', /locked-out/],
   ['device remove plug --yes', /Removed plug/],
+  ['trace kitchen --timeout 1', /Tracing the next message of kitchen.*No reading arrived/s, 1],
   ['device list', /kitchen +registered/],
   ['user add ada --role operator', /Password/],
   ['user acl ada --subscribe tele/#', /tele\/#/],
