@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyListenOptions } from 'fastify';
 import { isTlsHello, TlsAcceptor, type TlsAcceptorOptions } from './acceptor.ts';
 import type { TlsConfig } from './config.ts';
 
@@ -55,6 +55,10 @@ export function secureApp(
   const acceptor = TlsAcceptor.of(config, { handshakeTimeoutMs: TIMEOUT_MS, warn });
   if (acceptor === undefined) return;
   const closePending = acceptTls(app.server, acceptor);
+  // For `localhost`, Fastify opens a second server on the other loopback address, which would have no TLS.
+  const listen = app.listen.bind(app);
+  app.listen = ((options: FastifyListenOptions) =>
+    listen({ ...options, ...(options.host === 'localhost' && { host: '127.0.0.1' }) })) as typeof app.listen;
   // Fastify calls this right before it closes the listener, so no later connection can keep the server open.
   const closeAll = app.server.closeAllConnections.bind(app.server);
   app.server.closeAllConnections = () => {

@@ -1,19 +1,20 @@
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { Agent, get, type RequestOptions } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import Fastify from 'fastify';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { secureApp, tlsSchema } from '../../../core/tls/index.ts';
 import { certificateFolder, ownCertificate, siteCertificates } from '../../support/certificates.ts';
 
-async function serve(config: object) {
+async function serve(config: object, host = '127.0.0.1') {
   const warnings: string[] = [];
   const app = Fastify({ forceCloseConnections: true });
   app.all('/', ({ protocol, body }) => `${protocol}${typeof body === 'string' ? ` ${body.length}` : ''}`);
   secureApp(app, tlsSchema.parse(config), { warn: (_fields, message) => void warnings.push(message) });
-  await app.listen({ host: '127.0.0.1', port: 0 });
+  await app.listen({ host, port: 0 });
   onTestFinished(() => app.close());
   const { port } = app.server.address() as AddressInfo;
   const secure = async (options: RequestOptions) =>
@@ -43,6 +44,18 @@ it('refuses plain HTTP with a reason when TLS is required', async () => {
   const response = await fetch(`http://127.0.0.1:${port}`);
   expect([response.status, (await response.json()).code]).toEqual([426, 'TLS_REQUIRED']);
   expect(await secure({ ca })).toBe('https');
+});
+
+it('opens no second, unencrypted listener when localhost has two addresses', async () => {
+  const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation((_host, options, done) => {
+    if (options?.all) process.nextTick(done, null, addresses);
+    else process.nextTick(done ?? options, null, '127.0.0.1', 4);
+  });
+  onTestFinished(() => lookup.mockRestore());
+  const { siteDir } = await siteCertificates();
+  const { app } = await serve({ siteDir, required: true }, 'localhost');
+  expect(app.addresses().map(({ address }) => address)).toEqual(['127.0.0.1']);
 });
 
 it("uses the user's certificate for its hosts, and reloads it without closing connections", async () => {
