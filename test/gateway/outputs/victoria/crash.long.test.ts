@@ -1,0 +1,69 @@
+import { expect, it, onTestFinished } from 'vitest';
+import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { lattice, run, TestMesh } from '../../../support/mesh.ts';
+import { whileDown } from '../../../support/mesh-faults.ts';
+import { describeWithPeers } from '../../../support/peers.ts';
+import { startCrashableVictoria } from './server.ts';
+
+const DEVICES = 12;
+const ROUND = 10 * DEVICES;
+const WAIT = { timeout: 90_000, interval: 500 };
+
+describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_pub'], () => {
+  it('has every reading once after SIGKILLs of the store, alone and with a gateway', { timeout: 300_000 }, async () => {
+    const victoria = await startCrashableVictoria();
+    onTestFinished(() => victoria.stop());
+    const mesh = await TestMesh.prepare();
+    onTestFinished(() => mesh.destroy());
+    mesh.configure({ gateway: { store: { driver: 'victoriametrics', url: victoria.url } } });
+    await mesh.up('--no-demo', '--brokers', '1', '--gateways', '3');
+    const startMs = Date.now() - 60_000;
+    let sent = 0;
+    const isComplete = (): Promise<void> =>
+      expect.poll(() => victoria.values('reading_n'), WAIT).toEqual(Array.from({ length: sent }, (_, n) => n));
+    /** Resolves once the store has acknowledged them, which is seconds before it flushes. */
+    const publishRound = async (): Promise<void> => {
+      for (let device = 0; device < DEVICES; device++) {
+        const lines = Array.from({ length: ROUND / DEVICES }, (_, at) => {
+          const numbered = device % 2 === 0 && { boot: 'b', seq: (sent / ROUND) * (ROUND / DEVICES) + at };
+          const n = sent + device * (ROUND / DEVICES) + at;
+          return `${JSON.stringify({ ...numbered, ts: startMs + n, n })}\n`;
+        });
+        const topic = `mesh/v1/${mesh.endpoints.site}/d${device}/state`;
+        await run('mosquitto_pub', [...mesh.mosquittoArgs(0), '-q', '1', '-t', topic, '-l'], lines.join(''));
+      }
+      sent += ROUND;
+      await isComplete();
+    };
+    const status = async (): Promise<{ gateways: GatewayStatus[]; delivery: { counts: object } }> =>
+      JSON.parse((await lattice('status', '--json', '--data', mesh.dataDir)).stdout);
+
+    // New series can take so long to become searchable that they are flushed by then.
+    await publishRound();
+    await publishRound();
+    await victoria.crash();
+    await isComplete();
+
+    await publishRound();
+    await whileDown(mesh, ['gateway-2'], async () => {
+      await victoria.crash();
+      // Only its shards' next owners can bring its readings back.
+      await isComplete();
+    });
+
+    await eventually(
+      async () => {
+        const { gateways, delivery } = await status();
+        expect(delivery).toMatchObject({ counts: { stored: sent, queued: 0, dropped: 0, rejected: 0 } });
+        expect(gateways.some(({ stores }) => (stores?.[0]?.replay?.resent ?? 0) > 0)).toBe(true);
+      },
+      WAIT.timeout,
+      2_000,
+    );
+    // What counts as stored survives without any gateway.
+    await mesh.interrupt();
+    await victoria.crash();
+    await isComplete();
+  });
+});
