@@ -18,7 +18,8 @@ export interface EtcdServer {
   stop(): Promise<void>;
 }
 
-export async function startEtcd(): Promise<EtcdServer> {
+/** `url` is always plain HTTP; `flags` may add to the client URLs that it is given. */
+export async function startEtcd(flags: (url: string) => string[] = () => []): Promise<EtcdServer> {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-etcd-'));
   const [url, peerUrl] = [await freeUrl(), await freeUrl()];
   let child: ChildProcess | undefined;
@@ -33,7 +34,7 @@ export async function startEtcd(): Promise<EtcdServer> {
       await exit;
     },
     async start() {
-      child = spawn('etcd', etcdArguments(folder, url, peerUrl), { stdio: 'ignore' });
+      child = spawn('etcd', [...etcdArguments(folder, url, peerUrl), ...flags(url)], { stdio: 'ignore' });
       await eventually(async () => {
         const response = await fetch(`${url}/health`);
         if (!(await response.text()).includes('"true"')) throw new Error('etcd is not healthy yet');

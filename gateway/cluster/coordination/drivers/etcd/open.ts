@@ -1,10 +1,10 @@
-import { readFile } from 'node:fs/promises';
 import type { IOptions } from 'etcd3';
 import type { Clock } from '../../../../../core/time/index.ts';
 import type { Coordinator } from '../../types.ts';
 import type { CallerDeps } from './caller.ts';
 import type { EtcdDriverConfig } from './config.ts';
 import { EtcdCoordinator } from './coordinator.ts';
+import { credentialsOf, renewOutdatedTokens } from './credentials.ts';
 import { KeySpace } from './key-space.ts';
 import { RestingMembers } from './resting-members.ts';
 
@@ -12,24 +12,22 @@ import { RestingMembers } from './resting-members.ts';
 const PING_INTERVAL_MS = 5_000;
 const PING_TIMEOUT_MS = 3_000;
 
-/** Loads etcd3, which nobody else needs. Nothing is sent before the first call. Rejects when a PEM file cannot be read. */
+/** Loads etcd3, which nobody else needs. Nothing is sent before the first call. Rejects with CONFIG_INVALID for a bad PEM file. */
 export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: CallerDeps): Promise<Coordinator> {
   const { Etcd3 } = await import('etcd3');
   const client = new Etcd3(await clientOptions(config, deps.clock));
   return new EtcdCoordinator(client, new KeySpace(config.prefix), deps);
 }
 
-async function clientOptions(
-  { endpoints, username, password, ...files }: EtcdDriverConfig,
-  clock: Clock,
-): Promise<IOptions> {
+async function clientOptions(config: EtcdDriverConfig, clock: Clock): Promise<IOptions> {
   const resting = new RestingMembers(clock);
   return {
-    hosts: endpoints,
-    ...(username === undefined ? {} : { auth: { username, password: password ?? '' } }),
-    ...(files.caFile === undefined ? {} : { credentials: await readPemFiles({ ...files, caFile: files.caFile }) }),
+    // etcd3 would take a trailing slash for a part of the address.
+    hosts: config.endpoints.map((endpoint) => new URL(endpoint).origin),
+    ...(await credentialsOf(config, clock)),
     faultHandling: { host: (host) => resting.policyOf(host), global: NO_POLICY },
     grpcOptions: {
+      callInvocationTransformer: renewOutdatedTokens,
       // grpc-js would refuse answers of more than 4 MB.
       'grpc.max_receive_message_length': -1,
       'grpc.keepalive_time_ms': PING_INTERVAL_MS,
@@ -39,14 +37,6 @@ async function clientOptions(
       'grpc.min_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 1_000,
     },
-  };
-}
-
-async function readPemFiles(files: { caFile: string; certFile?: string | undefined; keyFile?: string | undefined }) {
-  return {
-    rootCertificate: await readFile(files.caFile),
-    ...(files.certFile === undefined ? {} : { certChain: await readFile(files.certFile) }),
-    ...(files.keyFile === undefined ? {} : { privateKey: await readFile(files.keyFile) }),
   };
 }
 

@@ -3,6 +3,7 @@ import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import { backoffMs, delay } from '../../../../../core/time/index.ts';
 import type { KeyRange, WatchBatch, WatchEvent } from '../../types.ts';
 import { type CallerDeps, RETRY_BACKOFF } from './caller.ts';
+import { TOKEN_FORGOTTEN, TOKEN_OUTDATED } from './credentials.ts';
 import { faultOf } from './faults.ts';
 import type { EtcdRange, KeySpace } from './key-space.ts';
 
@@ -13,8 +14,6 @@ export interface WatchRequest {
   signal: AbortSignal;
 }
 
-/** etcd forgets the tokens of its users when it starts anew, and those that nobody has shown it for minutes. */
-const TOKEN_FORGOTTEN = 'etcdserver: invalid auth token';
 const TOKEN_TIMEOUT_MS = 5_000;
 
 type WatchStream = IRequestStream<IWatchRequest> & AsyncIterable<IWatchResponse>;
@@ -33,6 +32,7 @@ export async function* watchEtcd(
 ): AsyncGenerator<WatchBatch, void, void> {
   const { signal } = request;
   let nextRevision = request.fromRevision;
+  let wasDenied = false;
   for (let failures = 0; !signal.aborted; failures++) {
     let stream: WatchStream | undefined;
     const cancel = (): void => stream?.cancel();
@@ -51,6 +51,7 @@ export async function* watchEtcd(
       for await (const response of stream) {
         throwIfCanceled(response);
         failures = 0;
+        wasDenied = false;
         const headerRevision = Number(response.header.revision);
         if (response.created) {
           nextRevision ??= headerRevision + 1;
@@ -67,8 +68,13 @@ export async function* watchEtcd(
     } catch (error) {
       if (signal.aborted) return;
       const fault = faultOf(error, 'watch', false);
-      if (!fault.isRetrySafe) throw fault.error;
-      if (messageOf(error).includes(TOKEN_FORGOTTEN)) await renewToken(client, keys.range(request.range), deps);
+      const text = messageOf(error);
+      // Some versions report an outdated token as a lack of permission, so that is believed only the second time.
+      const isDoubted = text.includes('permission denied') && !wasDenied;
+      wasDenied ||= isDoubted;
+      const isStale = isDoubted || text.includes(TOKEN_FORGOTTEN) || text.includes(TOKEN_OUTDATED);
+      if (!fault.isRetrySafe && !isStale) throw fault.error;
+      if (isStale) await renewToken(client, keys.range(request.range), deps);
     } finally {
       signal.removeEventListener('abort', cancel);
       cancel();

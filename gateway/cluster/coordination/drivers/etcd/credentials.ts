@@ -1,0 +1,56 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { IOptions } from 'etcd3';
+import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import type { Clock } from '../../../../../core/time/index.ts';
+import type { EtcdDriverConfig } from './config.ts';
+
+/** etcd3 tries the members in order and has no deadline of its own, so one that hangs would block every login. */
+const LOGIN_TIMEOUT_MS = 3_000;
+
+/** etcd forgets its users' tokens when it restarts, and those that were not used for minutes. */
+export const TOKEN_FORGOTTEN = 'etcdserver: invalid auth token';
+/** A JWT is outdated by any change of a user or role. */
+export const TOKEN_OUTDATED = 'etcdserver: revision of auth store is old';
+
+/** The login and TLS options of etcd3. Rejects with CONFIG_INVALID when a PEM file is unusable. */
+export async function credentialsOf(
+  { username, password = '', caFile, certFile, keyFile }: EtcdDriverConfig,
+  clock: Clock,
+): Promise<Pick<IOptions, 'auth' | 'credentials'>> {
+  const callOptions = (): { deadline: number } => ({ deadline: clock.wallMs() + LOGIN_TIMEOUT_MS });
+  const login = username === undefined ? {} : { auth: { username, password, callOptions } };
+  if (caFile === undefined) return login;
+  const rootCertificate = await readPem('caFile', caFile, (pem) => new X509Certificate(pem));
+  if (certFile === undefined || keyFile === undefined) return { ...login, credentials: { rootCertificate } };
+  const certChain = await readPem('certFile', certFile, (pem) => new X509Certificate(pem));
+  const privateKey = await readPem('keyFile', keyFile, (pem) => {
+    if (!new X509Certificate(certChain).checkPrivateKey(createPrivateKey(pem))) {
+      throw new Error('it is not the key of certFile');
+    }
+  });
+  return { ...login, credentials: { rootCertificate, certChain, privateKey } };
+}
+
+async function readPem(key: string, path: string, check: (pem: Buffer) => unknown): Promise<Buffer> {
+  try {
+    const pem = await readFile(path);
+    check(pem);
+    return pem;
+  } catch (cause) {
+    throw new LatticeError('CONFIG_INVALID', `agreement.${key}: cannot use ${path}: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+type Callback = (error: Error | null, response?: unknown) => void;
+
+/** A gRPC `callInvocationTransformer`. etcd3 logs in again only for a forgotten token, so an outdated one is reported as that. */
+export function renewOutdatedTokens<Call extends { callback?: Callback }>(call: Call): Call {
+  const { callback } = call;
+  if (callback === undefined) return call;
+  const translate: Callback = (error, response) => {
+    if (error !== null) error.message = error.message.replace(TOKEN_OUTDATED, TOKEN_FORGOTTEN);
+    callback(error, response);
+  };
+  return { ...call, callback: translate };
+}
