@@ -1,7 +1,9 @@
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
 import { request } from './api.ts';
 import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
+import { count } from './format.ts';
 import { startLive, useIsDisconnected, useOverview } from './live.ts';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { ClusterPage } from './pages/cluster/index.tsx';
@@ -45,7 +47,7 @@ export function App() {
   }, [pathname]);
   const View = page?.View ?? NotFound;
   return (
-    <>
+    <AlertsProvider>
       <a class="skip" href="#main">
         Skip to the content
       </a>
@@ -66,7 +68,7 @@ export function App() {
           <View />
         </Boundary>
       </main>
-    </>
+    </AlertsProvider>
   );
 }
 
@@ -80,10 +82,7 @@ function Brand() {
 }
 
 function MeshState() {
-  const overview = useOverview();
-  const { tone, words } = useIsDisconnected()
-    ? { tone: 'wait', words: ['Connection to the console lost, reconnecting'] }
-    : (overview ?? { tone: 'wait', words: ['Loading the mesh'] });
+  const { tone, words } = useMeshState();
   return (
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
@@ -91,6 +90,17 @@ function MeshState() {
       {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
     </p>
   );
+}
+
+function useMeshState(): { tone: string; words: string[] } {
+  const overview = useOverview();
+  const firing = firingOf(useAlerts().data).filter(({ isSilenced }) => !isSilenced).length;
+  const isDisconnected = useIsDisconnected();
+  if (isDisconnected) return { tone: 'wait', words: ['Connection to the console lost, reconnecting'] };
+  if (overview === undefined) return { tone: 'wait', words: ['Loading the mesh'] };
+  if (firing === 0) return overview;
+  const alerts = `${count(firing)} ${firing === 1 ? 'alert' : 'alerts'} firing`;
+  return { tone: 'bad', words: [alerts, ...overview.problems.map(({ text }) => text)] };
 }
 
 function Logout() {

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { AlertDeliveries, AlertEvent, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import { useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
@@ -8,12 +9,12 @@ import { NewRuleDialog } from './new-rule.tsx';
 import { Rules } from './rules.tsx';
 import { SilenceDialog } from './silence.tsx';
 
-const REFRESH_MS = 3_000;
+const REFRESH_MS = 4_000;
 const HISTORY_MAX = 500;
 const PAGE_SIZE = 20;
 
 export function AlertsPage() {
-  const alerts = useApi<AlertsView>('/api/gateway/alerts', REFRESH_MS);
+  const alerts = useAlerts();
   const [isAdding, setAdding] = useState(false);
   return (
     <Page

@@ -1,6 +1,6 @@
 import type { GatewayRow, Overview, PartState } from '../../../model/types.ts';
 import { Badge, Card, Table } from '../../components/index.ts';
-import { bytes, count, duration, rate } from '../../format.ts';
+import { count, duration, rate } from '../../format.ts';
 
 type Consensus = NonNullable<NonNullable<GatewayRow['status']>['agreement']>;
 
@@ -93,9 +93,7 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
       const { id, address, state, status } = row;
       return {
         ...{ id, address, state, role: texts('Gateway', roleOf(row)).join(', '), uptimeS: status?.uptimeS },
-        activity: status
-          ? `${rate(status.storedPerS)} stored/s · ${count(status.bufferReadings)} buffered (${bytes(status.bufferBytes)})`
-          : '',
+        activity: status ? `${rate(status.storedPerS)} stored/s · ${count(status.bufferReadings)} buffered` : '',
         warnings: texts(
           ...(status?.problems ?? []),
           status?.brokerUp === false && 'No broker connection',

@@ -88,7 +88,9 @@ export function Rollouts() {
           onClose={() => setAsked(undefined)}
         >
           <p>
-            {asked.action === 'Halt' ? 'No further devices get the release.' : 'The remaining devices get the release.'}
+            {asked.action === 'Halt'
+              ? 'Devices that have not started keep their release.'
+              : 'The remaining devices get the release, and failed ones are retried.'}
           </p>
         </FormDialog>
       )}

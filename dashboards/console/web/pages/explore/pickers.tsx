@@ -90,16 +90,18 @@ export function MetricPicker({ view: { devices, metrics }, known }: PickerProps)
     <Card title="Metrics" hint={`${metrics.length} of at most ${METRICS_MAX}`}>
       <form class="card-body" onSubmit={add}>
         <fieldset class="choices" aria-label="Metrics">
-          {[...names].map((name) => (
-            <Choice
-              key={name}
-              isChecked={metrics.includes(name)}
-              isFull={isFull}
-              onToggle={() => setParams({ metric: toggled(metrics, name) })}
-            >
-              {shown(name, 0).label}
-            </Choice>
-          ))}
+          {[...names]
+            .sort((a, b) => shown(a, 0).label.localeCompare(shown(b, 0).label))
+            .map((name) => (
+              <Choice
+                key={name}
+                isChecked={metrics.includes(name)}
+                isFull={isFull}
+                onToggle={() => setParams({ metric: toggled(metrics, name) })}
+              >
+                {shown(name, 0).label}
+              </Choice>
+            ))}
         </fieldset>
         {!isFull && (
           <TextField label="Another metric" placeholder="Type its name, then Enter" value={other} onInput={setOther} />

@@ -1,15 +1,14 @@
-import type { AlertsView } from '../../../../../core/protocol/alert-rules.ts';
 import type { Overview } from '../../../model/types.ts';
+import { firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Page } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
 import { useOverview } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
+import { Tiles } from './tiles.tsx';
 
 const ALERTS_SHOWN = 8;
-const REFRESH_MS = 5_000;
 
 export function OverviewPage() {
   const overview = useOverview();
@@ -18,6 +17,7 @@ export function OverviewPage() {
     <Page title="Overview">
       {overview.devices.total === 0 && overview.listeningTo !== null && <FirstDevice />}
       <Attention overview={overview} />
+      <Tiles overview={overview} />
       {overview.gateways.length > 0 && <Accounting overview={overview} />}
       <MeshMap overview={overview} />
     </Page>
@@ -44,8 +44,8 @@ function FirstDevice() {
 }
 
 function Attention({ overview }: { overview: Overview }) {
-  const alerts = useApi<AlertsView>(overview.gateways.length > 0 ? '/api/gateway/alerts' : undefined, REFRESH_MS);
-  const firing = alerts.data?.active.filter(({ state }) => state === 'firing') ?? [];
+  const alerts = useAlerts();
+  const firing = firingOf(alerts.data);
   const { problems } = overview;
   if (firing.length === 0 && problems.length === 0 && alerts.error === undefined) return null;
   return (

@@ -1,0 +1,59 @@
+import type { Overview } from '../../../model/types.ts';
+import { firingOf, useAlerts } from '../../alerts.tsx';
+import type { Tone } from '../../components/index.ts';
+import { count, rate } from '../../format.ts';
+
+export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, store } }: { overview: Overview }) {
+  const { data, error } = useAlerts();
+  const alerts = error === undefined ? data : undefined;
+  const firing = firingOf(alerts).length;
+  const rules = alerts?.rules.length;
+  const nodes = [...brokers, ...gateways, store];
+  const nodesUp = nodes.filter(({ state }) => state === 'up').length;
+  return (
+    <div class="tiles">
+      <Tile
+        href="/devices"
+        label="Devices online"
+        value={count(devices.online)}
+        note={`of ${count(devices.total)}`}
+        tone={devices.online < devices.total ? 'warn' : 'idle'}
+      />
+      <Tile href="/explore" label="Readings" value={rate(readingsPerS)} note="per second" tone="idle" />
+      <Tile
+        href="/alerts"
+        label="Alerts firing"
+        value={alerts === undefined ? '–' : count(firing)}
+        note={rules === undefined ? '' : `${count(rules)} ${rules === 1 ? 'rule' : 'rules'}`}
+        tone={firing > 0 ? 'bad' : 'idle'}
+      />
+      <Tile
+        href="/cluster"
+        label="Nodes up"
+        value={count(nodesUp)}
+        note={`of ${nodes.length}`}
+        tone={nodesUp < nodes.length ? 'bad' : 'idle'}
+      />
+    </div>
+  );
+}
+
+function Tile({
+  href,
+  label,
+  value,
+  note,
+  tone,
+}: {
+  href: string;
+  label: string;
+  value: string;
+  note: string;
+  tone: Tone;
+}) {
+  return (
+    <a class="card tile" href={href} data-tone={tone}>
+      <span>{label}</span> <b>{value}</b> {note}
+    </a>
+  );
+}
