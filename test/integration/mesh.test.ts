@@ -324,18 +324,19 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
       // Below the test's own, so that what was waited for in vain is named.
       page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
-      await page.getByText('Mote 1').first().waitFor();
+      await page.getByRole('heading', { name: 'Delivery' }).waitFor();
       await lattice('pub', 'mesh/v1/home/sloppy/state', '{}', '--data', mesh.dataDir);
-      await page.getByText('sloppy: 1 rejected (READING_SCHEMA)').waitFor();
-      await page.getByText('Rejected readings: see').waitFor();
+      await page.getByText('sloppy: 1 rejected. The reading has no metrics.').waitFor();
+      await page.getByText('Rejected readings need review').waitFor();
       await lattice('dead-letter', 'discard', '--all', '--data', mesh.dataDir);
       await page.getByText('Every reading is accounted for').waitFor();
       await page.getByText('broker-2', { exact: true }).first().waitFor();
       await page.screenshot({ path: '.artifacts/mesh-desktop.png' });
+      await page.getByRole('link', { name: 'Devices', exact: true }).click();
       await page.getByText('Mote 1').first().click();
       await page.locator('canvas').first().waitFor();
       await page.setViewportSize({ width: 390, height: 844 });
-      expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(390);
+      await expect.poll(() => page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(390);
       await page.screenshot({ path: '.artifacts/mesh-phone.png' });
     } finally {
       await browser.close();

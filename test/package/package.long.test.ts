@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { VERSION } from '../../core/version.ts';
-import { loadAssets } from '../../dashboards/console/http/assets.ts';
+import { loadAssets, loadScript } from '../../dashboards/console/http/assets.ts';
 import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../support/eventually.ts';
 import {
@@ -89,7 +89,7 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
     60_000,
     500,
   );
-  for (const [path, { body }] of loadAssets()) {
+  for (const [path, { body }] of loadAssets().set('/app.js', await loadScript())) {
     if (!path.endsWith('.html')) expect(await get(path, console), path).toBe(body);
   }
   const scenario = join(folder, 'forked.yaml');

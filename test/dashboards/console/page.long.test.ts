@@ -1,7 +1,6 @@
-import { mkdirSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type BrokerHealth, deadLetter, meshTopic } from '../../../core/protocol/index.ts';
+import { type BrokerHealth, meshTopic } from '../../../core/protocol/index.ts';
 import { clockStatus, meshClocks, unsynchronised } from '../../support/clocks.ts';
 import { LOSSY_DELIVERY } from '../../support/delivery-status.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -33,9 +32,15 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
   let page: Page;
   let feeding: ReturnType<typeof setInterval>;
   let liveBroker: TestBroker;
-  let secondBroker: Partial<BrokerHealth> = {};
+  const secondBroker: Partial<BrokerHealth> = {};
   const consoleErrors: string[] = [];
   const requestedHosts = new Set<string>();
+
+  const open = (name: string): Promise<void> => page.getByRole('navigation').getByRole('link', { name }).click();
+  const serve = (route: string, respond: () => unknown): void => {
+    for (const gateway of gateways) gateway.routes[route] = respond;
+  };
+  const firstValues = () => page.locator('tbody tr').first().locator('.values');
 
   beforeAll(async () => {
     influxd = await startInfluxd();
@@ -47,6 +52,10 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
         startGateway(id, { sent: 42_800 + index, stored: 42_790 + index, buffered: 10 }),
       ),
     );
+    const deliveries = { queued: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
+    serve('GET /alerts', () => ({ rules: [], active: [], deliveries }));
+    serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
+    serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
     const nowMs = Date.now();
     await influxd.write(fleet.slice(0, 4).flatMap((device) => historyOf(device, nowMs - 900_000, nowMs, 5_000)));
     mesh = await startTestConsole({ brokers, gateways, storeUrl: influxd.url });
@@ -102,7 +111,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', OPERATOR.password);
     await page.click('button[type=submit]');
-    await page.locator('#rows tr').first().waitFor();
+    await page.getByRole('heading', { name: 'Overview' }).waitFor();
     await page.click('text=Log out');
     await page.locator('#username').waitFor();
     // Both refusals above are answers with status 401, which Chromium writes to its console.
@@ -112,16 +121,16 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
 
   it('logs in by the link and shows devices as they publish', async () => {
     await page.goto(`${mesh.url}/?token=${ACCESS_TOKEN}`);
+    expect(new URL(page.url()).search).toBe('');
+    await open('Devices');
     await page
-      .locator('#rows tr')
+      .locator('tbody tr')
       .nth(DEVICES - 1)
       .waitFor();
-    expect(new URL(page.url()).search).toBe('');
-    const first = page.locator('#rows tr').first();
-    expect(await first.textContent()).toContain('Kitchen 1');
-    const before = await first.locator('.values').textContent();
-    expect(before).toContain('°C');
-    await eventually(async () => expect(await first.locator('.values').textContent()).not.toBe(before));
+    await firstValues().getByText('°C').waitFor();
+    const before = await firstValues().textContent();
+    await eventually(async () => expect(await firstValues().textContent()).not.toBe(before));
+    await open('Overview');
     await eventually(async () => expect(await page.textContent('#state')).toContain('Everything is running'));
     await eventually(async () =>
       expect(await page.textContent('.verdict')).toContain('Every reading is accounted for'),
@@ -141,15 +150,22 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       expect(await page.textContent('.verdict')).toContain('Unacknowledged loss');
       expect(await page.locator('#account li').allTextContents()).toEqual([
         expect.stringContaining('broker-1 lost an unknown number of readings'),
-        expect.stringMatching(/^porch: \d+ rejected \(READING_NOT_JSON\) <b>/),
+        expect.stringMatching(/^porch: \d+ rejected\. <b>/),
       ]);
+      const acknowledgedAt: string[] = [];
+      for (const { id, routes } of gateways) routes['POST /gaps/acknowledge'] = () => acknowledgedAt.push(id);
+      await page.getByRole('link', { name: 'Unacknowledged loss' }).click();
+      await page.getByRole('button', { name: 'Acknowledge all' }).click();
+      await page.getByRole('button', { name: 'Acknowledge', exact: true }).click();
+      await eventually(() => expect(acknowledgedAt.toSorted()).toEqual(['gateway-1', 'gateway-2', 'gateway-3']));
+      await open('Overview');
     } finally {
       for (const gateway of gateways) gateway.delivery = undefined;
     }
     await eventually(async () => expect(await page.textContent('.verdict')).toContain('Every reading'));
   });
 
-  it('marks the gateway that leads, and tells the term and what the members are', async () => {
+  it('marks the gateway that leads, and shows the term and the roles', async () => {
     const members = gateways.map(({ id }) => ({ name: id, role: 'voter' as const, isUp: id !== 'gateway-3' }));
     const common = { driver: 'raft' as const, leader: 'gateway-2', term: 7, revision: 12, members };
     for (const gateway of gateways) {
@@ -159,15 +175,21 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await leader.waitFor();
     expect(await leader.textContent()).toContain('gateway-2');
     expect(await leader.getAttribute('aria-label')).toContain('up, leader');
-    expect(await page.textContent('#agreement')).toBe(
-      'Leader gateway-2, term 7 · gateway-1 follower · gateway-2 leader · gateway-3 down',
+    await open('Cluster');
+    await page.getByText('Leader gateway-2, term 7').waitFor();
+    await eventually(async () =>
+      expect(await page.locator('#nodes td[data-label=Role]').allTextContents()).toEqual([
+        ...['Broker', 'Broker', 'Gateway, follower', 'Gateway, leader', 'Gateway, follower', 'Store'],
+      ]),
     );
     for (const gateway of gateways) {
       const { leader: _, ...none } = common;
       gateway.agreement = { ...none, role: 'candidate' };
     }
     await eventually(async () => expect(await page.textContent('#state')).toContain('The gateways have no leader'));
-    await eventually(async () => expect(await page.textContent('#agreement')).toContain('No leader'));
+    await eventually(async () => expect(await page.textContent('#nodes')).toContain('No leader'));
+    await open('Overview');
+    await page.locator('.node').first().waitFor();
     expect(await leader.count()).toBe(0);
     for (const gateway of gateways) {
       gateway.agreement = { ...common, role: gateway.id === 'gateway-2' ? 'leader' : 'follower' };
@@ -175,153 +197,117 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await leader.waitFor();
   });
 
-  it('shows how the clocks go on the map and in a table, and an alarm', async () => {
-    expect(await page.locator('#time').isVisible()).toBe(false);
-    for (const { id, time } of meshClocks()) {
-      const gateway = gateways.find((each) => each.id === id) as TestGateway;
-      gateway.time = time;
-    }
-    const card = (id: string) => page.locator(`.node[aria-label^="${id}"]`);
-    await page.locator('#time').waitFor();
-    await eventually(async () => {
-      const texts = await page.locator('.node .clock:not(:empty)').allTextContents();
-      expect(texts).toEqual([
-        'time · absolute ± 420 µs',
-        'time master · absolute ± 420 µs',
-        'time · absolute ± 420 µs',
-      ]);
-    });
-    expect(await card('gateway-2').locator('.clock').getAttribute('data-master')).toBe('true');
-    expect(await card('gateway-2').getAttribute('aria-label')).toContain('time master · absolute ± 420 µs');
-    expect(await page.textContent('#time-hint')).toBe(
-      'gateway-2 is the master, round 1,204 · ntp, 1 of 2 servers selected · ± 8.50 ms',
-    );
-    const rows = page.locator('#time-rows tr');
-    expect(await rows.nth(0).locator('td').allTextContents()).toEqual([
-      'gateway-1',
-      'UTC',
-      '± 420 µs',
-      '+12 µs',
-      '−12.50 ppm',
-      '210 µs udp',
-      '64',
-      'accepted',
-      '0',
-    ]);
-    expect(await rows.nth(1).locator('td').first().textContent()).toBe('gateway-2 · master');
-    mkdirSync(ARTIFACTS, { recursive: true });
-    await page.screenshot({ path: `${ARTIFACTS}console-time.png` });
-
-    const [first, , third] = gateways;
-    if (first !== undefined) first.time = unsynchronised();
-    if (third !== undefined)
-      third.time = clockStatus({ isAlarmed: true, uncertaintyMs: 81, refused: { staleTerm: 3 } });
-    await page.getByText("gateway-3's clock may be off by up to 81 ms").first().waitFor();
-    expect(await page.getAttribute('#state', 'data-tone')).toBe('bad');
-    expect(await card('gateway-1').locator('.clock').textContent()).toBe('clock not synchronized');
-    expect(await card('gateway-1').locator('.clock').getAttribute('data-tone')).toBe('warn');
-    expect(await card('gateway-3').locator('.clock').textContent()).toBe('ALARM · absolute ± 81 ms');
-    expect(await card('gateway-3').locator('.clock').getAttribute('data-tone')).toBe('bad');
-    expect(await rows.nth(2).locator('td').last().textContent()).toBe('staleTerm 3');
-    expect(await page.textContent('#time-faults')).toContain("gateway-1's clock is not synchronized.");
-    await page.screenshot({ path: `${ARTIFACTS}console-time-alarm.png` });
-    await page.setViewportSize({ width: 390, height: 844 });
-    await eventually(async () => {
-      const texts = await page.locator('.node .clock:not(:empty)').allTextContents();
-      expect(texts).toEqual(['not synced', '◆ abs ±420 µs', '! abs ±81 ms']);
-    });
-    expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(
-      0,
-    );
-    const clip = { x: 0, y: 0, width: 390, height: 1_300 };
-    await page.screenshot({ path: `${ARTIFACTS}console-phone-time.png`, fullPage: true, clip });
-    await page.setViewportSize({ width: 1280, height: 800 });
-
-    for (const { id, time } of meshClocks()) {
-      const gateway = gateways.find((each) => each.id === id) as TestGateway;
-      gateway.time = time;
-    }
-    await eventually(async () => expect(await page.textContent('#state')).toContain('Everything is running'));
-    expect(await page.locator('#time-faults').isVisible()).toBe(false);
-  });
-
-  it('finds devices by their place', async () => {
-    await page.fill('#search', 'cellar');
-    await eventually(async () => expect(await page.locator('#rows tr').count()).toBe(5));
-    await page.fill('#search', 'nothing-like-it');
-    await page.getByText('No device matches').waitFor();
-    await page.fill('#search', '');
-    await eventually(async () => expect(await page.locator('#rows tr').count()).toBe(DEVICES));
-  });
-
-  it('lists what was refused, as text', async () => {
-    const letter = deadLetter({
-      code: 'READING_NOT_JSON',
-      reason: 'Unexpected token <img src=x onerror=alert(1)>',
-      topic: meshTopic(SITE, 'sim-003', 'state'),
-      payload: Buffer.from('<b>temperature</b> 21'),
-      atMs: Date.now(),
-      by: 'gateway-1',
-    });
-    await liveBroker.publish(meshTopic(SITE, 'sim-003', 'deadletter'), letter);
-    await page.getByText('<b>temperature</b> 21').waitFor();
-    expect(await page.locator('.letters img, .letters b').count()).toBe(0);
-    mkdirSync(ARTIFACTS, { recursive: true });
-    await page.locator('#search').blur();
-    await page.screenshot({ path: `${ARTIFACTS}console-desktop.png` });
-  });
-
-  it('draws the history of a device that is clicked, and goes on live', async () => {
-    await page.click('#rows tr >> text=Kitchen 1');
-    const plot = page.locator('.chart[data-metric=temperature] canvas');
-    await plot.waitFor();
-    await eventually(async () => {
-      const colours = await plot.evaluate((canvas: HTMLCanvasElement) => {
-        const { data } = canvas.getContext('2d')?.getImageData(0, 0, canvas.width, canvas.height) ?? { data: [] };
-        return new Set(new Uint32Array((data as Uint8ClampedArray).buffer)).size;
-      });
-      expect(colours).toBeGreaterThan(3);
-    });
-    expect(await page.locator('.chart').count()).toBe(3);
-    expect(await page.textContent('.chart[data-metric=temperature] .range')).toMatch(/min .*°C · mean .* · max/);
-    // The values follow waves, which stand still at their crests; the count of readings does not.
-    const readingsSeen = async (): Promise<number> => {
-      const text = await page.locator('dialog[open]').innerText();
-      return Number(/Readings seen\s+([\d,]+)/i.exec(text)?.[1]?.replaceAll(',', ''));
+  it('shows the clocks and their offsets over time, and an alarm', async () => {
+    const synchronize = (): void => {
+      for (const { id, time } of meshClocks()) gateways.find((each) => each.id === id)!.time = time;
     };
-    const before = await readingsSeen();
-    await eventually(async () => expect(await readingsSeen()).toBeGreaterThan(before));
-    await page.screenshot({ path: `${ARTIFACTS}console-device.png` });
-    await page.click('text=1 h');
-    await page.locator('.chart canvas').first().waitFor();
-    await page.keyboard.press('Escape');
-    await eventually(async () => expect(await page.locator('dialog[open]').count()).toBe(0));
-    await eventually(() => expect(new URL(page.url()).hash).toBe(''));
+    await open('Cluster');
+    await page.locator('#nodes').waitFor();
+    expect(await page.locator('#time').count()).toBe(0);
+    synchronize();
+    await page.getByText('Time master gateway-2 · ntp, 1 of 2 servers selected · ± 8.50 ms').waitFor();
+    const cells = (id: string): Promise<string[]> => page.locator(`#time tr[data-key=${id}] td`).allTextContents();
+    await eventually(async () =>
+      expect(await cells('gateway-1')).toEqual([
+        'gateway-1',
+        'Synchronized',
+        'UTC',
+        '−12 µs',
+        '± 420 µs',
+        '−12.50 ppm',
+        '210 µs',
+      ]),
+    );
+    await page.locator('#time canvas').waitFor();
+    await eventually(async () => expect(await page.locator('#time .legend li').count()).toBe(3));
+
+    gateways[0]!.time = unsynchronised();
+    gateways[2]!.time = clockStatus({ isAlarmed: true, uncertaintyMs: 81, refused: { staleTerm: 3 } });
+    await page.locator('#time').getByText("gateway-3's clock may be off by up to 81 ms").waitFor();
+    await page.locator('#time').getByText("gateway-1's clock is not synchronized.").waitFor();
+    expect(await page.getAttribute('#state', 'data-tone')).toBe('bad');
+    expect(await cells('gateway-1')).toContain('Not synchronized');
+    expect(await cells('gateway-3')).toContain('Too uncertain');
+    expect(await page.textContent('main')).not.toContain('staleTerm');
+    await open('Overview');
+    await page.locator('#attention').getByText("gateway-3's clock may be off").waitFor();
+
+    synchronize();
+    await eventually(async () => expect(await page.textContent('#state')).toContain('Everything is running'));
+    expect(await page.locator('#attention').count()).toBe(0);
   });
 
-  it('fits a phone without scrolling sideways, in the dark as well', async () => {
-    await page.setViewportSize({ width: 390, height: 844 });
-    const overflow = (): Promise<number> =>
-      page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
-    await eventually(async () => expect(await overflow()).toBe(0));
-    await page.screenshot({ path: `${ARTIFACTS}console-phone.png` });
-    await page.screenshot({ path: `${ARTIFACTS}console-phone-full.png`, fullPage: true });
-    await page.click('#rows tr >> text=Kitchen 1');
-    await page.locator('.chart canvas').first().waitFor();
-    expect(await overflow()).toBe(0);
-    expect(
-      await page.evaluate(() => {
-        const dialog = document.querySelector('dialog');
-        return dialog === null ? -1 : dialog.scrollWidth - dialog.clientWidth;
-      }),
-    ).toBe(0);
-    await page.emulateMedia({ colorScheme: 'dark' });
-    await page.screenshot({ path: `${ARTIFACTS}console-phone-device-dark.png` });
-    await page.keyboard.press('Escape');
-    await page.setViewportSize({ width: 1280, height: 800 });
-    await eventually(async () => expect(await page.locator('dialog[open]').count()).toBe(0));
-    await page.screenshot({ path: `${ARTIFACTS}console-desktop-dark.png` });
-    await page.emulateMedia({ colorScheme: 'light' });
+  it('shows the progress of a rollout, and halts and resumes it', async () => {
+    const wave = { devices: 10, updated: 4, failed: 1, away: 0, waiting: 5 };
+    const rollout = {
+      ...{ id: 'shim-7', name: 'shim', version: 7, by: 'ann', startedAtMs: Date.now(), phase: 'watching' },
+      ...{ wave: 2, waves: [wave, wave], failures: [{ device: 'home/pi-1', reason: 'rolled back' }] },
+    };
+    serve('GET /rollouts', () => [rollout]);
+    serve('POST /rollouts/shim-7/halt', () => Object.assign(rollout, { phase: 'halted' }));
+    serve('POST /rollouts/shim-7/resume', () => Object.assign(rollout, { phase: 'done' }));
+    await open('Cluster');
+    await open('Rollouts');
+    await page.getByText('Wave 2 of 2: 8 of 20 updated, 2 failed').waitFor();
+    for (const [action, state] of [
+      ['Halt', 'Halted'],
+      ['Resume', 'Complete'],
+    ] as const) {
+      await page.getByRole('button', { name: `${action} shim version 7` }).click();
+      await page.getByRole('button', { name: `${action} rollout` }).click();
+      await page.getByRole('cell', { name: state }).waitFor();
+    }
+  });
+
+  it('finds devices by their location', async () => {
+    await open('Devices');
+    await page.getByRole('searchbox').fill('cellar');
+    await eventually(async () => expect(await page.locator('tbody tr').count()).toBe(5));
+    await page.getByRole('searchbox').fill('nothing-like-it');
+    await page.getByText('No device matches').waitFor();
+    await page.getByRole('searchbox').fill('');
+    await eventually(async () => expect(await page.locator('tbody tr').count()).toBe(DEVICES));
+  });
+
+  it('compares devices, refetches when zoomed, and keeps the view in the URL', async () => {
+    await open('Explore');
+    await page.getByRole('checkbox', { name: 'Kitchen 1' }).click();
+    await page.getByRole('checkbox', { name: 'Cellar 1' }).click();
+    await page.getByRole('checkbox', { name: 'Relative humidity' }).click();
+    await page.getByRole('button', { name: '15 min' }).click();
+    const before = page.url();
+    expect(new URL(before).search).toBe('?device=sim-001&device=sim-002&metric=temperature&metric=humidity&range=15m');
+    await page.reload();
+    const chart = page.locator('[data-metric=temperature]');
+    await eventually(async () =>
+      expect(await chart.locator('.legend li').allTextContents()).toEqual([
+        expect.stringMatching(/^Kitchen 1 min .*°C · mean .* · max/),
+        expect.stringMatching(/^Cellar 1 min/),
+      ]),
+    );
+    const colours = await chart.locator('canvas').evaluate((canvas: HTMLCanvasElement) => {
+      const { data } = canvas.getContext('2d')!.getImageData(0, 0, canvas.width, canvas.height);
+      return new Set(new Uint32Array(data.buffer)).size;
+    });
+    expect(colours).toBeGreaterThan(3);
+    expect(await page.getByText('°C · means of 2 s').count()).toBe(1);
+
+    const box = (await chart.locator('.u-over').boundingBox())!;
+    await page.mouse.move(box.x + box.width / 4, box.y + 50);
+    await page.mouse.down();
+    await page.mouse.move(box.x + box.width / 2, box.y + 50, { steps: 3 });
+    await page.mouse.up();
+    await page.getByText('°C · means of 1 s').waitFor();
+    const { searchParams } = new URL(page.url());
+    expect((Date.parse(searchParams.get('to')!) - Date.parse(searchParams.get('from')!)) / 900_000).toBeCloseTo(
+      0.25,
+      1,
+    );
+    await page.goBack();
+    await page.getByText('°C · means of 2 s').waitFor();
+    expect(page.url()).toBe(before);
+    await page.screenshot({ path: `${ARTIFACTS}console-explore.png` });
+    await open('Overview');
   });
 
   it('shows what waits for a link, and that a broker drains', async () => {
@@ -350,14 +336,15 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
   it('goes on with the other broker when one is killed, and says which is down', async () => {
     liveBroker = brokers[1];
     await brokers[0].kill();
-    await page.getByText('broker-1 is down').waitFor();
+    await page.locator('#attention').getByText('broker-1 is down').waitFor();
     await eventually(async () =>
       expect(await page.getAttribute('.node[aria-label^="broker-1"]', 'data-state')).toBe('down'),
     );
     await page.getByText('connected to broker-2').waitFor();
-    const value = page.locator('#rows tr').first().locator('.values');
-    const before = await value.textContent();
-    await eventually(async () => expect(await value.textContent()).not.toBe(before));
+    await open('Devices');
+    const before = await firstValues().textContent();
+    await eventually(async () => expect(await firstValues().textContent()).not.toBe(before));
+    await open('Overview');
   });
 
   it('says that a gateway and the store are down', async () => {

@@ -124,6 +124,8 @@ export interface TestGateway {
   agreement: GatewayStatus['agreement'];
   /** How its clock goes; part of its next status. */
   time: GatewayStatus['time'];
+  /** JSON responses by method and path, such as `GET /rollouts`. */
+  routes: Record<string, () => unknown>;
   stop(): Promise<void>;
 }
 
@@ -145,6 +147,11 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
   };
   const expected = basicAuthHeader('console', derivedPassword(SITE_KEY, 'console', 'console'));
   const server = createHttpServer((request, response) => {
+    const route = gateway.routes[`${request.method} ${request.url?.split('?')[0]}`];
+    if (route !== undefined && request.headers.authorization === expected) {
+      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(route()));
+      return;
+    }
     if (request.url !== '/status' || request.headers.authorization !== expected) {
       response.writeHead(401).end();
       return;
@@ -177,6 +184,7 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
     account: full,
     agreement: undefined,
     time: undefined,
+    routes: {},
     async stop() {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));

@@ -1,0 +1,238 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import axe from 'axe-core';
+import { parse } from 'csv-parse/sync';
+import mqtt, { type MqttClient } from 'mqtt';
+import type { Locator, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { meshTopic, type TopicKind } from '../../../core/protocol/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { lattice, TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { type Browser, launchBrowser } from '../support/browser.ts';
+
+const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
+const EXPLORE = '/explore?device=freezer&metric=temperature&range=15m';
+const NAME = '=HYPERLINK("x") <b>Freezer</b>';
+const LONG_WORD = 'x'.repeat(120);
+
+/** Each page, and something that appears on it only once its data has loaded. */
+const PAGES = [
+  ['/', '#attention >> text=warm on freezer'],
+  ['/devices', 'tbody >> text=°C'],
+  ['/devices/freezer', 'canvas'],
+  [EXPLORE, 'canvas'],
+  ['/topics', 'main >> text=/\\bmesh\\b/'],
+  ['/alerts', 'table[aria-label="Alert history"]'],
+  ['/cluster', '.shard-map'],
+  ['/cluster/dead-letters', '.payload'],
+  ['/cluster/audit-log', 'tbody tr'],
+] as const;
+
+describeWithPeers('the pages of the console, on a real site', ['chromium'], () => {
+  let mesh: TestMesh;
+  let client: MqttClient;
+  let browser: Browser;
+  let page: Page;
+  let feeding: ReturnType<typeof setInterval>;
+  const pageErrors: string[] = [];
+  const notifications: unknown[] = [];
+  const webhook = createServer(async (request, response) => {
+    notifications.push(await json(request));
+    response.end();
+  });
+
+  const visit = (path: string) => page.goto(new URL(path, mesh.endpoints.console).href);
+  const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
+  const publish = (device: string, kind: TopicKind, payload: string) =>
+    client.publishAsync(meshTopic(mesh.endpoints.site, device, kind), payload, { qos: 1 });
+  const hasFocus = (target: Locator): Promise<boolean> =>
+    target.evaluate((element) => element === document.activeElement);
+
+  async function tabTo(target: Locator): Promise<void> {
+    for (let presses = 0; !(await hasFocus(target)); presses++) {
+      expect(presses, `Tab does not reach ${target}`).toBeLessThan(80);
+      await page.keyboard.press('Tab');
+    }
+  }
+
+  async function press(target: Locator): Promise<void> {
+    await tabTo(target);
+    await page.keyboard.press('Enter');
+  }
+
+  async function type(label: string, text: string): Promise<void> {
+    await tabTo(page.getByRole('textbox', { name: label, exact: true }));
+    await page.keyboard.insertText(text);
+  }
+
+  /** Checks what is on the screen: light on a desktop, then dark on a phone. */
+  async function audit(name: string): Promise<void> {
+    await page.evaluate(axe.source);
+    for (const [colorScheme, width] of [
+      ['dark', 360],
+      ['light', 1280],
+    ] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 800 });
+      const overflow = (): Promise<number[]> =>
+        page.evaluate(() =>
+          [...document.querySelectorAll('html, dialog')]
+            .map((box) => box.scrollWidth - box.clientWidth)
+            .filter(Boolean),
+        );
+      await expect.poll(overflow, { message: `${name} overflows at ${width} px` }).toEqual([]);
+      const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'] })");
+      const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
+      expect
+        .soft(
+          serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
+          `${name}, ${colorScheme}`,
+        )
+        .toEqual([]);
+      await page.screenshot({
+        path: `${ARTIFACTS}console-${name.split('?')[0]!.replace(/\W+/g, '-')}-${colorScheme}.png`,
+      });
+    }
+  }
+
+  beforeAll(async () => {
+    await once(webhook.listen(0, '127.0.0.1'), 'listening');
+    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
+    const { username, password } = mesh.endpoints;
+    client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
+    browser = await launchBrowser();
+    page = await browser.context.newPage();
+    page.on('pageerror', (error) => pageErrors.push(String(error)));
+    page.on(
+      'console',
+      (message) => message.text().includes('Content Security Policy') && pageErrors.push(message.text()),
+    );
+    await page.goto(mesh.endpoints.console);
+  });
+
+  afterAll(async () => {
+    clearInterval(feeding);
+    await browser?.close();
+    await client?.endAsync(true);
+    await mesh?.destroy();
+    webhook.close();
+  });
+
+  it('leads from an empty site to adding a device', async () => {
+    await press(page.getByRole('link', { name: 'Add your first device' }));
+    await page.getByRole('heading', { name: /^Add (a )?device/ }).waitFor();
+    await publish('freezer', 'meta', JSON.stringify({ name: NAME, area: LONG_WORD }));
+    feeding = setInterval(() => void publish('freezer', 'state', '{"temperature":-12.5}'), 500);
+    await publish('sloppy', 'state', `<img src=x> ${LONG_WORD}`);
+  });
+
+  it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
+    for (const name of ['Overview', 'Devices', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
+      const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
+      await press(link);
+      await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
+      expect(await hasFocus(page.getByRole('heading', { level: 1, name }))).toBe(true);
+      expect(await link.getAttribute('aria-current')).toBe('page');
+    }
+    await page.goBack();
+    await expect.poll(() => page.title()).toBe('Alerts · home · Lattice');
+  });
+
+  it('creates and tests a rule by keyboard, and shows it firing', async () => {
+    await press(button('New rule'));
+    await type('Name', 'warm');
+    await type('Condition', 'temperature >');
+    await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/secret`);
+    await page.keyboard.press('Enter');
+    await page.getByRole('dialog').getByRole('alert').waitFor();
+    await audit('new-rule');
+    await type('Condition', 'temperature > -15');
+    await page.keyboard.press('Enter');
+    await page.getByRole('cell', { name: '1 firing' }).waitFor();
+    expect(await hasFocus(button('New rule'))).toBe(true);
+    expect(await page.textContent('#state')).toContain('1 alert firing');
+    expect(await page.textContent('main')).not.toContain('secret');
+
+    await eventually(() => expect(notifications).toHaveLength(1));
+    await press(button('Test warm'));
+    await page.getByRole('dialog').getByText('Delivered').first().waitFor();
+    expect(notifications).toHaveLength(2);
+    await page.keyboard.press('Escape');
+    await expect.poll(() => hasFocus(button('Test warm'))).toBe(true);
+  });
+
+  it.each(PAGES)('has no serious accessibility fault and no overflow on %s', async (path, loaded) => {
+    await visit(path);
+    await page.locator(loaded).first().waitFor();
+    await audit(path);
+    expect(await page.locator('main img, main b b').count()).toBe(0);
+  });
+
+  it("downloads CSV in which a device's name is text and a negative value a number", async () => {
+    await visit(EXPLORE);
+    await page.locator('.legend').getByText(NAME).waitFor();
+    const [download] = await Promise.all([page.waitForEvent('download'), press(button('Download CSV'))]);
+    const text = readFileSync(await download.path(), 'utf8');
+    expect(parse(text, { bom: true, columns: true })[0]).toMatchObject({
+      device: 'freezer',
+      name: `'${NAME}`,
+      unit: '°C',
+    });
+    expect(text).toContain(',temperature,-12.5,');
+  });
+
+  it('shows a reader no control that changes anything', async () => {
+    const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
+    const cookies = await browser.context.cookies();
+    await press(button('Log out'));
+    await page.fill('#username', 'rita');
+    await page.fill('#password', JSON.parse(added.stdout).password);
+    await page.keyboard.press('Enter');
+    await page.locator('#state').waitFor();
+    for (const [path, loaded] of PAGES.filter(([path]) => /^\/(alerts|cluster)/.test(path))) {
+      await visit(path);
+      await page.locator('button[title="rita (reader)"]').waitFor();
+      await page.locator(loaded).first().waitFor();
+      expect(await page.locator('main button').allTextContents(), path).toEqual([]);
+    }
+    await browser.context.addCookies(cookies);
+  });
+
+  it('silences and removes the rule, handles a dead letter and sets a weight, all in the audit log', async () => {
+    await visit('/alerts');
+    await press(button('Silence warm'));
+    await type('Reason', 'defrosting');
+    await page.keyboard.press('Enter');
+    await page.getByText(/Silenced until .*: defrosting/).waitFor();
+    await press(button('Unsilence warm'));
+    await button('Silence warm').waitFor();
+    await press(button('Remove warm'));
+    await press(button('Remove rule'));
+    await page.getByText('No rules yet').waitFor();
+
+    await visit('/cluster/dead-letters');
+    await press(button('Replay'));
+    await page.getByText('0 stored. 1 rejected again').waitFor();
+    await press(button('Discard all'));
+    await press(page.getByRole('dialog').getByRole('button', { name: 'Discard' }));
+    await page.getByText('No dead letters.').waitFor();
+
+    await visit('/cluster');
+    await press(button('Set weight of gateway-1'));
+    await page.getByLabel('Weight', { exact: true }).fill('2');
+    await page.keyboard.press('Enter');
+    await page.locator('td[data-label=Weight]', { hasText: '2' }).waitFor();
+
+    await press(page.getByRole('link', { name: 'Audit log' }));
+    await eventually(async () =>
+      expect((await page.locator('td[data-label=Operation]').allTextContents()).slice(0, 4)).toEqual([
+        ...['fleet.shards.weight', 'dead-letter.discard', 'dead-letter.replay', 'alert.remove'],
+      ]),
+    );
+    expect(pageErrors).toEqual([]);
+  });
+});
