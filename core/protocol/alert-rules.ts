@@ -17,6 +17,8 @@ import { z } from 'zod';
 const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
 export const ALERT_HISTORY_MAX = 1_000;
+/** Notifications are published to `lattice/alerts/{site}/{rule}`, outside the topics of devices. */
+export const ALERT_TOPIC_PREFIX = 'lattice/alerts/';
 
 /** One example of each kind of condition, for help texts and forms. */
 export const ALERT_CONDITIONS = [
@@ -145,6 +147,20 @@ export const alertEventSchema = z.object({
 });
 export type AlertEvent = z.infer<typeof alertEventSchema>;
 
+/** The payload on MQTT and of a JSON webhook. */
+export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true }).extend({
+  /** The idempotency key: the same in every attempt, from any gateway. */
+  id: z.string(),
+  site: z.string(),
+  state: z.enum(['firing', 'resolved', 'test']),
+  when: z.string(),
+  /** When the condition began to hold. */
+  sinceMs: z.number(),
+  /** The first 20 of them. */
+  devices: z.array(z.string()),
+});
+export type AlertNotification = z.infer<typeof alertNotificationSchema>;
+
 /** Counted for the whole site, once for each notification and destination. */
 export const alertDeliveriesSchema = z.object({
   queued: z.number(),
@@ -158,6 +174,18 @@ export const alertDeliveriesSchema = z.object({
   lastError: z.object({ rule: z.string(), destination: z.string(), reason: z.string(), atMs: z.number() }).optional(),
 });
 export type AlertDeliveries = z.infer<typeof alertDeliveriesSchema>;
+
+/** Part of a gateway's status. */
+export const alertsStatusSchema = z.object({
+  rules: z.number(),
+  pending: z.number(),
+  firing: z.number(),
+  deliveries: alertDeliveriesSchema,
+  /** Of this gateway: state changes that wait for a quorum, and those that it discarded at a limit since startup. */
+  unsent: z.number(),
+  discarded: z.number(),
+});
+export type AlertsStatus = z.infer<typeof alertsStatusSchema>;
 
 export const alertsViewSchema = z.object({
   rules: z.array(alertRuleSchema),

@@ -26,6 +26,11 @@ export class Alerts {
     this.#detector = new Detector({ by: gatewayId, ...config, onAlert });
   }
 
+  /** Undefined if detection is disabled. */
+  get detector(): Pick<Detector, 'anomalyOf' | 'monitors'> | undefined {
+    return this.#detector;
+  }
+
   note(reading: StampedReading): void {
     this.#detector?.note(reading);
   }

@@ -1,4 +1,5 @@
 import { type Alert, deviceKey, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
+import { isWarm } from './forecast.ts';
 import { type Series, startSeries, step } from './series.ts';
 
 export interface DetectorOptions {
@@ -64,6 +65,21 @@ export class Detector {
       const alert = { metric, ...event, expected: rounded(expected), deviations: rounded(deviations) };
       this.#options.onAlert(site, device, { ...alert, by: this.#options.by });
     }
+  }
+
+  /** The open anomaly of a device, in one metric or any. Undefined while the detector has not learned what is normal. */
+  anomalyOf(site: string, device: string, metric?: string): { metric: string; value: number } | 'normal' | undefined {
+    let verdict: 'normal' | undefined;
+    for (const [name, { alert, forecast }] of this.#devices.get(deviceKey(site, device))?.series ?? []) {
+      if (metric !== undefined && name !== metric) continue;
+      if (alert !== undefined) return { metric: name, value: alert.last.value };
+      if (isWarm(forecast)) verdict = 'normal';
+    }
+    return verdict;
+  }
+
+  monitors(metric: string): boolean {
+    return this.#noiseFloorOf(metric) !== null;
   }
 
   /** These shards have other owners, who learn anew. */

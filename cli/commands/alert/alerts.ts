@@ -1,0 +1,124 @@
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import {
+  type AlertDestination,
+  type AlertRuleRequest,
+  alertEventSchema,
+  alertNameSchema,
+  alertRuleSchema,
+  alertsViewSchema,
+  alertTestResultSchema,
+  type WebhookFormat,
+} from '../../../core/protocol/index.ts';
+import { settingsOf } from '../../../gateway/alerts/core/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import { printJson } from '../../clients/site.ts';
+import { addedText, historyText, listText, silenceText, testText } from './text.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+interface RuleOptions extends Options {
+  name: string;
+  device?: string;
+}
+
+interface AddOptions extends RuleOptions {
+  when: string;
+  for?: number;
+  hysteresis?: number;
+  webhook?: string[];
+  format?: WebhookFormat;
+  email?: string[];
+  smtp?: string;
+  from?: string;
+  replace: boolean;
+}
+
+export async function addRule(options: AddOptions): Promise<number> {
+  const { name, when, for: forMs, device, hysteresis, replace } = options;
+  const request: AlertRuleRequest = {
+    name,
+    when,
+    forMs,
+    device,
+    hysteresis,
+    replace,
+    destinations: destinationsOf(options),
+  };
+  // A faulty condition is reported even while the site is down.
+  settingsOf(request);
+  return print(options, await ask(options, alertRuleSchema, '/rules', request), addedText);
+}
+
+export async function listRules(options: Options): Promise<number> {
+  return print(options, await ask(options, alertsViewSchema, ''), listText);
+}
+
+export async function testRule(options: RuleOptions): Promise<number> {
+  const result = await ask(options, alertTestResultSchema, `${pathOf(options)}/test`, {});
+  print(options, result, testText);
+  return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
+}
+
+export async function silenceRule(
+  options: RuleOptions & { for: number; reason?: string; end?: true },
+): Promise<number> {
+  const { for: forMs, device, reason, end } = options;
+  const path = `${pathOf(options)}/silence`;
+  const rule = await (end
+    ? ask(options, alertRuleSchema, path, {}, 'DELETE')
+    : ask(options, alertRuleSchema, path, { forMs, device, reason }));
+  return print(options, rule, silenceText);
+}
+
+export async function removeRule(options: RuleOptions): Promise<number> {
+  await ask(options, z.object({}), pathOf(options), {}, 'DELETE');
+  return print(options, { removed: options.name }, ({ removed }) => `Removed the rule ${removed}.`);
+}
+
+export async function showHistory(
+  options: Options & { name?: string; device?: string; limit: number },
+): Promise<number> {
+  const { name, device, limit } = options;
+  const query = new URLSearchParams({ ...(name && { rule: name }), ...(device && { device }), limit: String(limit) });
+  return print(options, await ask(options, z.array(alertEventSchema), `/history?${query}`), historyText);
+}
+
+function destinationsOf({ webhook = [], format, email, smtp, from }: AddOptions): AlertDestination[] {
+  if (format !== undefined && webhook.length === 0) throw new LatticeError('USAGE', '--format needs --webhook.');
+  if (email === undefined && (from !== undefined || smtp !== process.env['LATTICE_SMTP_URL']))
+    throw new LatticeError('USAGE', '--smtp and --from need --email.');
+  const webhooks = webhook.map((url): AlertDestination => ({ channel: 'webhook', url, format }));
+  if (email === undefined) return webhooks;
+  if (smtp === undefined) throw new LatticeError('USAGE', '--email needs a mail server: --smtp or LATTICE_SMTP_URL.');
+  return [...webhooks, { channel: 'email', to: email, smtp, from }];
+}
+
+function pathOf({ name }: RuleOptions): string {
+  if (!alertNameSchema.safeParse(name).success)
+    throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
+  return `/rules/${name}`;
+}
+
+async function ask<T>(
+  { data }: Options,
+  schema: z.ZodType<T>,
+  path: string,
+  body?: object,
+  method?: 'DELETE',
+): Promise<T> {
+  const answer = schema.safeParse(await askGateways(loadEndpoints(resolve(data)), `/alerts${path}`, body, method));
+  if (!answer.success) throw new LatticeError('UNREACHABLE', 'The gateway sent an invalid response.');
+  return answer.data;
+}
+
+function print<T>({ json }: Options, value: T, textOf: (value: T) => string): number {
+  if (json) printJson(value);
+  else process.stdout.write(`${textOf(value)}\n`);
+  return EXIT.ok;
+}

@@ -1,0 +1,110 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { durationMs } from '../../arguments/duration.ts';
+
+const load = () => import('./alerts.ts');
+const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
+
+function durationOf(text: string): number {
+  const ms = durationMs(text);
+  if (Number.isNaN(ms)) throw new InvalidArgumentError('Expected a duration such as 30s, 5m, 2h or 1d.');
+  return ms;
+}
+
+function hysteresisOf(text: string): number {
+  if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
+  return Number(text);
+}
+
+const ADD_HELP = `
+Conditions:
+  'temperature > -15'   a metric crosses a threshold: >, >=, <, <=, ==, !=
+  silent                a device sends no readings
+  anomaly [METRIC]      the anomaly detector flags a metric
+  'node down'           a broker or gateway is down, or the quorum is lost
+  'disk filling'        a gateway's disk is over 90% full; or 'disk > 80%'
+  'readings dropped'    a broker or gateway has lost readings
+  'store unreachable'   a gateway cannot write to a store
+
+Firing and recovery each notify once. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
+
+Examples:
+  $ lattice alert add freezer --when 'temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
+  $ lattice alert add quiet --when silent --for 30m --webhook https://hooks.slack.com/services/T0/B0/XXXX
+  $ lattice alert add nodes --when 'node down' --email ops@example.com --smtp smtps://ops:PASSWORD@mail.example.com`;
+
+export function addAlertCommands(program: Command): void {
+  const alert = program
+    .command('alert')
+    .description('notify people about thresholds, silent devices and mesh faults')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ lattice alert add freezer --when 'temperature > -15' --for 5m --webhook https://ntfy.sh/my-topic
+  $ lattice alert test freezer
+  $ lattice alert list`,
+    );
+  const ruleCommand = (name: string, description: string): Command =>
+    meshOptions(alert.command(name)).description(description).argument('<name>', 'name of the rule');
+  ruleCommand('add', 'add an alert rule')
+    .requiredOption('--when <condition>', 'the condition; see below')
+    .option(
+      '--for <duration>',
+      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, else 0)',
+      durationOf,
+    )
+    .option('--device <pattern>', 'device or node name, or * pattern (default: all)', (text, before?: string) => {
+      if (before !== undefined) throw new InvalidArgumentError('A rule has one pattern; add a rule for each.');
+      return text;
+    })
+    .option(
+      '--hysteresis <amount>',
+      'how far back past the threshold a value must go to recover (default: depends on the metric)',
+      hysteresisOf,
+    )
+    .option('--webhook <url>', 'POST notifications to this URL; repeatable', gather)
+    .addOption(
+      new Option('--format <name>', 'webhook format (default: by host, else json)').choices(['json', 'ntfy', 'slack']),
+    )
+    .option('--email <address>', 'send notifications to this address; repeatable', gather)
+    .addOption(
+      new Option('--smtp <url>', 'mail server, as smtp[s]://USER:PASSWORD@HOST[:PORT]').env('LATTICE_SMTP_URL'),
+    )
+    .option('--from <address>', 'sender of e-mails (default: the first recipient)')
+    .option('--replace', 'replace the rule of this name, if there is one', false)
+    .addHelpText('after', ADD_HELP)
+    .action(run(async (options, name) => (await load()).addRule({ ...options, name })));
+  meshOptions(alert.command('list'))
+    .description('show rules, and pending and firing alerts')
+    .addHelpText('after', '\nExamples:\n  $ lattice alert list\n  $ lattice alert list --json')
+    .action(run(async (options) => (await load()).listRules(options)));
+  ruleCommand('test', "send a test notification to a rule's destinations")
+    .addHelpText('after', '\nExit code 1 if a destination fails.\n\nExample:\n  $ lattice alert test freezer')
+    .action(run(async (options, name) => (await load()).testRule({ ...options, name })));
+  ruleCommand('silence', "pause a rule's notifications")
+    .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
+    .option('--device <pattern>', 'only these devices (default: all)')
+    .option('--reason <text>', 'shown with the silence')
+    .addOption(new Option('--end', "end the rule's silences now").conflicts(['for', 'device', 'reason']))
+    .addHelpText(
+      'after',
+      `
+An alert that starts during the silence and is still firing at its end notifies then.
+
+Examples:
+  $ lattice alert silence freezer --for 2h --device freezer-2 --reason defrosting
+  $ lattice alert silence freezer --end`,
+    )
+    .action(run(async (options, name) => (await load()).silenceRule({ ...options, name })));
+  ruleCommand('remove', 'remove a rule and end its alerts')
+    .addHelpText('after', '\nExample:\n  $ lattice alert remove freezer')
+    .action(run(async (options, name) => (await load()).removeRule({ ...options, name })));
+  meshOptions(alert.command('history'))
+    .description('show recent firings and recoveries, newest first')
+    .argument('[name]', 'only this rule')
+    .option('--device <pattern>', 'only these devices')
+    .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
+    .addHelpText('after', '\nExamples:\n  $ lattice alert history\n  $ lattice alert history freezer --limit 10 --json')
+    .action(run(async (options, name) => (await load()).showHistory({ ...options, name })));
+}

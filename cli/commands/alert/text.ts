@@ -1,0 +1,97 @@
+import { count, oneLine, table } from '../../../core/command/output.ts';
+import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
+import { deliveryLines } from '../../views/alert-lines.ts';
+
+const ACTIVE_SHOWN_MAX = 50;
+const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
+
+const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
+
+/** As `--for` takes it. */
+function span(ms: number): string {
+  const [unit, unitMs] = Object.entries(UNITS_MS).find(([, each]) => ms > 0 && ms % each === 0) ?? ['s', 1_000];
+  return `${ms / unitMs}${unit}`;
+}
+
+function destinationsText({ destinations }: AlertRule): string {
+  return ['MQTT', ...destinations.map(({ label }) => label)].join(', ');
+}
+
+function silenceLines({ name, silences }: AlertRule): string[] {
+  return silences.map(({ device, untilMs, by, reason }) => {
+    const scope = device === '*' ? '' : ` for ${device}`;
+    return `${name} is silenced${scope} until ${time(untilMs)} by ${by}${reason ? `: ${oneLine(reason, 200)}` : '.'}`;
+  });
+}
+
+export function addedText(rule: AlertRule): string {
+  const { name, when, forMs, device, hysteresis, destinations, warnings } = rule;
+  const terms = [
+    `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
+    ...(device === '*' ? [] : [`on ${device}`]),
+    ...(hysteresis > 0 ? [`with a hysteresis of ${hysteresis}`] : []),
+  ];
+  return [
+    `Added the rule ${name}: ${terms.join(', ')}.`,
+    `It notifies: ${destinationsText(rule)}.`,
+    ...silenceLines(rule),
+    ...warnings.map((warning) => `Warning: ${warning}`),
+    destinations.length > 0
+      ? `Try it with \`lattice alert test ${name}\`.`
+      : 'To reach a person, add it again with --replace and --webhook or --email.',
+  ].join('\n');
+}
+
+export function listText({ rules, active, deliveries }: AlertsView): string {
+  if (rules.length === 0) return 'There are no alert rules. See `lattice alert add --help`.';
+  const byRule = Map.groupBy(active, ({ rule }) => rule);
+  const stateOf = ({ name }: AlertRule): string =>
+    [...Map.groupBy(byRule.get(name) ?? [], ({ state }) => state)]
+      .map(([state, alerts]) => `${count(alerts.length)} ${state === 'firing' ? 'FIRING' : state}`)
+      .join(', ') || 'ok';
+  const ruleRows = rules.map((rule) => [
+    rule.name,
+    rule.when,
+    span(rule.forMs),
+    rule.device,
+    stateOf(rule),
+    destinationsText(rule),
+  ]);
+  const activeRows = active
+    .slice(0, ACTIVE_SHOWN_MAX)
+    .map(({ rule, device, state, isSilenced, sinceMs, value }) => [
+      ...[rule, device, `${state}${isSilenced ? ' (silenced)' : ''}`],
+      ...[time(sinceMs), String(value ?? '')],
+    ]);
+  return [
+    table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES'], ruleRows),
+    ...rules.flatMap((rule) => [
+      ...silenceLines(rule),
+      ...rule.warnings.map((each) => `Warning: ${rule.name}: ${each}`),
+    ]),
+    ...(active.length === 0 ? [] : ['', table(['RULE', 'DEVICE', 'STATE', 'SINCE', 'VALUE'], activeRows)]),
+    ...(active.length > ACTIVE_SHOWN_MAX
+      ? [`… and ${count(active.length - ACTIVE_SHOWN_MAX)} more; --json lists all.`]
+      : []),
+    '',
+    ...deliveryLines(deliveries),
+  ].join('\n');
+}
+
+export function testText({ results }: AlertTestResult): string {
+  const rows = results.map(({ destination, ok, reason }) => [destination, ok ? 'delivered' : `FAILED: ${reason}`]);
+  return table(['DESTINATION', 'RESULT'], rows);
+}
+
+export function silenceText(rule: AlertRule): string {
+  return silenceLines(rule).join('\n') || `${rule.name} is not silenced.`;
+}
+
+export function historyText(events: AlertEvent[]): string {
+  if (events.length === 0) return 'No alerts have fired.';
+  const rows = events.map(({ atMs, rule, state, isSilenced, summary }) => [
+    ...[time(atMs), rule],
+    ...[`${state}${isSilenced ? ' (silenced)' : ''}`, summary],
+  ]);
+  return table(['TIME', 'RULE', 'STATE', 'SUMMARY'], rows);
+}

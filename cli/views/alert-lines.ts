@@ -1,0 +1,32 @@
+import { count } from '../../core/command/output.ts';
+import type { AlertDeliveries, GatewayStatus } from '../../core/protocol/index.ts';
+
+export function deliveryLines({ delivered, queued, retried, failed, dropped, lastError }: AlertDeliveries): string[] {
+  const counts = Object.entries({ delivered, queued, retried, failed, dropped }).map(
+    ([name, n]) => `${count(n)} ${name}`,
+  );
+  const lines = [`Notifications: ${counts.join(', ')}`];
+  if (lastError === undefined) return lines;
+  const { rule, destination, reason, atMs } = lastError;
+  return [
+    ...lines,
+    `Last failure: ${rule} to ${destination} at ${new Date(atMs).toISOString().slice(0, 19)}Z: ${reason}`,
+  ];
+}
+
+/** For `lattice status`; nothing on a site without rules. */
+export function alertLines(gateways: readonly Pick<GatewayStatus, 'id' | 'alerts'>[]): string[] {
+  const site = gateways.find(({ alerts }) => alerts !== undefined)?.alerts;
+  if (site === undefined) return [];
+  const backlogs = gateways.flatMap(({ id, alerts }) =>
+    alerts !== undefined && alerts.unsent + alerts.discarded > 0
+      ? [
+          `${id}: ${count(alerts.unsent)} alert changes wait for the leader, ${count(alerts.discarded)} discarded at a limit`,
+        ]
+      : [],
+  );
+  return [
+    `Alerts   ${count(site.firing)} firing, ${count(site.pending)} pending; ${count(site.rules)} ${site.rules === 1 ? 'rule' : 'rules'}`,
+    ...[...deliveryLines(site.deliveries), ...backlogs].map((line) => `         ${line}`),
+  ];
+}

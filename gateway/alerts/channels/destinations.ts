@@ -1,0 +1,62 @@
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
+import { isIP } from 'node:net';
+import { allSiteKeys, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { hostOf } from '../../../core/net/index.ts';
+import type { AlertDestination, AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
+import { sendEmail } from './email.ts';
+import { DeliveryError } from './message.ts';
+import { formatOf, sendWebhook } from './webhook.ts';
+
+const CIPHER = 'aes-256-gcm';
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+
+/** Rejects with a DeliveryError. */
+export function sendTo(
+  destination: AlertDestination,
+  notification: AlertNotification,
+  signal: AbortSignal,
+): Promise<void> {
+  return destination.channel === 'webhook'
+    ? sendWebhook(destination, notification, signal)
+    : sendEmail(destination, notification);
+}
+
+/** What readers may see. Some services put their token in a subdomain, so only the domain is shown. */
+export function describeDestination(destination: AlertDestination): AlertRule['destinations'][number] {
+  if (destination.channel === 'email') return { channel: 'email', label: destination.to.join(', ') };
+  const host = hostOf(destination.url);
+  return {
+    channel: 'webhook',
+    label: `${formatOf(destination)} ${isIP(host) ? host : host.split('.').slice(-2).join('.')}`,
+  };
+}
+
+export function encryptDestinations(destinations: readonly AlertDestination[], { siteKey }: SiteKeyRing): string {
+  const nonce = randomBytes(NONCE_BYTES);
+  const cipher = createCipheriv(CIPHER, keyOf(siteKey), nonce);
+  const body = Buffer.concat([cipher.update(JSON.stringify(destinations)), cipher.final()]);
+  return Buffer.concat([nonce, cipher.getAuthTag(), body]).toString('base64');
+}
+
+/** Also with a key that has been rotated since. Throws a DeliveryError. */
+export function decryptDestinations(secret: string, keys: SiteKeyRing): AlertDestination[] {
+  const bytes = Buffer.from(secret, 'base64');
+  for (const siteKey of allSiteKeys(keys)) {
+    try {
+      const decipher = createDecipheriv(CIPHER, keyOf(siteKey), bytes.subarray(0, NONCE_BYTES), {
+        authTagLength: TAG_BYTES,
+      });
+      decipher.setAuthTag(bytes.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
+      const text = Buffer.concat([decipher.update(bytes.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()]);
+      return JSON.parse(text.toString()) as AlertDestination[];
+    } catch {
+      // Not this key.
+    }
+  }
+  throw new DeliveryError('the destination was encrypted with an unknown site key; add the rule again with --replace');
+}
+
+function keyOf(siteKey: string): Buffer {
+  return Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice/v1/alert-destinations', 32));
+}

@@ -1,0 +1,201 @@
+import type { Level } from './condition.ts';
+import { isSilenced, type Rule } from './rule.ts';
+
+/*
+ * The alerts of one rule, as a pure state machine. Each device goes through
+ *
+ *     pending --(held for `forMs`)--> firing --(clear)--> resolved
+ *
+ * Observations only mark alerts; `fire` and `resolve` make the transitions.
+ * Devices that fire together form a group with one notification.
+ */
+
+/** A change in the level of one device or node. */
+export interface Observation {
+  device: string;
+  /** `gone`: the device was removed. */
+  level: Level | 'gone';
+  atMs: number;
+  value?: number | undefined;
+  /** Replaces the default wording in the notification. */
+  detail?: string | undefined;
+  /** Earlier readings were skipped, so it is unknown how long the condition held. */
+  isLate?: boolean | undefined;
+}
+
+export interface Alert {
+  /** `over` is kept for a while, so that readings which are read again after a failover change nothing. */
+  phase: 'pending' | 'firing' | 'over';
+  sinceMs: number;
+  /** Of the last observation. */
+  lastMs: number;
+  value?: number | undefined;
+  detail?: string | undefined;
+  firedAtMs?: number;
+  /** No firing notification was sent, because of a silence. */
+  isMuted?: boolean;
+  /** The time at which its group fired. */
+  group?: number | undefined;
+  /** The recovery, until it is reported. */
+  end?: Pick<Observation, 'atMs' | 'value'> & { isGone: boolean };
+}
+
+export type Alerts = ReadonlyMap<string, Alert>;
+
+export interface Transition {
+  state: 'firing' | 'resolved';
+  atMs: number;
+  members: Member[];
+  isGroup: boolean;
+  /** Members of the group that are still firing. */
+  remaining: number;
+  isSilenced: boolean;
+  /** Sent because a silence ended; the history has this firing already. */
+  isReminder: boolean;
+}
+
+export interface Step {
+  nowMs: number;
+  observations: readonly Observation[];
+  /** False while readings may be waiting that would cancel a pending alert, as during a failover. */
+  isSettled: boolean;
+}
+
+type Member = [device: string, alert: Alert];
+
+export const ALERTS_PER_RULE_MAX = 10_000;
+/** With the transitions that cannot wait, this fits one KV transaction. */
+const TRANSITIONS_MAX = 25;
+const GROUP_MIN = { silent: 3, other: 10 };
+/** A group stays open this long for devices that fire late, and waits this long for further recoveries. */
+const GROUP_WINDOW_MS = 60_000;
+const OVER_KEPT_MS = 300_000;
+/** A timestamp this far ahead was made before mesh time was set back. */
+const CLOCK_STEP_MS = 60_000;
+
+/** Unchanged alerts keep their identity. `untracked` counts the breaches beyond ALERTS_PER_RULE_MAX. */
+export function step(
+  rule: Rule,
+  before: Alerts,
+  input: Step,
+): { alerts: Alerts; transitions: Transition[]; untracked: number } {
+  const alerts = new Map(before);
+  let untracked = 0;
+  for (const observation of input.observations) {
+    const known = alerts.get(observation.device);
+    const next = observe(rule, known, observation, input.nowMs);
+    if (next === undefined) continue;
+    if (known === undefined && alerts.size >= ALERTS_PER_RULE_MAX) untracked++;
+    else alerts.set(observation.device, next);
+  }
+  for (const [device, alert] of alerts) {
+    if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > OVER_KEPT_MS) alerts.delete(device);
+    else if (alert.phase === 'pending' && alert.sinceMs > input.nowMs + CLOCK_STEP_MS)
+      alerts.set(device, { ...alert, sinceMs: input.nowMs });
+  }
+  const transitions = [...fire(rule, alerts, input), ...remind(rule, alerts, input.nowMs)];
+  return { alerts, transitions: [...transitions, ...resolve(rule, alerts, input.nowMs)], untracked };
+}
+
+function observe(rule: Rule, known: Alert | undefined, seen: Observation, nowMs: number): Alert | undefined {
+  const { level, atMs, value, detail } = seen;
+  if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
+  if (known === undefined || known.phase === 'over') {
+    if (level !== 'breach') return undefined;
+    const sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs);
+    return { phase: 'pending', sinceMs, lastMs: atMs, value, detail };
+  }
+  const { end, ...open } = known;
+  if (level === 'breach') return end === undefined ? undefined : { ...open, lastMs: atMs };
+  if (end !== undefined) return undefined;
+  const hasHeld = atMs - known.sinceMs >= rule.forMs && level !== 'gone' && !seen.isLate;
+  if (known.phase === 'pending' && !hasHeld) return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs };
+  if (level === 'band') return undefined;
+  return { ...open, lastMs: atMs, end: { atMs, value, isGone: level === 'gone' } };
+}
+
+function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
+  const isDue = ({ phase, end, sinceMs }: Alert): boolean =>
+    phase === 'pending' && (end !== undefined || rule.forMs === 0 || (isSettled && nowMs - sinceMs >= rule.forMs));
+  const due = [...alerts].filter(([, alert]) => isDue(alert));
+  if (due.length === 0) return [];
+  const groups = new Set([...alerts.values()].flatMap(({ group, isMuted }) => (isMuted ? [] : (group ?? []))));
+  const slackMs = rule.condition.kind === 'silent' ? 0 : GROUP_WINDOW_MS;
+  const fresh: Member[] = [];
+  for (const [device, alert] of due) {
+    const isMuted = isSilenced(rule, device, nowMs);
+    const group = isMuted ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
+    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + rule.forMs);
+    const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
+    alerts.set(device, firing);
+    if (group === undefined) fresh.push([device, firing]);
+  }
+  return [...Map.groupBy(fresh, ([, alert]) => alert.isMuted).values()].flatMap((members) =>
+    announce(rule, alerts, members, nowMs),
+  );
+}
+
+/** Alerts that are still firing when their silence ends. */
+function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const members: Member[] = [];
+  for (const [device, alert] of alerts) {
+    if (!alert.isMuted || alert.end !== undefined || isSilenced(rule, device, nowMs)) continue;
+    const unmuted = { ...alert, isMuted: false, group: undefined };
+    alerts.set(device, unmuted);
+    members.push([device, unmuted]);
+  }
+  return announce(rule, alerts, members, nowMs).map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+}
+
+function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
+  if (members.length < groupMin(rule))
+    return members.map((one) => transition('firing', one[1].firedAtMs ?? nowMs, [one]));
+  // Muted and notified devices that fire in one step must not share a group.
+  const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
+  for (const [device, alert] of members) alerts.set(device, { ...alert, group });
+  return [{ ...transition('firing', nowMs, members), isGroup: true }];
+}
+
+function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const transitions: Transition[] = [];
+  const close = (members: Member[], more: Partial<Transition> = {}): void => {
+    if (transitions.length >= TRANSITIONS_MAX) return;
+    transitions.push({ ...transition('resolved', lastEndMs(members), members), ...more });
+    for (const [device, { sinceMs, lastMs }] of members) alerts.set(device, { phase: 'over', sinceMs, lastMs });
+  };
+  const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  for (const [group, members] of Map.groupBy(firing, ([, alert]) => alert.group)) {
+    const ended = members.filter(([, { end }]) => end !== undefined);
+    if (group === undefined) for (const one of ended) close([one]);
+    else if (ended.length > 0) {
+      const remaining = members.length - ended.length;
+      const isQuiet = Math.abs(nowMs - lastEndMs(ended)) >= GROUP_WINDOW_MS;
+      if (remaining === 0 || isQuiet) close(ended, { isGroup: true, remaining });
+    }
+  }
+  return transitions;
+}
+
+/** The history's end of the alerts of a rule that was removed or changed. Beyond a limit, the rest share one transition. */
+export function endAll(alerts: Alerts, nowMs: number): Transition[] {
+  const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  const single = firing.filter(([, { group }]) => group === undefined).slice(0, TRANSITIONS_MAX);
+  const rest = firing.filter((member) => !single.includes(member));
+  return [
+    ...single.map((one) => transition('resolved', nowMs, [one])),
+    ...(rest.length === 0 ? [] : [{ ...transition('resolved', nowMs, rest), isGroup: true }]),
+  ];
+}
+
+function groupMin({ condition }: Rule): number {
+  return condition.kind === 'silent' ? GROUP_MIN.silent : GROUP_MIN.other;
+}
+
+function lastEndMs(members: readonly Member[]): number {
+  return members.reduce((last, [, { end, firedAtMs = 0 }]) => Math.max(last, end?.atMs ?? 0, firedAtMs), 0);
+}
+
+function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {
+  const isMuted = members.every(([, alert]) => alert.isMuted);
+  return { state, atMs, members, isGroup: false, remaining: 0, isSilenced: isMuted, isReminder: false };
+}

@@ -1,0 +1,125 @@
+import { z } from 'zod';
+import { type Level, levelOf } from './condition.ts';
+import type { Alerts, Observation } from './machine.ts';
+import { isAboutDevices, matches, type Rule } from './rule.ts';
+
+/* The conditions that no reading triggers: the leader derives them from the site's state. */
+
+/** What each gateway sends the others every second. */
+export const reportSchema = z.object({
+  gateway: z.string(),
+  /** The shards that it owns and has evaluated up to the present. */
+  currentShards: z.array(z.int()),
+  brokers: z.array(z.object({ id: z.string(), isUp: z.boolean() })),
+  isStoreUp: z.boolean(),
+  diskPercent: z.number().optional(),
+  /** The latest time at which a node lost readings. */
+  losses: z.array(z.object({ node: z.string(), cause: z.string(), atMs: z.number() })),
+  /** Some devices whose latest readings were too old to evaluate. */
+  lagging: z.array(z.string()),
+});
+export type Report = z.infer<typeof reportSchema>;
+
+export interface SiteView {
+  gateways: readonly string[];
+  /** Of the gateways that are up. */
+  reports: readonly Report[];
+  /** When each device last sent a reading. */
+  seenMs: ReadonlyMap<string, number>;
+  /** How far `seenMs` may be behind. */
+  seenLagMs: number;
+  /** False just after a start, when gateways and devices have yet to connect. */
+  isWarm: boolean;
+}
+
+type Reading = Pick<Observation, 'value' | 'detail'> & { level: Level | undefined };
+
+const LOSS_RECENT_MS = 300_000;
+const SYNC_MS = 5_000;
+const GATHER_MS_MAX = 60_000;
+
+export function siteLevels(
+  rule: Rule,
+  alerts: Alerts,
+  site: SiteView,
+  nowMs: number,
+  isSettled: boolean,
+): Observation[] {
+  if (!site.isWarm) return [];
+  const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
+  const observations: Observation[] = [];
+  for (const [device, { phase, lastMs }] of alerts) {
+    if (phase === 'over' || (nodes ?? site.seenMs).has(device)) continue;
+    // A new device may reach the leader's copy of the fleet after its first alert.
+    if (nodes !== undefined || nowMs - lastMs > site.seenLagMs + SYNC_MS)
+      observations.push({ device, level: 'gone', atMs: nowMs });
+  }
+  for (const [device, { level, ...rest }] of nodes ?? []) {
+    // Sampled, so a node that is fine now may have been fine for long, as after a restart of the site.
+    if (level !== undefined && matches(rule.device, device))
+      observations.push({ device, level, atMs: nowMs, isLate: true, ...rest });
+  }
+  if (rule.condition.kind !== 'silent') return observations;
+  return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];
+}
+
+/** In an outage, devices reach the limit one reporting interval apart, so the first waits for those that are close behind. */
+function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number, isSettled: boolean): Observation[] {
+  const limitMs = rule.forMs + site.seenLagMs;
+  const gatherMs = Math.min(limitMs / 2, GATHER_MS_MAX);
+  const recovered: Observation[] = [];
+  const due: Observation[] = [];
+  let longestMs = 0;
+  let isImminent = false;
+  const devices = rule.device.includes('*') ? site.seenMs.keys() : [rule.device];
+  for (const device of devices) {
+    const seenMs = site.seenMs.get(device);
+    if (seenMs === undefined) continue;
+    const alert = alerts.get(device);
+    const silentMs = nowMs - seenMs;
+    if (alert?.phase === 'firing' && alert.end === undefined) {
+      if (seenMs > alert.sinceMs && silentMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
+    } else if (silentMs >= limitMs - gatherMs && matches(rule.device, device)) {
+      // Just after the reading that ended the previous alert.
+      if (silentMs >= limitMs)
+        due.push({ device, level: 'breach', atMs: Math.max(seenMs, (alert?.lastMs ?? 0) + 0.001) });
+      else isImminent = true;
+      longestMs = Math.max(longestMs, silentMs);
+    }
+  }
+  const isWaiting = !isSettled || (isImminent && longestMs < limitMs + gatherMs);
+  return isWaiting ? recovered : [...recovered, ...due];
+}
+
+/** Every node that the condition is about. One without a level keeps its state. */
+export function nodeLevels(
+  { condition, hysteresis }: Rule,
+  { gateways, reports }: Pick<SiteView, 'gateways' | 'reports'>,
+  nowMs: number,
+): Map<string, Reading> {
+  const brokers = reports.flatMap((report) => report.brokers);
+  const reportOf = (name: string): Report | undefined => reports.find(({ gateway }) => gateway === name);
+  const each = (names: readonly string[], read: (name: string) => Reading): Map<string, Reading> =>
+    new Map(names.map((name) => [name, read(name)]));
+  const nodes = [...gateways, ...brokers.map(({ id }) => id)];
+  if (condition.kind === 'disk') {
+    return each(gateways, (name) => {
+      const value = reportOf(name)?.diskPercent;
+      return { level: value === undefined ? undefined : levelOf(condition, hysteresis, value), value };
+    });
+  }
+  if (condition.kind === 'node down') {
+    const isUp = (name: string): boolean =>
+      reportOf(name) !== undefined || brokers.some((broker) => broker.id === name && broker.isUp);
+    return each(nodes, (name) => ({ level: isUp(name) ? 'clear' : 'breach' }));
+  }
+  if (condition.kind === 'readings dropped') {
+    const losses = reports.flatMap((report) => report.losses);
+    return each([...nodes, ...losses.map(({ node }) => node)], (name) => {
+      const loss = losses.find(({ node, atMs }) => node === name && nowMs - atMs < LOSS_RECENT_MS);
+      return { level: loss === undefined ? 'clear' : 'breach', detail: loss?.cause };
+    });
+  }
+  const cutOff = reports.filter(({ isStoreUp }) => !isStoreUp).map(({ gateway }) => gateway);
+  return each(['store'], () => ({ level: cutOff.length > 0 ? 'breach' : 'clear', detail: cutOff.join(', ') }));
+}

@@ -1,0 +1,112 @@
+import type { Logger } from 'pino';
+import { messageOf } from '../../core/errors/index.ts';
+import type { Random } from '../../core/random/index.ts';
+import { backoffMs, type Clock, delay } from '../../core/time/index.ts';
+import { DeliveryError } from './channels/index.ts';
+import type { Change, Committer } from './committer.ts';
+import type { Mirror } from './mirror.ts';
+import { type EventRecord, type Head, put, type Target } from './records.ts';
+import type { Targets } from './targets.ts';
+
+const BACKOFF = { firstMs: 1_000, lastMs: 60_000 };
+const RETRY_FOR_MS = 86_400_000;
+const CONCURRENT_MAX = 32;
+const COMMIT_RETRY_MS = 500;
+
+export interface DispatcherOptions {
+  mirror: Mirror;
+  committer: Committer;
+  targets: Pick<Targets, 'send' | 'labelOf'>;
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+/** Delivers the queue while this gateway leads: in order for each destination of a rule, and no destination delays another. */
+export class Dispatcher {
+  readonly #options: DispatcherOptions;
+  /** By lane. */
+  readonly #sending = new Map<string, Promise<void>>();
+  readonly #failing = new Map<string, { attempts: number; nextMs: number }>();
+
+  constructor(options: DispatcherOptions) {
+    this.#options = options;
+  }
+
+  /** Starts the deliveries that are due. */
+  poll(signal: AbortSignal): void {
+    const { mirror, clock } = this.#options;
+    const lanes = new Set<string>();
+    for (const [key, event] of mirror.queue) {
+      for (const target of event.targets) {
+        const lane = target.startsWith('to/') ? `${event.notification.rule}/${target}` : target;
+        if (lanes.has(lane)) continue;
+        lanes.add(lane);
+        if (signal.aborted || this.#sending.has(lane) || this.#sending.size >= CONCURRENT_MAX) continue;
+        if (clock.monotonicMs() < (this.#failing.get(lane)?.nextMs ?? 0)) continue;
+        const sent = this.#attempt(lane, key, event, target, signal).finally(() => {
+          this.#sending.delete(lane);
+          this.poll(signal);
+        });
+        this.#sending.set(lane, sent);
+      }
+    }
+    for (const lane of this.#failing.keys()) if (!lanes.has(lane)) this.#failing.delete(lane);
+  }
+
+  async idle(): Promise<void> {
+    await Promise.all(this.#sending.values());
+  }
+
+  async #attempt(lane: string, key: string, event: EventRecord, target: Target, signal: AbortSignal): Promise<void> {
+    const { targets, clock, random, log } = this.#options;
+    const { rule } = event.notification;
+    try {
+      const isSent = await targets.send(target, event, signal);
+      this.#failing.delete(lane);
+      await this.#record(key, target, isSent && !target.startsWith('store/') ? 'delivered' : undefined, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      const { attempts = 0 } = this.#failing.get(lane) ?? {};
+      const isFinal =
+        (error instanceof DeliveryError && error.isFinal) || clock.wallMs() - event.queuedMs > RETRY_FOR_MS;
+      const waitMs = backoffMs(attempts, random, BACKOFF);
+      if (isFinal) this.#failing.delete(lane);
+      else this.#failing.set(lane, { attempts: attempts + 1, nextMs: clock.monotonicMs() + waitMs });
+      const fault = { rule, destination: targets.labelOf(target, rule), reason: messageOf(error) };
+      if (isFinal || attempts === 0) log.warn(fault, `failed to deliver an alert${isFinal ? '' : '; retrying'}`);
+      await this.#record(key, target, isFinal ? 'failed' : 'retried', signal, {
+        ...fault,
+        atMs: Math.round(clock.wallMs()),
+      });
+    }
+  }
+
+  /** Keeps the lane busy until the outcome is committed, so that a lost quorum does not repeat the delivery. */
+  async #record(
+    key: string,
+    target: Target,
+    outcome: 'delivered' | 'failed' | 'retried' | undefined,
+    signal: AbortSignal,
+    lastError?: Head['lastError'],
+  ): Promise<void> {
+    const { mirror, committer, clock } = this.#options;
+    const change: Change = (head) => {
+      const event = mirror.queue.get(key);
+      if (!event?.targets.includes(target)) return [];
+      if (outcome !== undefined) head[outcome]++;
+      if (lastError !== undefined) head.lastError = lastError;
+      const targets = event.targets.filter((each) => each !== target || outcome === 'retried');
+      return [put(key, { ...event, targets })];
+    };
+    while (!signal.aborted) {
+      try {
+        await committer.commit(change, signal);
+        if (outcome === 'retried' || !mirror.queue.get(key)?.targets.includes(target)) return;
+      } catch {
+        await delay(clock, COMMIT_RETRY_MS, signal);
+      }
+    }
+  }
+}

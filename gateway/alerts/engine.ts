@@ -1,0 +1,199 @@
+import type { Logger } from 'pino';
+import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import type { AlertsStatus } from '../../core/protocol/index.ts';
+import { type Random, randomDigits } from '../../core/random/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { Detector } from '../analytics/anomalies/index.ts';
+import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Transport } from '../cluster/transport/index.ts';
+import type { FleetState } from '../devices/live-state/index.ts';
+import { Committer } from './committer.ts';
+import { isAboutDevices, type Report, type SiteView } from './core/index.ts';
+import { Dispatcher } from './dispatcher.ts';
+import { Evaluator } from './evaluator.ts';
+import { InboxWriter } from './inbox-writer.ts';
+import { Mirror } from './mirror.ts';
+import { QuorumAlarm } from './quorum-alarm.ts';
+import { HEAD_KEY } from './records.ts';
+import { Reports } from './reports.ts';
+import { Targets, type TargetsOptions } from './targets.ts';
+import { activeAlerts, deliveriesOf } from './views.ts';
+import { Watcher } from './watcher.ts';
+
+const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, fullRound: 1_000, quorum: 5_000 };
+/** After a start, other gateways and the devices need this long to connect. */
+const WARM_UP_MS = 15_000;
+const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
+
+export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'> {
+  site: string;
+  gateway: string;
+  keys: SiteKeyRing;
+  agreement: Pick<Agreement, 'coordinator' | 'onLeadership' | 'onMembers'> & {
+    transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
+  };
+  devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
+  /** How far the devices' last-seen times may be behind. */
+  seenLagMs: number;
+  detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
+  /** This gateway's own state. */
+  report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+/** Runs alerting in one gateway. Each evaluates its own readings; the leader also keeps the state and delivers. */
+export class Engine {
+  readonly mirror: Mirror;
+  readonly watcher: Watcher;
+  readonly reports: Reports;
+  readonly targets: Targets;
+  readonly quorum: QuorumAlarm;
+  gateways: readonly string[];
+  readonly #options: EngineOptions;
+  readonly #writer: InboxWriter;
+  readonly #evaluator: Evaluator;
+  readonly #dispatcher: Dispatcher;
+  readonly #stopped = new AbortController();
+  #stops: (() => void)[] = [];
+  #running: Promise<void>[] = [];
+  #tenure: AbortController | undefined;
+  #seenMs = new Map<string, number>();
+  #isCaughtUp = false;
+  #startedMs = 0;
+  #fullRoundMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: EngineOptions) {
+    const { site, gateway, agreement, detector, stores, clock, random, log } = options;
+    const group = agreement.coordinator;
+    const mirror = new Mirror({ group, clock, log });
+    const committer = new Committer(group, mirror);
+    const targets = new Targets({ ...options, mirror });
+    this.#options = options;
+    [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
+    this.#writer = new InboxWriter({ group, mirror, gateway, bootId: randomDigits(random, 1, 16) });
+    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector });
+    this.reports = new Reports(agreement.transport, clock);
+    this.quorum = new QuorumAlarm({ site, mirror, targets, clock });
+    this.#evaluator = new Evaluator({ site, mirror, committer, stores: stores.length, nowMs: () => clock.wallMs() });
+    this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, random, log });
+  }
+
+  get signal(): AbortSignal {
+    return this.#stopped.signal;
+  }
+
+  start(): void {
+    const { agreement, clock } = this.#options;
+    const { signal } = this;
+    this.#startedMs = clock.monotonicMs();
+    this.#stops = [
+      this.reports.listen(),
+      agreement.onMembers((names) => {
+        if (names.length > 0) this.gateways = names;
+      }),
+      agreement.onLeadership((token) => {
+        this.#tenure?.abort();
+        this.#tenure = token === undefined ? undefined : new AbortController();
+      }),
+    ];
+    this.#running = [
+      this.mirror.run(signal, () => this.#writer.forgetApplied()),
+      // Apart from the flush, which blocks while there is no quorum.
+      this.#every(INTERVAL_MS.round, async () => this.watcher.tick(clock.wallMs(), this.#isCaughtUp)),
+      this.#every(INTERVAL_MS.flush, () => this.#writer.flush(signal)),
+      this.#every(INTERVAL_MS.report, () => this.#report()),
+      this.#every(INTERVAL_MS.round, () => this.#lead()),
+      this.#every(INTERVAL_MS.quorum, () => this.#checkQuorum()),
+    ];
+  }
+
+  /** Safe twice. Call it after ingestion has stopped and before the agreement does. */
+  async stop(): Promise<void> {
+    const { clock } = this.#options;
+    const deadlineMs = clock.monotonicMs() + 1_000;
+    while (!this.signal.aborted && this.#writer.unsent > 0 && clock.monotonicMs() < deadlineMs)
+      await delay(clock, INTERVAL_MS.flush);
+    this.#stopped.abort();
+    this.#tenure?.abort();
+    for (const stop of this.#stops.splice(0)) stop();
+    await Promise.all([...this.#running, this.#dispatcher.idle()]);
+  }
+
+  /** Undefined while the site has never had a rule. */
+  status(): AlertsStatus | undefined {
+    const { mirror } = this;
+    if (mirror.rules.size === 0 && mirror.head.sequence === 0) return undefined;
+    const active = activeAlerts(mirror, this.#options.clock.wallMs());
+    const firing = active.filter(({ state }) => state === 'firing').length;
+    return {
+      ...{ rules: mirror.rules.size, pending: active.length - firing, firing, deliveries: deliveriesOf(mirror) },
+      unsent: this.#writer.unsent,
+      discarded: this.#writer.discarded + this.watcher.untracked + this.#evaluator.untracked,
+    };
+  }
+
+  async #every(intervalMs: number, work: () => Promise<void>): Promise<void> {
+    const { clock, log } = this.#options;
+    while (!this.signal.aborted) {
+      await work().catch((error: unknown) => {
+        const isPassing = PASSING.includes(codeOf(error)) || (error as Error).name === 'AbortError';
+        log[isPassing ? 'debug' : 'error'](
+          { code: codeOf(error), reason: messageOf(error) },
+          'alerting failed; retrying',
+        );
+      });
+      await delay(clock, intervalMs, this.signal);
+    }
+  }
+
+  async #report(): Promise<void> {
+    const own = await this.#options.report();
+    this.#isCaughtUp = own.currentShards.length > 0;
+    const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
+    const report = { ...own, currentShards, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
+    this.reports.share(report, this.gateways);
+  }
+
+  async #lead(): Promise<void> {
+    const { clock } = this.#options;
+    const signal = this.#tenure?.signal;
+    const isSettled = this.reports.isSettled();
+    if (signal === undefined || this.mirror.revision === 0) return;
+    const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
+    if (isFull) this.#fullRoundMs = clock.monotonicMs();
+    await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal);
+    this.#dispatcher.poll(signal);
+  }
+
+  #siteView(): SiteView {
+    const { site, devices, seenLagMs, clock } = this.#options;
+    const { rules, states } = this.mirror;
+    const isNeeded = [...rules.values()].some(
+      ({ name, condition }) => condition.kind === 'silent' || (isAboutDevices(condition) && states.has(name)),
+    );
+    const seenMs = new Map<string, number>();
+    // A backfill can set the shared time back, and so can a step of mesh time; only the second must count.
+    for (const [device, atMs] of isNeeded ? devices.lastSeen(site) : []) {
+      const knownMs = this.#seenMs.get(device) ?? 0;
+      seenMs.set(device, knownMs > clock.wallMs() ? atMs : Math.max(atMs, knownMs));
+    }
+    this.#seenMs = seenMs;
+    const isWarm = clock.monotonicMs() - this.#startedMs >= WARM_UP_MS;
+    return { gateways: this.gateways, reports: this.reports.fresh(), seenMs, seenLagMs, isWarm };
+  }
+
+  async #checkQuorum(): Promise<void> {
+    const { agreement, gateway } = this.#options;
+    if (this.mirror.rules.size === 0 && !this.quorum.isLost) return;
+    const hasQuorum = await agreement.coordinator.get(HEAD_KEY, { signal: this.signal }).then(
+      () => true,
+      () => false,
+    );
+    const isSpeaker = this.reports.fresh().every((report) => report.gateway >= gateway);
+    if (!this.signal.aborted) await this.quorum.note(hasQuorum, isSpeaker, this.signal);
+  }
+}

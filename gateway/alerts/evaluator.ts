@@ -1,0 +1,130 @@
+import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
+import type { Operation } from '../cluster/coordination/index.ts';
+import type { Committer } from './committer.ts';
+import {
+  endAll,
+  isAboutDevices,
+  notificationOf,
+  parseCondition,
+  type Rule,
+  type SiteView,
+  siteLevels,
+  step,
+  type Transition,
+} from './core/index.ts';
+import type { Mirror, RuleState } from './mirror.ts';
+import {
+  type EventRecord,
+  eventKey,
+  type Head,
+  put,
+  statePrefix,
+  stateWrites,
+  type Target,
+  targetsOf,
+} from './records.ts';
+
+/** Undelivered events are kept beyond the history's limit, up to this one. Then the oldest is dropped. */
+const QUEUE_MAX = 5_000;
+/** With 16 buckets and 52 transitions at most, these stay within a transaction's 128 operations. */
+const PER_COMMIT = { inbox: 20, trimmed: 100 };
+
+export interface EvaluatorOptions {
+  site: string;
+  mirror: Mirror;
+  committer: Committer;
+  /** How many stores get the history. */
+  stores: number;
+  nowMs: () => number;
+}
+
+/** The leader's round: steps each rule, and commits its new state together with the notifications that follow from it. */
+export class Evaluator {
+  /** Breaches of rules that are at their limit of alerts. */
+  untracked = 0;
+  readonly #options: EvaluatorOptions;
+
+  constructor(options: EvaluatorOptions) {
+    this.#options = options;
+  }
+
+  /** Without `site`, only the rules with new observations. Rejects as the committer does. */
+  async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
+    const { mirror, committer } = this.#options;
+    const names = new Set(mirror.inbox.keys());
+    if (site !== undefined) {
+      for (const name of mirror.states.keys()) names.add(name);
+      for (const { name, condition } of mirror.rules.values())
+        if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') names.add(name);
+    }
+    for (const name of names) await committer.commit((head) => this.#step(name, head, site, isSettled), signal);
+    await committer.commit((head) => this.#trim(head), signal);
+  }
+
+  #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {
+    const { mirror } = this.#options;
+    const rule = mirror.rules.get(name);
+    const state = mirror.states.get(name);
+    if (state !== undefined && state.ruleId !== rule?.id) return this.#retire(name, state, head);
+    const waiting = [...(mirror.inbox.get(name) ?? [])];
+    const entries = waiting.slice(0, PER_COMMIT.inbox);
+    const consumed = entries.map(([key]): Operation => ({ op: 'delete', range: { key } }));
+    if (rule === undefined) return consumed;
+    const nowMs = this.#options.nowMs();
+    const before = mirror.alertsOf(rule);
+    const observations = [
+      ...entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : [])),
+      ...(site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled)),
+    ];
+    // The state of nodes does not wait for readings, and a dead node is the usual reason why they are late.
+    const isCurrent = isAboutDevices(rule.condition)
+      ? isSettled && entries.length === waiting.length
+      : site?.isWarm === true;
+    const { alerts, transitions, untracked } = step(rule, before, { nowMs, observations, isSettled: isCurrent });
+    this.untracked += untracked;
+    const events = transitions.map((transition) => this.#event(rule, transition, head));
+    return [...consumed, ...stateWrites(rule, before, alerts), ...events];
+  }
+
+  /** The destinations of a removed rule get nothing more; the history and MQTT see its alerts end. */
+  #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
+    const { mirror, nowMs } = this.#options;
+    const reason = `the rule was ${mirror.rules.has(name) ? 'changed' : 'removed'}`;
+    const rule = { name, id: ruleId, when, condition: parseCondition(when), destinations: [] };
+    return [
+      { op: 'delete', range: { prefix: statePrefix(name) } },
+      ...endAll(alerts, nowMs()).map((transition) => this.#event(rule, transition, head, reason)),
+    ];
+  }
+
+  #event(
+    rule: Pick<Rule, 'name' | 'id' | 'when' | 'condition' | 'destinations'>,
+    transition: Transition,
+    head: Head,
+    reason?: string,
+  ): Operation {
+    const { site, stores, nowMs } = this.#options;
+    const { isSilenced, isReminder } = transition;
+    const sequence = ++head.sequence;
+    const targets: Target[] = [
+      ...(isSilenced ? [] : targetsOf(rule)),
+      ...Array.from({ length: isReminder ? 0 : stores }, (_, at): Target => `store/${at}`),
+    ];
+    const notification = notificationOf(rule, transition, { id: `${rule.id}-${sequence}`, site, reason });
+    const record: EventRecord = { sequence, queuedMs: nowMs(), notification, isSilenced, isReminder, targets };
+    return put(eventKey(sequence), record);
+  }
+
+  #trim(head: Head): Operation[] {
+    const { events, queue } = this.#options.mirror;
+    const operations: Operation[] = [];
+    let excess = queue.size - QUEUE_MAX;
+    for (const [key, { sequence, targets }] of events) {
+      if (sequence > head.sequence - ALERT_HISTORY_MAX || operations.length === PER_COMMIT.trimmed) break;
+      if (targets.length > 0 && excess-- <= 0) continue;
+      head.dropped += targets.length;
+      operations.push({ op: 'delete', range: { key } });
+    }
+    return operations;
+  }
+}

@@ -1,0 +1,126 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { Level, Observation, Rule } from './core/index.ts';
+import type { Mirror } from './mirror.ts';
+import { type InboxEntry, inboxKey, put, senderKey } from './records.ts';
+
+const QUEUE_MAX = 50_000;
+const BATCH_MAX = { observations: 1_000, rules: 100 };
+/** The leader is behind; more entries would only fill the KV store. */
+const INBOX_RULE_ENTRIES_MAX = 200;
+
+interface Queued {
+  rule: Rule;
+  observation: Observation;
+}
+
+interface Batch {
+  id: string;
+  items: Queued[];
+  /** Of its write. */
+  revision?: number;
+}
+
+export interface InboxWriterOptions {
+  group: Pick<Coordinator, 'transaction'>;
+  mirror: Mirror;
+  gateway: string;
+  /** Differs between runs of this gateway. */
+  bootId: string;
+}
+
+/** Passes this gateway's observations to the leader through the KV store, and remembers them until the leader has applied them. */
+export class InboxWriter {
+  /** Observations refused at the limit. The device's next reading repeats them. */
+  discarded = 0;
+  /** By device and rule name: the latest observation that the mirror does not reflect yet. */
+  readonly inFlight = new Map<string, Map<string, Queued>>();
+  readonly #options: InboxWriterOptions;
+  #queue: Queued[] = [];
+  #writing: Batch | undefined;
+  #written: Batch[] = [];
+  #batches = 0;
+
+  constructor(options: InboxWriterOptions) {
+    this.#options = options;
+  }
+
+  get unsent(): number {
+    return this.#queue.length + (this.#writing?.items.length ?? 0);
+  }
+
+  levelInFlight(rule: Rule, device: string): Level | 'gone' | undefined {
+    const queued = this.inFlight.get(device)?.get(rule.name);
+    return queued?.rule.id === rule.id ? queued.observation.level : undefined;
+  }
+
+  add(rule: Rule, observation: Observation): void {
+    if (this.#queue.length >= QUEUE_MAX) {
+      this.discarded++;
+      return;
+    }
+    const queued = { rule, observation };
+    this.#queue.push(queued);
+    getOrCreate(this.inFlight, observation.device, () => new Map()).set(rule.name, queued);
+  }
+
+  /** Rejects as the KV store does; the next call repeats the same batch. */
+  async flush(signal: AbortSignal): Promise<void> {
+    const { group, gateway, mirror } = this.#options;
+    while (this.unsent > 0 && !signal.aborted) {
+      this.#writing ??= this.#nextBatch();
+      const batch = this.#writing;
+      const byRule = Map.groupBy(batch.items, ({ rule }) => rule.id);
+      if (batch.items.some(({ rule }) => (mirror.inbox.get(rule.name)?.size ?? 0) >= INBOX_RULE_ENTRIES_MAX)) return;
+      const puts = [...byRule].map(([ruleId, items]) =>
+        put(keyOf(items[0] as Queued, batch), {
+          ruleId,
+          observations: items.map(({ observation }) => observation),
+        } satisfies InboxEntry),
+      );
+      // After a timeout the batch may have been written and consumed; writing it again would repeat its transitions.
+      const key = senderKey(gateway);
+      const { revision } = await group.transaction(
+        {
+          compare: [{ key, target: 'value', op: '=', value: JSON.stringify(batch.id) }],
+          success: [put(key, batch.id)],
+          failure: [put(key, batch.id), ...puts],
+        },
+        { signal },
+      );
+      this.#written.push({ ...batch, revision });
+      this.#writing = undefined;
+    }
+  }
+
+  /** Call when the mirror has changed. */
+  forgetApplied(): void {
+    const { mirror } = this.#options;
+    this.#written = this.#written.filter((batch) => {
+      if (mirror.revision < (batch.revision ?? 0)) return true;
+      batch.items = batch.items.filter((queued) => {
+        const { rule, observation } = queued;
+        if (mirror.inbox.get(rule.name)?.has(keyOf(queued, batch))) return true;
+        const rules = this.inFlight.get(observation.device);
+        if (rules?.get(rule.name) === queued) rules.delete(rule.name);
+        if (rules?.size === 0) this.inFlight.delete(observation.device);
+        return false;
+      });
+      return batch.items.length > 0;
+    });
+  }
+
+  #nextBatch(): Batch {
+    const rules = new Set<string>();
+    const end = this.#queue.findIndex(
+      ({ rule }, at) => at === BATCH_MAX.observations || rules.add(rule.id).size > BATCH_MAX.rules,
+    );
+    const { gateway, bootId } = this.#options;
+    const items = this.#queue.splice(0, end < 0 ? this.#queue.length : end);
+    return { id: `${gateway}-${bootId}-${++this.#batches}`, items };
+  }
+}
+
+function keyOf({ rule }: Queued, batch: Batch): string {
+  return inboxKey(rule.name, `${batch.id}-${rule.id}`);
+}

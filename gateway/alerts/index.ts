@@ -1,0 +1,2 @@
+export { fillAlertMetrics } from './metrics.ts';
+export { AlertService, type AlertServiceOptions } from './service.ts';

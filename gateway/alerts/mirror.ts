@@ -1,0 +1,140 @@
+import type { Logger } from 'pino';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { Coordinator, KeyValue } from '../cluster/coordination/index.ts';
+import { type Alert, parseCondition, type Rule, type RuleRecord } from './core/index.ts';
+import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
+
+const RETRY_MS = 500;
+const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
+const NO_HEAD: Head = { sequence: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
+
+export interface RuleState {
+  ruleId: string;
+  when: string;
+  alerts: Map<string, Alert>;
+}
+
+export interface MirrorOptions {
+  group: Coordinator;
+  clock: Clock;
+  log: Logger;
+}
+
+/** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
+export class Mirror {
+  readonly rules = new Map<string, Rule>();
+  /** By rule name, as are the inbox's entries, which are in the order of their writes. */
+  readonly states = new Map<string, RuleState>();
+  readonly inbox = new Map<string, Map<string, InboxEntry>>();
+  /** By device: the rules under which it is pending or firing. */
+  readonly open = new Map<string, Set<string>>();
+  /** By key, oldest first. */
+  readonly events = new Map<string, EventRecord>();
+  /** The events that have targets left. */
+  readonly queue = new Map<string, EventRecord>();
+  head = NO_HEAD;
+  headRevision = 0;
+  /** 0 until it has loaded. */
+  revision = 0;
+  /** Grows whenever a rule changes. */
+  rulesVersion = 0;
+  readonly #buckets = new Map<string, Bucket>();
+  readonly #options: MirrorOptions;
+
+  constructor(options: MirrorOptions) {
+    this.#options = options;
+  }
+
+  /** Ends when the signal aborts. */
+  async run(signal: AbortSignal, onChange: () => void): Promise<void> {
+    const { group, clock, log } = this.#options;
+    while (!signal.aborted) {
+      try {
+        const { keyValues, revision } = await group.range({ prefix: PREFIX }, { signal });
+        this.#load(keyValues, revision);
+        onChange();
+        for await (const batch of group.watch({ prefix: PREFIX }, { fromRevision: revision + 1, signal })) {
+          for (const event of batch.events) {
+            if (event.type === 'put') this.#apply(event.keyValue.key, event.keyValue);
+            else this.#apply(event.key, undefined);
+          }
+          this.revision = batch.revision;
+          onChange();
+        }
+      } catch (error) {
+        log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the alert rules; retrying');
+      }
+      await delay(clock, RETRY_MS, signal);
+    }
+  }
+
+  /** Waits a few seconds at most for a write to arrive. */
+  async reach(revision: number, signal?: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const deadlineMs = clock.monotonicMs() + CATCH_UP.timeoutMs;
+    while (this.revision < revision && clock.monotonicMs() < deadlineMs && !signal?.aborted)
+      await delay(clock, CATCH_UP.pollMs, signal);
+  }
+
+  /** Empty while the state is that of an earlier rule of this name. */
+  alertsOf({ name, id }: Rule): ReadonlyMap<string, Alert> {
+    const state = this.states.get(name);
+    return state?.ruleId === id ? state.alerts : new Map();
+  }
+
+  #load(keyValues: readonly KeyValue[], revision: number): void {
+    for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
+      map.clear();
+    [this.head, this.headRevision] = [NO_HEAD, 0];
+    this.rulesVersion++;
+    for (const each of keyValues.toSorted((a, b) => a.createRevision - b.createRevision)) this.#apply(each.key, each);
+    this.revision = Math.max(1, revision);
+  }
+
+  #apply(key: string, stored: KeyValue | undefined): void {
+    const [kind, name = ''] = key.slice(PREFIX.length).split('/');
+    try {
+      const value: unknown = stored && JSON.parse(stored.value);
+      if (kind === 'head') [this.head, this.headRevision] = [(value as Head) ?? NO_HEAD, stored?.modRevision ?? 0];
+      else if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
+      else if (kind === 'rules') {
+        const record = value as RuleRecord | undefined;
+        assign(this.rules, name, record && { ...record, condition: parseCondition(record.when) });
+        this.rulesVersion++;
+      } else if (kind === 'inbox') {
+        const entries = getOrCreate(this.inbox, name, () => new Map());
+        assign(entries, key, value as InboxEntry | undefined);
+        if (entries.size === 0) this.inbox.delete(name);
+      } else if (kind === 'events') {
+        const event = value as EventRecord | undefined;
+        assign(this.events, key, event);
+        assign(this.queue, key, event?.targets.length ? event : undefined);
+      }
+    } catch (error) {
+      this.#options.log.error({ key, reason: messageOf(error) }, 'skipping an unreadable alert record');
+    }
+  }
+
+  #applyBucket(key: string, name: string, bucket: Bucket | undefined): void {
+    const state = getOrCreate(this.states, name, () => ({ ruleId: '', when: '', alerts: new Map() }));
+    for (const [device] of this.#buckets.get(key)?.alerts ?? []) {
+      state.alerts.delete(device);
+      const rules = this.open.get(device);
+      if (rules?.delete(name) && rules.size === 0) this.open.delete(device);
+    }
+    assign(this.#buckets, key, bucket);
+    if (bucket !== undefined) [state.ruleId, state.when] = [bucket.ruleId, bucket.when];
+    for (const [device, alert] of bucket?.alerts ?? []) {
+      state.alerts.set(device, alert);
+      if (alert.phase !== 'over' && alert.end === undefined) getOrCreate(this.open, device, () => new Set()).add(name);
+    }
+    if (state.alerts.size === 0) this.states.delete(name);
+  }
+}
+
+function assign<T>(map: Map<string, T>, key: string, value: T | undefined): void {
+  if (value === undefined) map.delete(key);
+  else map.set(key, value);
+}

@@ -1,0 +1,78 @@
+import { type AlertDeliveries, type AlertNotification, fnv1a } from '../../core/protocol/index.ts';
+import type { Operation } from '../cluster/coordination/index.ts';
+import type { Alert, Alerts, Observation, Rule } from './core/index.ts';
+
+/* The keys and values in the KV store. docs/design/alerts.md has the table. */
+
+export const PREFIX = 'lattice/alerts/v1/';
+export const HEAD_KEY = `${PREFIX}head`;
+/** A rule's alerts are spread over this many values, so that each fits and all can change in one transaction. */
+const BUCKETS = 16;
+
+export const ruleKey = (name: string): string => `${PREFIX}rules/${name}`;
+export const statePrefix = (name: string): string => `${PREFIX}state/${name}/`;
+export const inboxKey = (name: string, batch: string): string => `${PREFIX}inbox/${name}/${batch}`;
+export const senderKey = (gateway: string): string => `${PREFIX}senders/${gateway}`;
+export const eventKey = (sequence: number): string => `${PREFIX}events/${String(sequence).padStart(12, '0')}`;
+
+/** Every write of the leader compares and changes it, so a deposed leader cannot commit. */
+export interface Head extends Omit<AlertDeliveries, 'queued'> {
+  sequence: number;
+}
+
+export interface Bucket {
+  ruleId: string;
+  /** For the history, once the rule is gone. */
+  when: string;
+  alerts: [string, Alert][];
+}
+
+export interface InboxEntry {
+  ruleId: string;
+  observations: Observation[];
+}
+
+/** `mqtt`, `store/N`, or `to/N` for the rule's Nth destination. */
+export type Target = 'mqtt' | `store/${number}` | `to/${number}`;
+
+/** An entry of the history, and of the delivery queue while it has targets. */
+export interface EventRecord {
+  sequence: number;
+  queuedMs: number;
+  notification: AlertNotification;
+  isSilenced: boolean;
+  isReminder: boolean;
+  targets: Target[];
+}
+
+/** Where a rule's notifications go. */
+export function targetsOf({ destinations }: Pick<Rule, 'destinations'>): Target[] {
+  return ['mqtt', ...destinations.map((_, at): Target => `to/${at}`)];
+}
+
+export function put(key: string, value: unknown): Operation {
+  return { op: 'put', key, value: JSON.stringify(value) };
+}
+
+/** Rewrites the buckets in which an alert differs. */
+export function stateWrites(
+  rule: { name: string; id: string; when: string },
+  before: Alerts,
+  after: Alerts,
+): Operation[] {
+  const changed = new Set<number>();
+  for (const [device, alert] of after) if (before.get(device) !== alert) changed.add(bucketOf(device));
+  for (const device of before.keys()) if (!after.has(device)) changed.add(bucketOf(device));
+  if (changed.size === 0) return [];
+  const buckets = Map.groupBy(after, ([device]) => bucketOf(device));
+  return [...changed].map((bucket) => {
+    const key = `${statePrefix(rule.name)}${bucket}`;
+    const alerts = buckets.get(bucket);
+    if (alerts === undefined) return { op: 'delete', range: { key } };
+    return put(key, { ruleId: rule.id, when: rule.when, alerts } satisfies Bucket);
+  });
+}
+
+function bucketOf(device: string): number {
+  return fnv1a(device) % BUCKETS;
+}

@@ -1,0 +1,55 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { SHARD_COUNT } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { Transport } from '../cluster/transport/index.ts';
+import { type Report, reportSchema } from './core/index.ts';
+
+const CHANNEL = 'alert-reports';
+/** A gateway without a report this recent counts as down. */
+const FRESH_MS = 5_000;
+/** After a failover, timers wait for the new owner's observations, but not for ever. */
+const SETTLE_MS = { afterCovered: 3_000, max: 30_000 };
+
+/** The gateways' reports, exchanged on their own connections so that they arrive while the brokers are down. */
+export class Reports {
+  readonly #transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
+  readonly #clock: Clock;
+  readonly #latest = new Map<string, { report: Report; atMs: number; isOwn: boolean }>();
+  #uncovered: { firstMs: number; lastMs: number } | undefined;
+
+  constructor(transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>, clock: Clock) {
+    this.#transport = transport;
+    this.#clock = clock;
+  }
+
+  /** Returns how to stop. */
+  listen(): () => void {
+    return this.#transport.onFrame(CHANNEL, (peer, bytes) => {
+      const report = tryParseJson(bytes, reportSchema);
+      if (report?.gateway === peer) this.#latest.set(peer, { report, atMs: this.#clock.monotonicMs(), isOwn: false });
+    });
+  }
+
+  share(report: Report, gateways: readonly string[]): void {
+    this.#latest.set(report.gateway, { report, atMs: this.#clock.monotonicMs(), isOwn: true });
+    const bytes = Buffer.from(JSON.stringify(report));
+    for (const peer of gateways) if (peer !== report.gateway) this.#transport.send(peer, CHANNEL, bytes);
+  }
+
+  fresh(): Report[] {
+    const nowMs = this.#clock.monotonicMs();
+    return [...this.#latest.values()]
+      .filter(({ report, atMs, isOwn }) => isOwn || (nowMs - atMs < FRESH_MS && this.#transport.isUp(report.gateway)))
+      .map(({ report }) => report);
+  }
+
+  /** Whether the readings of all shards have been evaluated. Call it regularly. */
+  isSettled(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const covered = new Set(this.fresh().flatMap(({ currentShards }) => currentShards));
+    if (covered.size < SHARD_COUNT) this.#uncovered = { firstMs: this.#uncovered?.firstMs ?? nowMs, lastMs: nowMs };
+    if (this.#uncovered !== undefined && nowMs - this.#uncovered.lastMs >= SETTLE_MS.afterCovered)
+      this.#uncovered = undefined;
+    return this.#uncovered === undefined || nowMs - this.#uncovered.firstMs >= SETTLE_MS.max;
+  }
+}

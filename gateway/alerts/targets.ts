@@ -1,0 +1,72 @@
+import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { codeOf } from '../../core/errors/index.ts';
+import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
+import type { TimeSeriesStore } from '../outputs/index.ts';
+import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
+import type { Mirror } from './mirror.ts';
+import type { EventRecord, Target } from './records.ts';
+
+type Event = Pick<EventRecord, 'notification' | 'sequence'>;
+
+export interface TargetsOptions {
+  mirror: Pick<Mirror, 'rules'>;
+  keys: SiteKeyRing;
+  /** QoS 1; rejects while the broker is unreachable. */
+  publish: (topic: string, payload: string) => Promise<void>;
+  stores: readonly Pick<TimeSeriesStore, 'write'>[];
+}
+
+/** Sends an event to one of its targets. Destinations are looked up for each attempt, so a corrected URL gets what is queued. */
+export class Targets {
+  readonly #options: TargetsOptions;
+
+  constructor(options: TargetsOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
+  async send(target: Target, { notification, sequence }: Event, signal: AbortSignal): Promise<boolean> {
+    const { mirror, keys, publish, stores } = this.#options;
+    if (target === 'mqtt') {
+      await publish(
+        `${ALERT_TOPIC_PREFIX}${notification.site}/${notification.rule}`,
+        JSON.stringify(notification),
+      ).catch(() => {
+        throw new DeliveryError('the broker is unreachable');
+      });
+      return true;
+    }
+    if (target.startsWith('store/')) {
+      const written = await stores[indexOf(target)]
+        ?.write([pointOf(notification, sequence)], signal)
+        .catch((error: unknown) => {
+          throw new DeliveryError(codeOf(error));
+        });
+      if (written?.rejected.length) throw new DeliveryError('the store rejected the point', true);
+      return written !== undefined;
+    }
+    const rule = mirror.rules.get(notification.rule);
+    const destination = rule && decryptDestinations(rule.secret, keys)[indexOf(target)];
+    if (destination !== undefined) await sendTo(destination, notification, signal);
+    return destination !== undefined;
+  }
+
+  labelOf(target: Target, rule: string): string {
+    if (!target.startsWith('to/')) return target === 'mqtt' ? 'MQTT' : 'store';
+    return this.#options.mirror.rules.get(rule)?.destinations[indexOf(target)]?.label ?? 'removed destination';
+  }
+}
+
+function indexOf(target: Target): number {
+  return Number(target.slice(target.indexOf('/') + 1));
+}
+
+/** The sequence number below the millisecond keeps events apart, and a repeated write the same. */
+function pointOf({ site, rule, device, state, value, atMs }: AlertNotification, sequence: number): Point {
+  return {
+    measurement: MEASUREMENTS.alert,
+    tags: { device, rule, site, state },
+    fields: { active: Number(state === 'firing'), ...(value !== undefined && { value }) },
+    timeNs: BigInt(atMs) * 1_000_000n + BigInt(sequence % 1_000_000),
+  };
+}

@@ -1,0 +1,51 @@
+import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
+import { isSilenced, matches, type Rule } from './core/index.ts';
+import type { Mirror } from './mirror.ts';
+
+/* The mirror in the API's terms. Fields are picked by name, so that a rule's secret cannot slip through. */
+
+export interface HistoryQuery {
+  rule?: string | undefined;
+  /** A pattern. */
+  device?: string | undefined;
+  limit: number;
+}
+
+export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
+  const { name, when, forMs, device, hysteresis, destinations, createdBy, createdAtMs } = rule;
+  const silences = rule.silences.filter(({ untilMs }) => untilMs > nowMs);
+  return { name, when, forMs, device, hysteresis, destinations, silences, createdBy, createdAtMs, warnings };
+}
+
+export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
+  const active: ActiveAlert[] = [];
+  for (const rule of mirror.rules.values()) {
+    for (const [device, { phase, end, sinceMs, firedAtMs, value }] of mirror.alertsOf(rule)) {
+      if (phase === 'over' || end !== undefined) continue;
+      active.push({
+        ...{ rule: rule.name, device, state: phase, sinceMs: Math.floor(sinceMs), value },
+        ...{ firedAtMs: firedAtMs && Math.floor(firedAtMs), isSilenced: isSilenced(rule, device, nowMs) },
+      });
+    }
+  }
+  return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
+}
+
+export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
+  const { sequence: _sequence, ...counters } = head;
+  return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
+}
+
+export function historyOf({ events }: Mirror, query: HistoryQuery): AlertEvent[] {
+  return [...events.values()]
+    .filter(({ isReminder, notification: { rule, device, devices } }) => {
+      const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
+      return !isReminder && isAbout && (query.rule ?? rule) === rule;
+    })
+    .sort((a, b) => b.sequence - a.sequence)
+    .slice(0, query.limit)
+    .map(({ notification: { rule, device, state, atMs, value, count, summary }, isSilenced }) => ({
+      ...{ rule, device, state: state === 'firing' ? 'firing' : 'resolved' },
+      ...{ atMs, value, count, summary, isSilenced },
+    }));
+}

@@ -1,0 +1,62 @@
+import { statfs } from 'node:fs/promises';
+import { SHARD_COUNT } from '../../core/protocol/index.ts';
+import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import type { GatewayDeps } from './deps.ts';
+import type { FleetParts } from './fleet.ts';
+import type { Readings } from './readings.ts';
+import type { SiteParts } from './site.ts';
+
+/** Two long polls of an idle feed. */
+const CAUGHT_UP_MS = 12_000;
+const LOW_WEAR_FACTOR = 10;
+/** For the feed's fetch and the replication of the shared state. */
+const SEEN_SLACK_MS = 2_000;
+const LOSSES_MAX = 32;
+
+export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores'> {
+  config: GatewayConfig;
+  deps: GatewayDeps;
+  site: SiteParts;
+  fleet: FleetParts;
+  readings: Readings;
+  owns: (shard: number) => boolean;
+}
+
+/** Undefined without an agreement. The site and the fleet have to be open. */
+export function createAlerts(options: AlertPartsOptions): AlertService | undefined {
+  const { config, deps, site, fleet, readings, owns, publish, stores } = options;
+  const { agreement, author, meshClock: clock } = site;
+  if (agreement === undefined || author === undefined || fleet.state === undefined) return undefined;
+  const { delivery } = readings.recovered;
+  const service = new AlertService({
+    ...{ site: config.site, gateway: config.id, keys: config, agreement, author, publish, stores },
+    ...{ clock, random: deps.random.fork('alerts'), log: deps.log, devices: fleet.state.devices },
+    seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
+    detector: () => readings.alerts.detector,
+    report: async () => {
+      const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');
+      const read = journals.filter(({ state }) => state === 'up');
+      const isCaughtUp =
+        read.length > 0 && read.every(({ caughtUpMs = 0 }) => clock.wallMs() - caughtUpMs < CAUGHT_UP_MS);
+      const gaps = delivery.gaps.sort((a, b) => b.toMs - a.toMs).slice(0, LOSSES_MAX);
+      return {
+        currentShards: isCaughtUp ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
+        brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
+        isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
+        diskPercent: await diskPercent(config.dataDir),
+        losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
+      };
+    },
+  });
+  readings.watcher = service.engine.watcher;
+  return service;
+}
+
+/** As `df` computes it. */
+async function diskPercent(directory: string): Promise<number | undefined> {
+  const disk = await statfs(directory).catch(() => undefined);
+  if (disk === undefined || disk.blocks === 0) return undefined;
+  const used = disk.blocks - disk.bfree;
+  return Math.round((1_000 * used) / (used + disk.bavail)) / 10;
+}
