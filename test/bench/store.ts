@@ -3,10 +3,10 @@ import { isInstalled } from '../support/peers.ts';
 import { residentBytes } from './broker/proc.ts';
 import { type Figure, rounded } from './figures.ts';
 import { FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
-import { type Contender, startInfluxd, startLattice } from './store/contenders.ts';
+import { type Contender, startInfluxd, startLattice, startVictoriaMetrics } from './store/contenders.ts';
 import { bodies, type DataSpec } from './store/data.ts';
 import { type Extent, measureQuery, queriesOver } from './store/queries.ts';
-import { measureWrites, titleOf, WRITE_CASES, writeAll } from './store/writes.ts';
+import { measureWrites, TWO_CONNECTIONS, titleOf, WRITE_CASES, writeAll } from './store/writes.ts';
 
 /*
  * The embedded store beside Debian's influxd: the same bytes written, the same questions asked, in turn. See --help.
@@ -14,6 +14,8 @@ import { measureWrites, titleOf, WRITE_CASES, writeAll } from './store/writes.ts
 const MILLION = 1_000_000;
 /** Writes at least so many times as fast as influxd. */
 const WRITE_GOAL = 1.5;
+/** Of the rate of VictoriaMetrics, which does not sync. */
+const VICTORIA_GOAL = 0.8;
 const MEAN_GOAL_MS = 120;
 
 const WHOLE = { points: [2 * MILLION, 20 * MILLION], scale: 1, extent: { rounds: 5, ms: 1_500 } };
@@ -28,12 +30,13 @@ const HELP = `npm run bench:store [-- OPTIONS]
 
 Compares the embedded store with Debian's influxd on this machine: points written per second by size of batch and number of
 series, each answered when it is synced; bytes per point on disk, once everything is packed; memory; and how long ten
-questions of dashboards take over HTTP. Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes
+questions of dashboards take over HTTP. Also compares the write rate with Debian's VictoriaMetrics, which answers before it
+syncs: batches of 5,000 on two connections. Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes
 some five minutes.
 
   --quick          ends in 45 s: fewer cases, ${QUICK.points[0]?.toLocaleString('en')} points
   --points N       points of the data that is asked, as often as wanted (default: 2000000 and 20000000)
-  --only PART      writes or queries
+  --only PART      writes, queries or victoria
   --data DIR       where the stores keep their data; it decides how long a sync takes (default: ${tmpdir()})
   --json           ends in one line of figures
   --help           this text
@@ -49,16 +52,20 @@ const options = readOptions(HELP, {
 });
 const sizes = options.points?.map((each) => wholeNumber('points', each, 0));
 if (sizes?.some((each) => each < DEVICES)) refuse(`--points takes whole numbers from ${DEVICES} on.`);
-if (options.only !== undefined && !['writes', 'queries'].includes(options.only)) {
-  refuse('--only takes writes or queries.');
+if (options.only !== undefined && !['writes', 'queries', 'victoria'].includes(options.only)) {
+  refuse('--only takes writes, queries or victoria.');
 }
 if (!isInstalled('influxd')) refuse('influxd is missing: apt-get install influxdb');
+const hasPart = (part: string): boolean => (options.only ?? part) === part;
+if (hasPart('victoria') && !isInstalled('victoria-metrics')) {
+  refuse('victoria-metrics is missing: apt-get install victoria-metrics');
+}
 await runIn(options.data, 'bench-store', async (folder) => {
   const contenders = [await startLattice(folder), await startInfluxd(folder)];
-  await compare(contenders);
+  await compare(contenders, folder);
 });
 
-async function compare(contenders: readonly Contender[]): Promise<void> {
+async function compare(contenders: readonly Contender[], folder: string): Promise<void> {
   const { points: usual, scale, extent } = options.quick ? QUICK : WHOLE;
   const figures: Figure[] = [];
   const add = (figure: Figure): void => {
@@ -69,7 +76,7 @@ async function compare(contenders: readonly Contender[]): Promise<void> {
   };
   process.stdout.write(`${''.padEnd(52)}${'Lattice'.padStart(12)}${'influxd'.padStart(12)}\n`);
   add(figureOf('memory, empty', 'MB', contenders.map(residentMb), (ours) => ours <= 120, 'at most 120 MB'));
-  if (options.only !== 'queries') {
+  if (hasPart('writes')) {
     for (const the of WRITE_CASES.filter(({ isQuick }) => isQuick || !options.quick)) {
       const speeds = await measureWrites(the, contenders, scale);
       const isFast = (ours: number, peer: number): boolean => ours >= WRITE_GOAL * peer;
@@ -77,8 +84,17 @@ async function compare(contenders: readonly Contender[]): Promise<void> {
     }
     add(figureOf('memory, after the writes', 'MB', contenders.map(residentMb)));
   }
-  if (options.only !== 'writes') {
+  if (hasPart('queries')) {
     for (const points of sizes ?? usual) await ask(contenders, points, extent, add);
+  }
+  if (hasPart('victoria')) {
+    const pair = [contenders[0] as Contender, await startVictoriaMetrics(folder)];
+    process.stdout.write(`\n${''.padEnd(52)}${'Lattice'.padStart(12)}${'Victoria'.padStart(12)}\n`);
+    // A round of the usual size lasts a fraction of a second.
+    const speeds = await measureWrites(TWO_CONNECTIONS, pair, 3 * scale);
+    const isFast = (ours: number, peer: number): boolean => ours >= VICTORIA_GOAL * peer;
+    const name = 'write, 2 connections, against VictoriaMetrics';
+    add(figureOf(name, 'points/s', speeds, isFast, `${VICTORIA_GOAL} times as many`));
   }
   const missed = figures.filter(({ ok }) => !ok);
   const goals = figures.filter(({ goal }) => goal !== '').length;

@@ -139,7 +139,28 @@ level = "error"
   };
 }
 
-function sizeOf(folder: string): number {
+/** Deduplicating, as docs/scaling.md asks. It acknowledges a write from memory. */
+export async function startVictoriaMetrics(folder: string): Promise<Contender> {
+  const home = join(folder, 'victoria');
+  const address = `127.0.0.1:${await freePort()}`;
+  const flags = [`-storageDataPath=${home}`, `-httpListenAddr=${address}`, '-retentionPeriod=100y'];
+  const env = { ...process.env, PATH: PEER_PATH };
+  const child = spawn('victoria-metrics', [...flags, '-dedup.minScrapeInterval=1ms'], { stdio: 'ignore', env });
+  child.once('exit', endWithParent(child.pid as number));
+  const url = `http://${address}`;
+  await eventually(async () => (await fetch(`${url}/health`)).text());
+  return {
+    ...{ name: 'VictoriaMetrics', url, pid: child.pid as number },
+    async settledBytes() {
+      for (const action of ['force_flush', 'force_merge']) await (await fetch(`${url}/internal/${action}`)).text();
+      await sleep(SETTLED_POLLS * SETTLE_POLL_MS);
+      return sizeOf(home);
+    },
+    stop: () => end(child),
+  };
+}
+
+export function sizeOf(folder: string): number {
   // A store makes some of its folders with the first point.
   if (!existsSync(folder)) return 0;
   let bytes = 0;

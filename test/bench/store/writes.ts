@@ -10,6 +10,7 @@ export interface WriteCase {
   batch: number;
   devices: number;
   isQuick: boolean;
+  connections?: number;
 }
 
 export const WRITE_CASES: readonly WriteCase[] = [
@@ -23,6 +24,9 @@ export const WRITE_CASES: readonly WriteCase[] = [
   { batch: 5_000, devices: 100_000, isQuick: true },
 ];
 
+/** The case that VictoriaMetrics is compared by. */
+export const TWO_CONNECTIONS: WriteCase = { batch: 5_000, devices: 1_000, isQuick: true, connections: 2 };
+
 export function titleOf({ batch, devices }: WriteCase): string {
   const series = `${devices.toLocaleString('en')} series`;
   return `batches of ${batch.toLocaleString('en')}, ${series}`;
@@ -35,10 +39,15 @@ export function pointsOf({ batch, devices }: WriteCase, scale: number): number {
 }
 
 /** Writes all of it over several connections; resolves with points per second, each answered when synced. */
-export async function writeAll(contender: Contender, all: readonly Buffer[], points: number): Promise<number> {
+export async function writeAll(
+  contender: Contender,
+  all: readonly Buffer[],
+  points: number,
+  connections = CONNECTIONS,
+): Promise<number> {
   const path = `/write?db=${DATABASE}`;
   const lines = await Promise.all(
-    Array.from({ length: CONNECTIONS }, () => HttpLine.open(contender.url, path, AUTHORIZATION)),
+    Array.from({ length: connections }, () => HttpLine.open(contender.url, path, AUTHORIZATION)),
   );
   let next = 0;
   const startMs = performance.now();
@@ -67,11 +76,16 @@ export async function measureWrites(
   contenders: readonly Contender[],
   scale: number,
 ): Promise<number[]> {
-  const { batch, devices } = the;
+  const { batch, devices, connections } = the;
   const points = pointsOf(the, scale);
   const warmUp = Math.min(WARM_UP.requestsMax * scale, Math.max(WARM_UP.requestsMin, WARM_UP.points / batch));
   const first = Math.ceil(Math.max(warmUp, devices / batch));
-  const spec = { measurement: `w_${batch}_${devices}`, devices, points: points + first * batch, batch };
+  const spec = {
+    measurement: `w${connections ?? ''}_${batch}_${devices}`,
+    devices,
+    points: points + first * batch,
+    batch,
+  };
   const all = [...bodies(spec)];
   for (const contender of contenders) await writeAll(contender, all.slice(0, first), 1);
   const speeds = contenders.map((): number[] => []);
@@ -80,7 +94,7 @@ export async function measureWrites(
     const part = all.slice(from, from + each);
     const share = part.length / (all.length - first);
     for (const [at, contender] of contenders.entries()) {
-      (speeds[at] as number[]).push(await writeAll(contender, part, points * share));
+      (speeds[at] as number[]).push(await writeAll(contender, part, points * share, connections));
     }
   }
   return speeds.map(median);
