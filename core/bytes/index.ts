@@ -5,3 +5,4 @@ export { ByteWriter } from './byte-writer.ts';
 export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
 export { splitLines } from './lines.ts';
+export { release } from './release.ts';

@@ -1,4 +1,5 @@
 import { existsSync, statSync } from 'node:fs';
+import { release } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -257,6 +258,7 @@ export class ColumnarEngine implements Engine {
       batch.nextPosition = Math.max(batch.nextPosition, (await append) + 1);
     } finally {
       batch.appends.delete(append);
+      release(record);
     }
   }
 

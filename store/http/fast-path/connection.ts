@@ -1,3 +1,4 @@
+import { release } from '../../../core/bytes/index.ts';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Engine } from '../../engine/index.ts';
@@ -164,7 +165,8 @@ export class FastPathConnection {
     const { body, destination, giveBack } = gathering;
     const copied = chunk.copy(body, gathering.filled);
     gathering.filled += copied;
-    this.#rest = chunk.subarray(copied);
+    this.#rest = copied < chunk.length ? chunk.subarray(copied) : NOTHING;
+    if (copied === chunk.length) release(chunk);
     if (gathering.filled < body.length) return;
     this.#gathering = undefined;
     giveBack();
@@ -174,6 +176,7 @@ export class FastPathConnection {
   #write(destination: Destination, body: Buffer): void {
     this.#isBusy = true;
     this.#services.write(destination, body).then((answer) => {
+      release(body);
       this.#isBusy = false;
       if (this.#socket.destroyed) return;
       const response = responseTo(answer, this.#services.clock.wallMs());

@@ -1,0 +1,10 @@
+/** Below this, Node may have cut the buffer out of its shared pool, and freeing it is not worth a call. */
+const BYTES_MIN = 32 * 1024;
+
+/**
+ * Frees a large buffer now; it and every view of it are empty afterwards. Left to the collector, each few dozen megabytes of
+ * dead buffers cost a full garbage collection. Does nothing for a view of a larger buffer.
+ */
+export function release({ buffer, byteLength }: Uint8Array): void {
+  if (byteLength >= BYTES_MIN && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0);
+}
