@@ -26,7 +26,7 @@ export const rejectionSchema = z.object({
   code: text.describe('An error code.'),
   reason: text,
   topic: text.optional(),
-  account: text.optional().describe('The account that published.'),
+  account: text.optional().describe('The account that logged in or published; absent if it is unknown.'),
   address: text.optional().describe("The client's IP address."),
 });
 export type Rejection = z.infer<typeof rejectionSchema>;

@@ -1,6 +1,6 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { type AccountDirectory, ROLES } from '../../../core/auth/index.ts';
-import type { LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { createInputRouter } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
@@ -70,19 +70,27 @@ export class DeviceWatch implements DeviceObserver {
       this.#refuseAccount(name, refusal(loginReason(error, name, this.#options.directory)));
       return;
     }
-    const anonymous = refusal(strangerReason(error));
+    const anonymous = refusal(name ? strangerReason(error) : error.message);
     if (clientId && this.#isKnown(clientId)) {
       this.#refuseAccount(clientId, name && error.code === 'AUTH_FAILED' ? refusal(OTHER_USERNAME) : anonymous);
     } else if (!name) this.#unattributed.add(address, anonymous);
     if (!name) return;
     this.#ofStrangers.add(this.#macOf(name), anonymous);
-    this.#stop(anonymous, (trace) => trace.device === name && this.#matcher.accountsOf(trace).length > 0, true);
+    this.#stop(anonymous, (trace) => trace.device === name && this.#matcher.accountsOf(trace).length > 0);
   }
 
   publishRefused({ address, account = '' }: RefusedClient, error: LatticeError, topic?: string): void {
-    const refusal = { ...this.#occurrence('publish', error.code, error.message, address), account, topic };
-    this.#ofAccounts.add(account, refusal);
-    this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
+    this.#refuseAccount(account, { ...this.#occurrence('publish', error.code, error.message, address), topic });
+  }
+
+  journalRefused(
+    { identity, address }: Pick<Connection, 'identity' | 'address'>,
+    error: unknown,
+    topic?: string,
+  ): void {
+    // The error's own message names server paths.
+    const refusal = new LatticeError(codeOf(error), "The broker's journal cannot be written.");
+    this.publishRefused({ address, account: identity?.username }, refusal, topic);
   }
 
   received({ topic, payload, qos, retain }: ObservedMessage, account: string, receipt: Receipt | undefined): void {
@@ -112,14 +120,18 @@ export class DeviceWatch implements DeviceObserver {
     if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
       return { ...NOTHING, isForbidden: true, account: 'none' };
     // No ACL covers a `$` topic that a device made up.
-    const mayRead = (topic: string | undefined): boolean =>
-      topic === undefined || topic.startsWith('$') || permissions.mayRead(topic);
-    const accounts = this.#matcher.accountsOf(inquiry);
-    const record = accounts.map((account) => directory.records.get(account)).find((each) => each !== undefined);
-    // A reader could otherwise test guesses at a password that somebody typed as a username.
+    const mayRead = (topic: string): boolean => topic.startsWith('$') || permissions.mayRead(topic);
+    // A reader could otherwise test guesses at a password that somebody typed as a username, or watch people log in.
     const isOperator = role === 'operator';
+    const mayWatch = (account: string): boolean =>
+      permissions.mayRead(`${MESH_ROOT}/${config.site}/${account}/state`) &&
+      (isOperator || (directory.users.get(account)?.role ?? 'client') === 'client');
+    const isVisible = ({ topic, account }: Pick<Rejection, 'topic' | 'account'>): boolean =>
+      topic === undefined ? (account === undefined ? isOperator : mayWatch(account)) : mayRead(topic);
+    const accounts = this.#matcher.accountsOf(inquiry).filter(mayWatch);
+    const record = accounts.map((account) => directory.records.get(account)).find((each) => each !== undefined);
     const trace = this.#traces.renew(inquiry);
-    const sightings = trace && [...trace.entries.values()].filter(({ id }) => isOperator || !id.startsWith('?'));
+    const sightings = trace && [...trace.entries.values()].filter(isVisible);
     return {
       isForbidden: false,
       hiddenTopics: topics.filter((topic) => !mayRead(topic)),
@@ -129,11 +141,11 @@ export class DeviceWatch implements DeviceObserver {
         return login === undefined ? [] : { ...login, broker: config.id, account, isOpen: isConnected(account) };
       }),
       rejections: [
-        ...this.#ofAccounts.find((each, account) => this.#concerns(inquiry, each, account) && mayRead(each.topic)),
+        ...this.#ofAccounts.find((each, account) => this.#concerns(inquiry, each, account) && isVisible(each)),
         ...(isOperator && accounts.length > 0 ? this.#ofStrangers.of(this.#macOf(inquiry.device)) : []),
       ],
       unattributed: isOperator ? this.#unattributed.find(() => true) : [],
-      sightings: sightings?.filter(({ topic }) => mayRead(topic)),
+      sightings,
       isFull: trace?.isFull ?? false,
       filtered: (sightings ?? []).flatMap(({ id, topic }) => (topic === undefined || passesLinks(topic) ? [] : id)),
     };
@@ -152,16 +164,17 @@ export class DeviceWatch implements DeviceObserver {
     return this.#matcher.accountsOf(subject).includes(account);
   }
 
-  #refuseAccount(account: string, refusal: Occurrence): void {
+  #refuseAccount(account: string, occurrence: Occurrence): void {
+    const refusal = { ...occurrence, account };
     this.#ofAccounts.add(account, refusal);
     this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
   }
 
-  /** Adds a refusal to the traces that it concerns. The id of a stranger's begins with `?`. */
-  #stop(refusal: Occurrence, concerns: (trace: Trace<Sighting>) => boolean, isStranger = false): void {
+  /** Adds a refusal to the traces that it concerns. */
+  #stop(refusal: Occurrence, concerns: (trace: Trace<Sighting>) => boolean): void {
     const { node, atMs, code, reason, stage, address, account, topic } = refusal;
     for (const trace of this.#traces.open.filter(concerns)) {
-      const id = `${isStranger ? '?' : ''}${node}/refused/${atMs}/${trace.entries.size}`;
+      const id = `${node}/refused/${atMs}/${trace.entries.size}`;
       const detail = clip(stage === 'login' ? `Login from ${address} refused. ${reason}` : reason);
       const hops: TraceHop[] = [{ hop: 'broker', node, atMs, state: 'stopped', code, detail }];
       this.#traces.add(trace, id, { id, broker: node, receivedMs: atMs, topic: topic && clip(topic), account, hops });

@@ -270,6 +270,7 @@ export class FastPath {
     for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
     const handlers = new Set(batch.handlers);
     for (const handler of handlers) handler.isHeld = true;
+    for (const { connection } of handlers) this.observer.journalRefused(connection, error);
     clock.setTimer(holdMs, () => {
       for (const { connection } of handlers) disconnectFor(connection, error);
     });

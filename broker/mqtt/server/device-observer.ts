@@ -26,6 +26,7 @@ export interface DeviceObserver {
   loginRefused(client: RefusedClient, error: LatticeError): void;
   /** Without a topic if the packet could not be parsed. */
   publishRefused(client: RefusedClient, error: LatticeError, topic?: string): void;
+  journalRefused(publisher: Pick<Connection, 'identity' | 'address'>, error: unknown, topic?: string): void;
   /** Without a receipt if the topic is not ingested. */
   received(message: ObservedMessage, account: string, receipt: Receipt | undefined): void;
 }

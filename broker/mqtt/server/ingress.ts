@@ -314,9 +314,7 @@ export class Ingress {
       (error) => {
         connection.pendingPublishes -= 1;
         if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
-        // The error's own message names server paths.
-        const refusal = new LatticeError(codeOf(error), "The broker's journal cannot be written.");
-        observer.publishRefused({ address: connection.address, account }, refusal, packet.topic);
+        observer.journalRefused(connection, error, packet.topic);
         this.#hold(packet, error, done);
       },
     );

@@ -7,7 +7,7 @@ const TIMEOUT_MS_MAX = 86_400_000;
 
 function timeout(text: string): string {
   const ms = durationMs(text);
-  if (ms >= 1_000 && ms <= TIMEOUT_MS_MAX) return text;
+  if (ms >= 1_000 && ms <= TIMEOUT_MS_MAX) return /\d$/.test(text) ? `${text}s` : text;
   throw new InvalidArgumentError('It must be a duration from 1s to 1d, such as 30s or 10m.');
 }
 

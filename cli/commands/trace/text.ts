@@ -54,7 +54,8 @@ export function stateText(device: string, view: TraceView): string {
       const where = `to ${login.broker} as ${login.account} from ${login.address}`;
       const when = ago(login.atMs, nowMs);
       lines.push(login.isOpen ? `Connected ${where}, ${when}.` : `Not connected. It last connected ${where}, ${when}.`);
-    } else if (account !== 'none') lines.push('It has never connected since the brokers started.');
+    } else if (account !== 'none')
+      lines.push(`${lastSeenMs === undefined ? 'Never' : 'Not'} connected since the brokers started.`);
     lines.push(
       lastSeenMs === undefined ? `No reading of ${device} is known.` : `Last reading: ${ago(lastSeenMs, nowMs)}.`,
     );

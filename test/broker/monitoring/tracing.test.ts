@@ -1,4 +1,10 @@
+import net from 'node:net';
 import { describe, expect, it } from 'vitest';
+import { DeviceWatch } from '../../../broker/monitoring/tracing/index.ts';
+import { loginNamesIn } from '../../../broker/mqtt/validation/index.ts';
+import { AccountDirectory } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { inputsSchema } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
   FEED_REQUEST_TOPIC,
@@ -8,9 +14,11 @@ import {
 import { systemClock } from '../../../core/time/index.ts';
 import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
 import { accountWriter, removeDevice } from '../support/accounts.ts';
-import { connect, credentials, startBroker } from '../support/harness.ts';
+import { cleanup, connect, credentials, startBroker } from '../support/harness.ts';
 
 const OPERATOR = { username: 'olga', role: 'operator' };
+/** MQTT 3.1.1, username `plug`, with a persistent session and no client id. */
+const CONNECT_WITHOUT_ID = Buffer.from('101200044d5154540480000000000004706c7567', 'hex');
 const READER = { username: 'rita', role: 'reader' };
 
 /** A broker, and a gateway's way to ask it. */
@@ -78,6 +86,53 @@ describe("a broker's rejections", () => {
         ['TOPIC_FORBIDDEN', 'tele/plug/SENSOR'],
       ]);
     expect((await inspect('other')).rejections).toEqual([]);
+  });
+
+  it('attributes a CONNECT that is refused before its login', async () => {
+    const { port, inspect } = await start();
+    const socket = net.connect(port, '127.0.0.1').end(CONNECT_WITHOUT_ID);
+    cleanup(() => socket.destroy());
+    await expect.poll(async () => (await inspect('plug')).rejections[0]?.reason).toContain('requires a client id');
+    expect(loginNamesIn(CONNECT_WITHOUT_ID).username).toBe('plug');
+    for (let end = 0; end < CONNECT_WITHOUT_ID.length; end++)
+      expect(loginNamesIn(CONNECT_WITHOUT_ID.subarray(0, end))).toEqual({});
+  });
+
+  it("keeps an account's entries through a flood of made-up usernames", () => {
+    const config = { id: 'b1', site: 'home', acl: [], inputs: inputsSchema.parse({}) };
+    const watch = new DeviceWatch({
+      config,
+      directory: new AccountDirectory([]),
+      clock: systemClock,
+      isConnected: () => false,
+    });
+    const throttle = (username: string): void =>
+      watch.loginRefused(
+        { address: '::1', username },
+        new LatticeError('AUTH_THROTTLED', `Too many as "${username}".`),
+      );
+    const reasons = (device: string): string[] =>
+      watch.inspect({ site: 'home', device, user: OPERATOR }, [], () => true).rejections.map(({ reason }) => reason);
+    watch.loggedIn('plug', '::1');
+    throttle('plug');
+    for (let n = 0; n < 5_000; n++) throttle(`name-${n}`);
+    expect(['plug', 'name-0', 'name-4999'].map(reasons)).toEqual([
+      ['Too many as "plug".'],
+      [],
+      ['Too many failed logins.'],
+    ]);
+  });
+
+  it('shows a reader neither the logins of people nor those of a denied account behind a longer name', async () => {
+    const acl = [{ users: ['rita'], access: 'subscribe', deny: 'mesh/v1/home/safe/#' }];
+    const { port, inspect, refused } = await start({ acl });
+    await connect(port);
+    await connect(port, credentials('device', 'safe'));
+    for (const username of ['olga', 'safe']) await refused({ username, password: 'guess' });
+    for (const device of ['olga', 'safe.x']) {
+      expect(await inspect(device)).toMatchObject({ logins: [{}], rejections: [{}] });
+      expect(await inspect(device, { user: READER })).toMatchObject({ logins: [], rejections: [] });
+    }
   });
 
   it("applies the user's ACL to the device and to each topic", async () => {
