@@ -48,14 +48,13 @@ it('refuses plain HTTP with a reason when TLS is required', async () => {
 
 it('opens no second, unencrypted listener when localhost has two addresses', async () => {
   const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
-  const lookup = vi.spyOn(dns, 'lookup').mockImplementation((_host, options, done) => {
-    if (options?.all) process.nextTick(done, null, addresses);
-    else process.nextTick(done ?? options, null, '127.0.0.1', 4);
-  });
+  const answer = (host: string, _options: object, done: (error: null, found: object[]) => void) =>
+    process.nextTick(done, null, host === 'localhost' ? addresses : [{ address: host, family: 4 }]);
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation(answer as never);
   onTestFinished(() => lookup.mockRestore());
   const { siteDir } = await siteCertificates();
   const { app } = await serve({ siteDir, required: true }, 'localhost');
-  expect(app.addresses().map(({ address }) => address)).toEqual(['127.0.0.1']);
+  expect(app.addresses()).toMatchObject([{ address: '127.0.0.1' }]);
 });
 
 it("uses the user's certificate for its hosts, and reloads it without closing connections", async () => {
