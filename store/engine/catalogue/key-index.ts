@@ -19,6 +19,7 @@ export class KeyIndex<T> {
   /** What belongs to each key. */
   readonly owners: T[] = [];
   #bytes = new Uint8Array(0);
+  #words = new DataView(this.#bytes.buffer);
   #used = 0;
   #starts = new Uint32Array(0);
   #hashes = new Int32Array(0);
@@ -51,6 +52,20 @@ export class KeyIndex<T> {
       if (before >= 0) this.#following[before] = key;
       return key;
     }
+  }
+
+  /** As find(), for a caller that has a view of the bytes: the guess is compared four bytes at a time. */
+  findNext(bytes: Uint8Array, words: DataView, start: number, before: number): number {
+    const guess = before < 0 ? 0 : (this.#following[before] as number);
+    if (guess >= this.owners.length) return this.find(bytes, start, before);
+    const from = this.#starts[guess] as number;
+    const length = (this.#starts[guess + 1] as number) - from;
+    if (length < 4 || bytes[start + length] !== SPACE) return this.find(bytes, start, before);
+    const own = this.#words;
+    let differences = words.getInt32(start, true) ^ own.getInt32(from, true);
+    for (let at = length - 4; at > 0; at -= 4)
+      differences |= words.getInt32(start + at, true) ^ own.getInt32(from + at, true);
+    return differences === 0 ? guess : this.find(bytes, start, before);
   }
 
   lengthOf(key: number): number {
@@ -114,6 +129,7 @@ export class KeyIndex<T> {
     }
     if (this.#used + bytes <= this.#bytes.length) return;
     this.#bytes = grown(this.#bytes, new Uint8Array(Math.max(BYTES_MIN, (this.#used + bytes) * 2)));
+    this.#words = new DataView(this.#bytes.buffer);
   }
 }
 

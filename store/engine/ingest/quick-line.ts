@@ -45,6 +45,7 @@ export interface QuickContext {
  */
 export class QuickLines {
   readonly #bytes: Buffer;
+  readonly #words: DataView;
   readonly #context: QuickContext;
   readonly #values = VALUES;
   readonly #texts: string[] = [];
@@ -59,13 +60,14 @@ export class QuickLines {
 
   constructor(bytes: Buffer, context: QuickContext) {
     this.#bytes = bytes;
+    this.#words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#context = context;
   }
 
   /** Stores the line that begins at the offset, and returns where the next one does; -1 when the line is not of that kind. */
   take(start: number): number {
     const { keys } = this.#context.policy;
-    const key = keys.find(this.#bytes, start, this.#before);
+    const key = keys.findNext(this.#bytes, this.#words, start, this.#before);
     if (key < 0) return -1;
     const series = keys.owners[key] as SeriesRecord;
     const stampStart = this.#readFields(start + keys.lengthOf(key) + 1, series);
@@ -165,6 +167,20 @@ export class QuickLines {
     let at = start;
     let high = 0;
     let low = 0;
+    if (bytes[start + DIGITS_OF_NS_STAMP] === NEWLINE) {
+      const words = this.#words;
+      const first = fourDigits(words.getInt32(start, true));
+      const second = fourDigits(words.getInt32(start + 4, true));
+      const third = fourDigits(words.getInt32(start + 8, true));
+      const fourth = fourDigits(words.getInt32(start + 12, true));
+      if ((first | second | third | fourth) >= 0) {
+        // The seconds end in the middle of the third.
+        const lastOfSeconds = (third / 100) | 0;
+        high = first * 1_000_000 + second * 100 + lastOfSeconds;
+        low = (third - lastOfSeconds * 100) * 10_000 + fourth;
+        at += 16;
+      }
+    }
     let byte = bytes[at] as number;
     while (byte >= ZERO && byte <= NINE) {
       if (at - start < DIGITS_OF_S) high = high * 10 + (byte - ZERO);
@@ -214,4 +230,12 @@ export class QuickLines {
       else column.values[row] = this.#values[index] as number;
     }
   }
+}
+
+/** The number that four ASCII digits spell, the first in the lowest byte; -1 if one of them is no digit. */
+function fourDigits(word: number): number {
+  const digits = word ^ 0x3030_3030;
+  if (((digits | (digits + 0x0606_0606)) & 0xf0f0_f0f0) !== 0) return -1;
+  const pairs = (Math.imul(digits, 10) + (digits >> 8)) & 0x00ff_00ff;
+  return (pairs & 0xff) * 100 + (pairs >> 16);
 }
