@@ -32,7 +32,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
   let page: Page;
   let feeding: ReturnType<typeof setInterval>;
   let liveBroker: TestBroker;
-  const secondBroker: Partial<BrokerHealth> = {};
+  let secondBroker: Partial<BrokerHealth> = {};
   const consoleErrors: string[] = [];
   const requestedHosts = new Set<string>();
 
