@@ -50,7 +50,11 @@ async function publish({ ports, username, password }: Side, load: Load): Promise
   }
 }
 
-async function sample(side: Side, { folder, warmUpMs, measureMs }: Load): Promise<Footprint> {
+/** Of the processes and their children. */
+export async function sample(
+  side: Pick<Side, 'pids'>,
+  { folder, warmUpMs, measureMs }: Omit<Load, 'devices'>,
+): Promise<Footprint> {
   await delay(systemClock, warmUpMs);
   const pids = readdirSync('/proc')
     .map(Number)

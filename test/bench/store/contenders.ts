@@ -11,7 +11,7 @@ import { freePort } from '../../support/free-port.ts';
 import { PEER_PATH } from '../../support/peers.ts';
 import { endWithParent } from '../processes.ts';
 
-const ACCOUNT = { username: 'operator', password: 'correct horse' };
+export const ACCOUNT = { username: 'operator', password: 'correct horse' };
 export const AUTHORIZATION = `Basic ${Buffer.from(`${ACCOUNT.username}:${ACCOUNT.password}`).toString('base64')}`;
 export const DATABASE = 'bench';
 const LATTICE = join(import.meta.dirname, '../../../lattice.ts');
@@ -160,7 +160,7 @@ export async function startVictoriaMetrics(folder: string): Promise<Contender> {
   };
 }
 
-export function sizeOf(folder: string): number {
+function sizeOf(folder: string): number {
   // A store makes some of its folders with the first point.
   if (!existsSync(folder)) return 0;
   let bytes = 0;

@@ -94,7 +94,8 @@ export class Fleet {
       );
     }
     for (const client of this.#clients) {
-      if (client.packets.length > 0) client.connection.socket.write(Buffer.concat(client.packets));
+      if (client.packets.length === 0) continue;
+      client.connection.socket.write(Buffer.concat(client.packets));
       client.packets = [];
     }
     return nth;
