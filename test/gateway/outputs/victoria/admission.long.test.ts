@@ -1,7 +1,12 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Point, ReadingPoint, type StampedReading } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
+import {
+  createStore,
+  storeTargetSchema,
+  type TimeSeriesStore,
+  type Volatility,
+} from '../../../../gateway/outputs/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { type CrashableVictoria, startCrashableVictoria } from './server.ts';
 
@@ -60,5 +65,23 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
     // on, off, v, seq and the code of `est`; no text is there as a number.
     await expect.poll(() => victoria.values('{device="mixed"}')).toEqual([0, 1, 1, 2, 3]);
     expect(store.volatility?.warnings()).toEqual([]);
+  });
+});
+
+describeWithPeers('VictoriaMetrics with -metricsAuthKey', ['victoria-metrics'], () => {
+  it('is watched through metricsUrls, and warned of without', async () => {
+    const victoria = await startCrashableVictoria('-metricsAuthKey=key');
+    onTestFinished(() => victoria.stop());
+    const monitorOf = (more: object): Volatility => {
+      const config = storeTargetSchema.parse({ driver: 'victoriametrics', url: victoria.url, ...more });
+      const store = createStore(config, { clock: systemClock });
+      onTestFinished(() => store.close());
+      return store.volatility as Volatility;
+    };
+    const [blind, seeing] = [monitorOf({}), monitorOf({ metricsUrls: [`${victoria.url}/metrics?authKey=key`] })];
+    const [, before] = await Promise.all([blind.check(), seeing.check()]);
+    expect([blind.warnings(), seeing.warnings()]).toEqual([[expect.stringContaining('cannot be read')], []]);
+    await victoria.crash();
+    expect((await seeing.check()).generation).toBeGreaterThan(before.generation);
   });
 });
