@@ -5,27 +5,39 @@ import {
   DashboardCursorSync,
   DashboardLinkBuilder,
   DashboardLinkType,
+  DatasourceVariableBuilder,
   type Panel,
   QueryVariableBuilder,
+  VariableHide,
   VariableRefresh,
   VariableSort,
 } from '@grafana/grafana-foundation-sdk/dashboard';
-import { DATASOURCE } from './influx-query.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { DATA_SOURCES, selectedDataSource } from './data-source.ts';
+import type { Dialect, QueryVariable, Scope } from './dialects/dialect.ts';
 
-const TAG = 'lattice';
+/** The two sets of dashboards can share a Grafana, and each links only to its own. */
+const SETS = {
+  influxql: { prefix: 'lattice', titleSuffix: '' },
+  metricsql: { prefix: 'lattice-vm', titleSuffix: ' (VictoriaMetrics)' },
+} as const;
 
-/** What all dashboards of Lattice have in common, and what the SDK leaves undone mended. */
-export function board(options: {
-  uid: string;
-  title: string;
+export interface BoardSpec {
+  name: string;
   description: string;
-  variables: QueryVariableBuilder[];
+  /** Its tags fill the pickers. Dashboards of readings also get a metric picker. */
+  measurement: string;
+  scope: Scope;
   panels: Builder<Panel>[];
-}): Dashboard {
-  const builder = new DashboardBuilder(options.title)
-    .uid(options.uid)
-    .description(options.description)
-    .tags([TAG])
+}
+
+/** Adds what all dashboards have in common: variables, alert annotations and links. */
+export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
+  const { prefix, titleSuffix } = SETS[dialect.language];
+  const builder = new DashboardBuilder(`Lattice: ${spec.name}${titleSuffix}`)
+    .uid(`${prefix}-${spec.name}`)
+    .description(spec.description)
+    .tags([prefix])
     .editable()
     .timezone('browser')
     .tooltip(DashboardCursorSync.Crosshair)
@@ -34,29 +46,52 @@ export function board(options: {
     .link(
       new DashboardLinkBuilder('Lattice')
         .type(DashboardLinkType.Dashboards)
-        .tags([TAG])
+        .tags([prefix])
         .asDropdown(true)
         .keepTime(true)
         .includeVars(true),
     )
-    .variables(options.variables);
-  for (const panel of options.panels) builder.withPanel(panel);
+    .variables(variablesOf(dialect, spec));
+  for (const panel of spec.panels) builder.withPanel(panel);
   const dashboard = builder.build();
-  // Grafana wants ids that are unique within a dashboard; the SDK sets none.
-  for (const [index, panel] of (dashboard.panels ?? []).entries()) panel.id = index + 1;
+  const datasource = selectedDataSource(dialect.language);
+  for (const [index, panel] of ((dashboard.panels ?? []) as Panel[]).entries()) {
+    // Grafana wants ids that are unique within a dashboard; the SDK sets none.
+    panel.id = index + 1;
+    for (const each of [panel, ...(panel.targets ?? [])]) Object.assign(each, { datasource });
+  }
+  const annotation = (state: 'firing' | 'resolved', iconColor: string) => ({
+    ...{ name: `Alerts ${state}`, datasource, enable: true, hide: false, iconColor },
+    ...dialect.alerts(state, spec.scope),
+  });
+  dashboard.annotations = { list: [annotation('firing', 'red'), annotation('resolved', 'green')] };
   return dashboard;
 }
 
-/** A variable whose choices come out of the store. */
-export function storeVariable(name: string, label: string, query: string): QueryVariableBuilder {
-  return (
+function variablesOf(dialect: Dialect, { measurement, scope }: BoardSpec) {
+  const { type, uid, name } = DATA_SOURCES[dialect.language];
+  const choice = (value: string, text = value) => ({ selected: true, text, value });
+  const variable = (name: string, { query, regex }: QueryVariable): QueryVariableBuilder =>
     new QueryVariableBuilder(name)
-      .label(label)
-      .datasource(DATASOURCE)
+      .label(name.charAt(0).toUpperCase() + name.slice(1))
+      .datasource(selectedDataSource(dialect.language))
       .query(query)
       .definition(query)
-      // On every change of the time range, so that a device that has just come is found without a reload.
+      .regex(regex ?? '')
+      // On every change of the time range, so that a new device is found without a reload.
       .refresh(VariableRefresh.OnTimeRangeChanged)
-      .sort(VariableSort.AlphabeticalCaseInsensitiveAsc)
-  );
+      .sort(VariableSort.AlphabeticalCaseInsensitiveAsc);
+  const pickers = [
+    new DatasourceVariableBuilder('datasource').label('Data source').type(type).current(choice(uid, name)),
+    ...scope.map((tag, index) => variable(tag, dialect.tagValues(measurement, tag, scope.slice(0, index)))),
+  ];
+  if (measurement !== MEASUREMENTS.reading) return pickers;
+  return [
+    ...pickers,
+    ...dialect
+      .readingVariables(scope)
+      .map((each) => variable(each.name, each).current(choice(each.usual)).hide(VariableHide.HideVariable))
+      .map((hidden) => ({ build: () => ({ ...hidden.build(), skipUrlSync: true }) })),
+    variable('metric', dialect.numericMetrics(scope)).current(choice('temperature')),
+  ];
 }

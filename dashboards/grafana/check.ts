@@ -1,7 +1,7 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { messageOf } from '../../core/errors/index.ts';
 import { DASHBOARDS } from './dashboards.ts';
-import type { InfluxTarget } from './influx-query.ts';
+import { choicesOf, interpolate } from './templates.ts';
 
 /** One series of an InfluxQL answer. */
 export interface CheckSeries {
@@ -39,6 +39,7 @@ export interface CheckOptions {
 
 const SPAN_MS = 3_600_000;
 const INTERVAL = '10s';
+const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
 /** The queries of a dashboard with its variables replaced as Grafana does. `values` gives the dashboard's own variables. */
 export function queriesOf(
@@ -46,10 +47,13 @@ export function queriesOf(
   values: Readonly<Record<string, string>>,
   options: CheckOptions,
 ): PanelQuery[] {
-  const replaced = replacer(values, options);
+  const defaults = (dashboard.templating?.list ?? []).flatMap(({ name, current }) =>
+    current ? [[name, current.value]] : [],
+  );
+  const replaced = replacer({ ...Object.fromEntries(defaults), ...values }, options);
   return (dashboard.panels ?? []).flatMap((panel) =>
     'targets' in panel
-      ? ((panel.targets ?? []) as unknown as InfluxTarget[]).map((target) => ({
+      ? ((panel.targets ?? []) as unknown as { refId: string; query: string }[]).map((target) => ({
           dashboard: dashboard.title ?? '',
           panel: panel.title ?? '',
           refId: target.refId,
@@ -68,11 +72,13 @@ export async function checkPanels(query: RunQuery, options: CheckOptions): Promi
   for (const dashboard of DASHBOARDS) {
     const values: Record<string, string> = {};
     for (const variable of dashboard.templating?.list ?? []) {
+      if (variable.type !== 'query') continue;
       const statement = replacer(values, options)(String(variable.query));
       const labels = { dashboard: dashboard.title ?? '', panel: `$${variable.name}`, refId: '', statement };
       const { result, series } = await run(query, labels);
-      const choices = choicesOf(series, variable.regex);
-      results.push({ ...result, values: choices.length });
+      const choices = choicesOf(textsOf(series), variable.regex);
+      // A hidden variable may be empty: it tells the queries which data the store has.
+      if (!variable.hide || result.fault !== undefined) results.push({ ...result, values: choices.length });
       const preferred = [options.choices?.[variable.name], String(variable.current?.value)];
       values[variable.name] = preferred.find((choice) => choices.includes(choice ?? '')) ?? choices[0] ?? '';
     }
@@ -103,15 +109,12 @@ function countValues(series: readonly CheckSeries[]): number {
   return count;
 }
 
-/** SHOW TAG VALUES answers (key, value), SHOW FIELD KEYS (fieldKey, fieldType). */
-function choicesOf(series: readonly CheckSeries[], regex: string | undefined): string[] {
-  const filter = /^\/(.*)\/$/s.exec(regex ?? '')?.[1];
-  const all = series.flatMap(({ columns, values }) => {
-    const column = columns.includes('value') ? columns.indexOf('value') : 0;
+/** SHOW TAG VALUES returns (key, value) and SELECT (time, value); other SHOW statements start with the name. */
+export function textsOf(series: readonly CheckSeries[]): string[] {
+  return series.flatMap(({ columns, values }) => {
+    const column = columns[0] === 'key' || columns[0] === 'time' ? 1 : 0;
     return values.map((row) => String(row[column]));
   });
-  const kept = filter === undefined ? all : all.filter((text) => new RegExp(filter).test(text));
-  return kept.sort();
 }
 
 function replacer(values: Readonly<Record<string, string>>, options: CheckOptions): (query: string) => string {
@@ -120,7 +123,7 @@ function replacer(values: Readonly<Record<string, string>>, options: CheckOption
     ...values,
     timeFilter: `time >= ${nowMs - spanMs}ms and time <= ${nowMs}ms`,
     __interval: interval,
+    __interval_ms: String(Number.parseInt(interval, 10) * (UNIT_MS[interval.replace(/^\d+/, '')] ?? Number.NaN)),
   };
-  // `$tag` at the end of a regex, as in /^$site$/, is followed by no name and stays.
-  return (query) => query.replace(/\$([A-Za-z_]\w*)/g, (whole, name: string) => all[name] ?? whole);
+  return (query) => interpolate(query, all);
 }

@@ -3,6 +3,12 @@ import { device } from './boards/device.ts';
 import { fleet } from './boards/fleet.ts';
 import { brokers, gateways } from './boards/nodes.ts';
 import { time } from './boards/time.ts';
+import { influxql } from './dialects/influxql.ts';
+import { metricsql } from './dialects/metricsql.ts';
 
-/** Every dashboard of Lattice. */
-export const DASHBOARDS: readonly Dashboard[] = [fleet, device, gateways, brokers, time];
+const BOARDS = [fleet, device, gateways, brokers, time];
+
+/** The dashboards for the embedded store and InfluxDB. */
+export const DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(influxql));
+
+export const VICTORIAMETRICS_DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(metricsql));

@@ -1,3 +1,10 @@
-export { checkPanels, queriesOf } from './check.ts';
-export { DASHBOARDS } from './dashboards.ts';
+export {
+  type CheckOptions,
+  type CheckSeries,
+  checkPanels,
+  type PanelQuery,
+  type PanelResult,
+  queriesOf,
+} from './check.ts';
+export { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
 export { generatedFiles } from './files.ts';

@@ -1,14 +1,15 @@
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import type { Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import type { GatewayHealth } from '../../core/protocol/index.ts';
-import { type ChartSpec, chart, type PanelSpec, type StateSpec, stat, timeline } from './panels.ts';
+import type { Dialect, Selection } from './dialects/dialect.ts';
+import { type ChartSpec, chart, GAP_MS, type PanelSpec, type StateSpec, stat, timeline } from './panels.ts';
 
 /** What the store has of a gateway's health. */
 export type GatewayField = Exclude<keyof GatewayHealth, 'kind' | 'node' | 'atMs'>;
 
 /** Panels about the health of nodes, one series each. */
 export interface NodePanels<Field extends string> {
-  /** The last value of each node. */
+  /** The current value of each node that is online. */
   last(title: string, field: Field, width: number, unit?: string): Builder<Panel>;
   /** Fields that go up and down. */
   level(title: string, fields: Field[], options?: Partial<ChartSpec>): Builder<Panel>;
@@ -18,48 +19,21 @@ export interface NodePanels<Field extends string> {
   states(title: string, field: Field, states: readonly StateSpec[], options?: Partial<PanelSpec>): Builder<Panel>;
 }
 
-export function nodePanels<Field extends string>(measurement: string): NodePanels<Field> {
-  const from = `FROM "${measurement}" WHERE $timeFilter AND "site" =~ /^$site$/`;
-  const perInterval = 'GROUP BY time($__interval), "node"';
-  const alias = (fields: Field[], field: Field): string => (fields.length === 1 ? '$tag_node' : `$tag_node ${field}`);
+export function nodePanels<Field extends string>(dialect: Dialect, measurement: string): NodePanels<Field> {
+  const of = (field: Field): Selection => ({ measurement, field, scope: ['site'], by: 'node' });
+  const lines = (aggregate: 'mean' | 'rate', fields: Field[]) => ({
+    ...{ min: 0, width: 12, gapMs: GAP_MS.health },
+    targets: fields.map((field) =>
+      dialect.series(aggregate, { ...of(field), ...(fields.length > 1 && { name: field }) }),
+    ),
+  });
   return {
-    last: (title, field, width, unit = 'short') =>
-      stat({
-        title,
-        unit,
-        width,
-        queries: [{ query: `SELECT last("${field}") ${from} GROUP BY "node"`, alias: '$tag_node' }],
-      }),
-    level: (title, fields, options = {}) =>
-      chart({
-        title,
-        min: 0,
-        width: 12,
-        queries: fields.map((field) => ({
-          query: `SELECT mean("${field}") ${from} ${perInterval} fill(none)`,
-          alias: alias(fields, field),
-        })),
-        ...options,
-      }),
-    rate: (title, fields, options = {}) =>
-      chart({
-        title,
-        min: 0,
-        width: 12,
-        unit: 'cps',
-        queries: fields.map((field) => ({
-          query: `SELECT non_negative_derivative(max("${field}"), 1s) ${from} ${perInterval} fill(none)`,
-          alias: alias(fields, field),
-        })),
-        ...options,
-      }),
+    // Over the whole range, a node that is down would keep showing its last value.
+    last: (title, field, width, unit = 'none') =>
+      stat({ title, unit, width, targets: [dialect.total('last', of(field))] }).timeFrom('1m'),
+    level: (title, fields, options = {}) => chart({ title, ...lines('mean', fields), ...options }),
+    rate: (title, fields, options = {}) => chart({ title, unit: 'suffix:/s', ...lines('rate', fields), ...options }),
     states: (title, field, states, options = {}) =>
-      timeline({
-        title,
-        states,
-        width: 12,
-        queries: [{ query: `SELECT max("${field}") ${from} ${perInterval} fill(none)`, alias: '$tag_node' }],
-        ...options,
-      }),
+      timeline({ title, states, width: 12, targets: [dialect.series('max', of(field))], ...options }),
   };
 }

@@ -1,3 +1,4 @@
+import type { Builder, Dataquery } from '@grafana/grafana-foundation-sdk/cog';
 import {
   BigValueColorMode,
   BigValueGraphMode,
@@ -12,20 +13,33 @@ import {
   VizLegendOptionsBuilder,
   VizTooltipOptionsBuilder,
 } from '@grafana/grafana-foundation-sdk/common';
-import { MappingType } from '@grafana/grafana-foundation-sdk/dashboard';
+import { MappingType, type Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { PanelBuilder as StatPanel } from '@grafana/grafana-foundation-sdk/stat';
 import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeSeriesPanel } from '@grafana/grafana-foundation-sdk/timeseries';
-import { DATASOURCE, InfluxQuery } from './influx-query.ts';
+import type { TableQuery, Target } from './dialects/dialect.ts';
+import { metricOverrides } from './units.ts';
+
+/**
+ * A line continues across empty intervals if the values on both sides are closer than this, and breaks otherwise. Readings five
+ * minutes apart can fall into five-minute intervals that are ten minutes apart.
+ */
+export const GAP_MS = { readings: 630_000, health: 30_000 } as const;
+
+/** Limits the size of responses, and makes the interval independent of the screen: an hour at 30 days. */
+const POINTS_MAX = 500;
 
 /** What a panel shows; the panel's size is in Grafana's grid of 24 columns. */
 export interface PanelSpec {
   title: string;
   description?: string;
-  queries: { query: string; alias?: string }[];
-  /** Grafana's unit id. */
+  targets: Target[];
+  /** Grafana's unit id. Default: a plain number, never abbreviated. */
   unit?: string;
+  decimals?: number;
+  /** The series' names end in a metric, and take its unit. */
+  hasMetricUnits?: boolean;
   width: number;
   height?: number;
 }
@@ -33,59 +47,65 @@ export interface PanelSpec {
 const CHART_HEIGHT = 8;
 const STAT_HEIGHT = 4;
 
+type AnyPanel = TimeSeriesPanel | StatPanel | StateTimelinePanel | TablePanel;
+
+function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART_HEIGHT): T {
+  panel
+    .title(spec.title)
+    .height(spec.height ?? height)
+    .span(spec.width)
+    .unit(spec.unit ?? 'none')
+    .maxDataPoints(POINTS_MAX)
+    .targets(spec.targets.map(queryOf));
+  if (spec.description !== undefined) panel.description(spec.description);
+  if (spec.decimals !== undefined) panel.decimals(spec.decimals);
+  if (spec.hasMetricUnits === true) panel.overrides(metricOverrides());
+  return panel;
+}
+
+function queryOf(target: Target, index: number): Builder<Dataquery> {
+  const refId = String.fromCharCode('A'.charCodeAt(0) + index);
+  // The SDK marks queries by a method that plain JSON cannot have.
+  return { build: () => ({ refId, ...target }) as unknown as Dataquery };
+}
+
+/** The SDK leaves legends hidden. */
+const legend = (): VizLegendOptionsBuilder =>
+  new VizLegendOptionsBuilder().showLegend(true).displayMode(LegendDisplayMode.List).placement(LegendPlacement.Bottom);
+
 export interface ChartSpec extends PanelSpec {
+  gapMs: number;
   stacked?: boolean;
   /** Of the axis; undefined where values may be negative. */
   min?: number | undefined;
 }
 
-/** Lines over time, with a legend below (the SDK leaves it hidden). */
+/** Lines over time. */
 export function chart(spec: ChartSpec): TimeSeriesPanel {
-  const panel = new TimeSeriesPanel()
-    .title(spec.title)
-    .datasource(DATASOURCE)
-    .height(spec.height ?? CHART_HEIGHT)
-    .span(spec.width)
-    .unit(spec.unit ?? 'short')
+  const panel = described(new TimeSeriesPanel(), spec)
     .lineWidth(1)
     .fillOpacity(spec.stacked === true ? 30 : 8)
     .showPoints(VisibilityMode.Auto)
-    // A line across a few missing buckets is fine; across an outage it would lie.
-    .spanNulls(60_000)
-    .legend(
-      new VizLegendOptionsBuilder()
-        .showLegend(true)
-        .displayMode(LegendDisplayMode.List)
-        .placement(LegendPlacement.Bottom),
-    )
-    .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending))
-    .targets(targetsOf(spec));
-  if (spec.description !== undefined) panel.description(spec.description);
+    .spanNulls(spec.gapMs)
+    .legend(legend())
+    .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending));
   if (spec.stacked === true) panel.stacking(new StackingConfigBuilder().mode(StackingMode.Normal).group('A'));
   if (spec.min !== undefined) panel.min(spec.min);
   return panel;
 }
 
+/** Readings per minute, in intervals of at least a minute. */
+export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
+  const description = `${spec.description} The first and last intervals are incomplete.`;
+  return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
+}
+
 /** The last value of each series, large. */
-export function stat(spec: PanelSpec & { decimals?: number; reduce?: string }): StatPanel {
-  const panel = new StatPanel()
-    .title(spec.title)
-    .datasource(DATASOURCE)
-    .height(spec.height ?? STAT_HEIGHT)
-    .span(spec.width)
-    .unit(spec.unit ?? 'short')
+export function stat(spec: PanelSpec): StatPanel {
+  return described(new StatPanel(), spec, STAT_HEIGHT)
     .colorMode(BigValueColorMode.None)
-    .graphMode(BigValueGraphMode.Area)
-    .reduceOptions(
-      new ReduceDataOptionsBuilder()
-        .calcs([spec.reduce ?? 'lastNotNull'])
-        .fields('')
-        .values(false),
-    )
-    .targets(targetsOf(spec));
-  if (spec.description !== undefined) panel.description(spec.description);
-  if (spec.decimals !== undefined) panel.decimals(spec.decimals);
-  return panel;
+    .graphMode(BigValueGraphMode.None)
+    .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).fields('').values(false));
 }
 
 /** What a value stands for. */
@@ -96,53 +116,17 @@ export interface StateSpec {
   colour: string;
 }
 
-/** A bar per series that changes its colour with the state. */
+/** A bar per series that changes its colour with the state, and is blank where there is no data. */
 export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): StateTimelinePanel {
   const options = spec.states.map(({ value, text, colour }, index) => [value, { text, color: colour, index }]);
-  const panel = new StateTimelinePanel()
-    .title(spec.title)
-    .datasource(DATASOURCE)
-    .height(spec.height ?? CHART_HEIGHT)
-    .span(spec.width)
+  return described(new StateTimelinePanel(), spec)
     .mappings([{ type: MappingType.ValueToText, options: Object.fromEntries(options) }])
     .mergeValues(true)
     .showValue(VisibilityMode.Auto)
     .fillOpacity(70)
-    .legend(
-      new VizLegendOptionsBuilder()
-        .showLegend(true)
-        .displayMode(LegendDisplayMode.List)
-        .placement(LegendPlacement.Bottom),
-    )
-    .targets(targetsOf(spec));
-  if (spec.description !== undefined) panel.description(spec.description);
-  return panel;
+    .legend(legend());
 }
 
-/** What a text says in each time; nothing where there is none. */
-export function texts(spec: PanelSpec): StateTimelinePanel {
-  return timeline({ ...spec, states: [] });
-}
-
-export function table(spec: PanelSpec): TablePanel {
-  const panel = new TablePanel()
-    .title(spec.title)
-    .datasource(DATASOURCE)
-    .height(spec.height ?? CHART_HEIGHT)
-    .span(spec.width)
-    .unit(spec.unit ?? 'short')
-    .targets(spec.queries.map(({ query }, index) => new InfluxQuery(query).refId(refIdOf(index)).asTable()));
-  if (spec.description !== undefined) panel.description(spec.description);
-  return panel;
-}
-
-function targetsOf({ queries }: PanelSpec): InfluxQuery[] {
-  return queries.map(({ query, alias }, index) => {
-    const target = new InfluxQuery(query).refId(refIdOf(index));
-    return alias === undefined ? target : target.alias(alias);
-  });
-}
-
-function refIdOf(index: number): string {
-  return String.fromCharCode('A'.charCodeAt(0) + index);
+export function table(spec: PanelSpec & TableQuery): Builder<Panel> {
+  return described(new TablePanel(), spec).transformations(spec.transformations);
 }

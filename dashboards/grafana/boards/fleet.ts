@@ -1,90 +1,69 @@
+import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { MEASUREMENTS, METRICS } from '../../../core/protocol/index.ts';
-import { board, storeVariable } from '../board.ts';
-import { chart, stat, table } from '../panels.ts';
+import { board } from '../board.ts';
+import { type Dialect, PICKED } from '../dialects/dialect.ts';
+import { type GatewayField, nodePanels } from '../node-panels.ts';
+import { chart, GAP_MS, readingRateChart, stat, table } from '../panels.ts';
+import { formatOf } from '../units.ts';
 
-const FROM = `FROM "${MEASUREMENTS.reading}" WHERE $timeFilter AND "site" =~ /^$site$/`;
+const scope = ['site'] as const;
+const readings = (field: string) => ({ measurement: MEASUREMENTS.reading, field, scope });
 
 /** All devices of a site at a glance. */
-export const fleet = board({
-  uid: 'lattice-fleet',
-  title: 'Lattice: fleet',
-  description: 'Reading rates and values for all devices of a site.',
-  variables: [storeVariable('site', 'Site', `SHOW TAG VALUES FROM "${MEASUREMENTS.reading}" WITH KEY = "site"`)],
-  panels: [
+export function fleet(dialect: Dialect): Dashboard {
+  const mean = (title: string, metric: 'temperature' | 'humidity') =>
     stat({
-      title: 'Readings per minute',
-      // Every reading has its time quality, whatever else it has. By the clock, the last minute would be one that has only begun.
-      queries: [
-        {
-          query: `SELECT count("tq") ${FROM} AND time < now() GROUP BY time(1m, now()) fill(0)`,
-          alias: 'readings',
-        },
-      ],
+      title,
+      description: "The mean of each device's last value in the time range.",
+      targets: [dialect.meanOfDevices({ ...readings(metric), name: 'mean' })],
+      ...formatOf(METRICS[metric]),
       width: 6,
-    }),
-    stat({
-      title: 'Mean temperature',
-      queries: [{ query: `SELECT mean("temperature") ${FROM} GROUP BY time($__interval) fill(none)`, alias: 'mean' }],
-      unit: METRICS.temperature.grafanaUnit,
-      decimals: 1,
-      width: 6,
-    }),
-    stat({
-      title: 'Mean relative humidity',
-      queries: [{ query: `SELECT mean("humidity") ${FROM} GROUP BY time($__interval) fill(none)`, alias: 'mean' }],
-      unit: METRICS.humidity.grafanaUnit,
-      decimals: 1,
-      width: 6,
-    }),
-    stat({
-      title: 'Devices per gateway',
-      queries: [
-        {
-          query: `SELECT last("devices") FROM "${MEASUREMENTS.gateway}" WHERE $timeFilter AND "site" =~ /^$site$/ GROUP BY "node"`,
-          alias: '$tag_node',
-        },
-      ],
-      width: 6,
-    }),
+    });
+  const byDevice = (metric: 'temperature' | 'humidity') =>
     chart({
-      title: 'Readings per minute by device',
-      queries: [{ query: `SELECT count("tq") ${FROM} GROUP BY time(1m), "device" fill(0)`, alias: '$tag_device' }],
-      stacked: true,
-      min: 0,
-      width: 24,
-    }),
-    chart({
-      title: 'Temperature',
-      queries: [
-        {
-          query: `SELECT mean("temperature") ${FROM} GROUP BY time($__interval), "device" fill(none)`,
-          alias: '$tag_device',
-        },
-      ],
-      unit: METRICS.temperature.grafanaUnit,
+      title: METRICS[metric].label,
+      targets: [dialect.series('mean', { ...readings(metric), by: 'device' })],
+      ...formatOf(METRICS[metric]),
+      gapMs: GAP_MS.readings,
       width: 12,
-    }),
-    chart({
-      title: 'Relative humidity',
-      queries: [
-        {
-          query: `SELECT mean("humidity") ${FROM} GROUP BY time($__interval), "device" fill(none)`,
-          alias: '$tag_device',
-        },
-      ],
-      unit: METRICS.humidity.grafanaUnit,
-      width: 12,
-    }),
-    table({
-      title: 'Range by device',
-      description: 'Over the selected time range.',
-      queries: [
-        {
-          query: `SELECT min("temperature") AS "lowest", mean("temperature") AS "mean", max("temperature") AS "highest" ${FROM} GROUP BY "device"`,
-        },
-      ],
-      unit: METRICS.temperature.grafanaUnit,
-      width: 24,
-    }),
-  ],
-});
+    });
+  return board(dialect, {
+    name: 'fleet',
+    description: 'Reading rates and values for all devices of a site.',
+    measurement: MEASUREMENTS.reading,
+    scope,
+    panels: [
+      stat({
+        title: 'Readings per minute',
+        description: 'In the minute before now, whatever the time range.',
+        targets: [dialect.recentReadings(scope)],
+        width: 6,
+      }).noValue('0'),
+      mean('Mean temperature', 'temperature'),
+      mean('Mean relative humidity', 'humidity'),
+      nodePanels<GatewayField>(dialect, MEASUREMENTS.gateway).last('Devices per gateway', 'devices', 6),
+      readingRateChart({
+        title: 'Readings per minute by device',
+        description: `Where raw readings have expired, only those with ${PICKED} are counted.`,
+        targets: [dialect.readingRate('all', { scope, by: 'device' })],
+        stacked: true,
+        width: 24,
+      }),
+      byDevice('temperature'),
+      byDevice('humidity'),
+      chart({
+        title: `${PICKED} by device`,
+        targets: [dialect.series('mean', { ...readings(PICKED), by: 'device', name: PICKED })],
+        hasMetricUnits: true,
+        gapMs: GAP_MS.readings,
+        width: 12,
+      }),
+      table({
+        title: 'Temperature range by device',
+        ...dialect.rangeByDevice(readings('temperature')),
+        ...formatOf(METRICS.temperature),
+        width: 12,
+      }),
+    ],
+  });
+}

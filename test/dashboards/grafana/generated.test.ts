@@ -1,17 +1,26 @@
 import { readFileSync } from 'node:fs';
+import type { Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { DASHBOARDS, generatedFiles, queriesOf } from '../../../dashboards/grafana/index.ts';
+import { METRICS } from '../../../core/protocol/index.ts';
+import {
+  DASHBOARDS,
+  generatedFiles,
+  queriesOf,
+  VICTORIAMETRICS_DASHBOARDS,
+} from '../../../dashboards/grafana/index.ts';
+import { shown } from '../support/grafana-view.ts';
 
 const FOLDER = new URL('../../../dashboards/grafana/', import.meta.url);
+const ALL = [...DASHBOARDS, ...VICTORIAMETRICS_DASHBOARDS];
 
 describe('the generated files of Grafana', () => {
   it.each(Object.entries(generatedFiles()))('%s is up to date (npm run dashboards)', (name, content) => {
     expect(readFileSync(new URL(name, FOLDER), 'utf8')).toBe(content);
   });
 
-  it.each(DASHBOARDS.map((dashboard) => [dashboard.uid, dashboard] as const))('%s is whole', (uid, dashboard) => {
-    expect(uid).toMatch(/^lattice-[a-z]+$/);
+  it.each(ALL.map((dashboard) => [dashboard.uid, dashboard] as const))('%s is whole', (uid, dashboard) => {
+    expect(uid).toMatch(/^lattice-(vm-)?(fleet|device|gateways|brokers|time)$/);
     expect(dashboard.schemaVersion).toBe(42);
     const panels = (dashboard.panels ?? []).filter((panel) => 'targets' in panel);
     expect(panels).toHaveLength(dashboard.panels?.length ?? -1);
@@ -29,7 +38,7 @@ describe('the generated files of Grafana', () => {
     expect(new Set(cells).size).toBe(cells.length);
   });
 
-  it('replaces every variable, and all queries name the provisioned data source', () => {
+  it('replaces every variable, and selects the provisioned data source by default', () => {
     const provisioned = parse(readFileSync(new URL('provisioning/datasources/lattice.yaml', FOLDER), 'utf8'));
     const uid: unknown = provisioned.datasources[0].uid;
     for (const dashboard of DASHBOARDS) {
@@ -37,9 +46,44 @@ describe('the generated files of Grafana', () => {
       const queries = queriesOf(dashboard, values, { nowMs: 1_800_000_000_000 });
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
-      for (const target of JSON.stringify(dashboard).matchAll(/"datasource":\{[^}]*"uid":"([^"]*)"/g)) {
-        expect(target[1]).toBe(uid);
+      expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
+    }
+  });
+
+  it('sends every query to the data source variable', () => {
+    for (const { panels = [], annotations, templating } of ALL) {
+      const [picker, ...variables] = templating?.list ?? [];
+      const targets = (panels as Panel[]).flatMap(({ targets = [] }) => targets);
+      for (const each of [...panels, ...targets, ...variables, ...(annotations?.list ?? [])]) {
+        expect(each).toMatchObject({ datasource: { type: picker?.query, uid: `\${${picker?.name}}` } });
       }
     }
+  });
+});
+
+describe('units', () => {
+  const panels = ALL.flatMap((dashboard) => dashboard.panels as Panel[]);
+  const picked = panels.find(({ title }) => title === '$metric')!;
+
+  it('distinguish 1013 from 1008 in every panel', () => {
+    // Uptimes, sizes and latencies are rescaled, and three digits are enough for them.
+    for (const panel of panels.filter(({ fieldConfig }) => !/^(s|ms|bytes)$/.test(fieldConfig?.defaults.unit ?? ''))) {
+      expect(shown(panel, 'any', 1013), panel.title).toMatch(/^1013/);
+      expect(shown(panel, 'any', 1008), panel.title).toMatch(/^1008/);
+    }
+  });
+
+  it.each(Object.entries(METRICS))('follow the picked metric %s', (name, { symbol, decimals }) => {
+    expect(shown(picked, `mean: ${name}`, 1013)).toBe(`${(1013).toFixed(decimals)} ${symbol}`.trim());
+  });
+
+  it.each([
+    ['inside.temperature', '21.5 °C'],
+    ['power_2', '21.5 W'],
+    ['battery (V)', '21.5'],
+    ['horsepower', '21.5'],
+    ['power.state', '21.5'],
+  ])('of %s give %s', (name, text) => {
+    expect(shown(picked, `pump: ${name}`, 21.5)).toBe(text);
   });
 });

@@ -1,33 +1,43 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { pino } from 'pino';
-import { afterAll, beforeAll, describe } from 'vitest';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { hashPassword } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { checkPanels } from '../../../dashboards/grafana/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
-import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
-import { SITE, SITE_KEY } from '../support/mesh.ts';
-import { everyPanelHasData } from '../support/panel-suite.ts';
+import { PASSWORD, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';
+import { panelSuite } from '../support/panel-suite.ts';
 
 describe('dashboards over the embedded store', () => {
-  let dataDir: string;
-  let service: StoreService;
-  let store: TimeSeriesStore;
+  let server: TestServer;
+  let writer: TimeSeriesStore;
 
   beforeAll(async () => {
-    dataDir = mkdtempSync(join(tmpdir(), 'lattice-panels-'));
-    const config = storeConfigSchema.parse({ site: SITE, dataDir, listen: { port: 0 }, siteKey: SITE_KEY });
-    service = await startStore(config, { clock: systemClock, log: pino({ level: 'silent' }) });
-    const credentials = { username: 'gateway-1', password: derivedPassword(SITE_KEY, 'gateway', 'gateway-1') };
-    store = createStore(storeTargetSchema.parse({ url: service.detail.url, ...credentials }), { clock: systemClock });
+    const passwordHash = await hashPassword(PASSWORD);
+    const accounts = [
+      { username: USERNAME, passwordHash, role: 'operator' },
+      { username: 'grafana', passwordHash, role: 'reader' },
+    ];
+    server = await startEmbedded({ accounts });
+    const target = storeTargetSchema.parse({ url: server.url, username: USERNAME, password: PASSWORD });
+    writer = createStore(target, { clock: systemClock });
   });
 
   afterAll(async () => {
-    await store?.close();
-    await service?.stop();
-    rmSync(dataDir, { recursive: true, force: true });
+    await writer?.close();
+    await server?.stop();
   });
 
-  everyPanelHasData(() => store);
+  panelSuite('influxql', () => ({ writer, reader: { url: server.url, username: 'grafana', password: PASSWORD } }));
+
+  it('checkPanels reports the panels without data', async () => {
+    const empty = async (nowMs: number) => {
+      const results = await checkPanels((statement) => writer.query(statement), {
+        nowMs,
+        choices: { device: 'hub.1' },
+      });
+      expect(results.filter(({ fault }) => fault !== undefined)).toEqual([]);
+      return results.filter(({ values }) => values === 0);
+    };
+    expect(await empty(Date.now())).toEqual([]);
+    expect((await empty(Date.UTC(2001, 0))).length).toBeGreaterThan(60);
+  });
 });

@@ -6,8 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { derivedPassword } from '../../../core/auth/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { fleet } from '../../../dashboards/grafana/boards/fleet.ts';
-import { queriesOf } from '../../../dashboards/grafana/check.ts';
+import { DASHBOARDS, queriesOf } from '../../../dashboards/grafana/index.ts';
 import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { startStore, storeConfigSchema } from '../../../store/index.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
@@ -37,7 +36,7 @@ it.each([0, -900, 900])(
     }));
     expect(await store.write(points)).toEqual({ rejected: [] });
 
-    const queries = queriesOf(fleet, { site: SITE }, { nowMs: NOW_MS + offMs });
+    const queries = queriesOf(DASHBOARDS[0]!, { site: SITE }, { nowMs: NOW_MS + offMs });
     const { statement } = queries.find(({ panel }) => panel === 'Readings per minute')!;
     const [series] = await store.query(statement);
     const told = Number(series?.values.at(-1)?.[1]);

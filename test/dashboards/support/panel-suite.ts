@@ -1,31 +1,243 @@
-import { expect, it } from 'vitest';
-import { checkPanels } from '../../../dashboards/grafana/index.ts';
+import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
+import { beforeAll, expect, it } from 'vitest';
+import { HEALTH_INTERVAL_MS, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
+import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { LEVELS } from '../../../gateway/jobs/rollups/levels.ts';
+import { bucketsStatement, fieldsStatement, metricsIn, pointsOf } from '../../../gateway/jobs/rollups/statements.ts';
+import { encodePoint } from '../../../gateway/outputs/line-protocol/encode.ts';
 import type { TimeSeriesStore } from '../../../gateway/outputs/types.ts';
-import { meshPoints } from './points.ts';
+import { sendLines } from '../../store/servers.ts';
+import { eventually } from '../../support/eventually.ts';
+import { DashboardView, gapsOf, type Line, type Range, type Store, shown } from './grafana-view.ts';
+import { SITE } from './mesh.ts';
+import { brokerPoint, gatewayPoint } from './points.ts';
 
-const SPAN_MS = 10 * 60_000;
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const NOW_MS = Math.floor(Date.now() / 10_000) * 10_000 - 3_000;
+const last = (spanMs: number): Range => ({ fromMs: NOW_MS - spanMs, toMs: NOW_MS });
+const RANGES = { '15 minutes': last(15 * MINUTE), '30 days': last(30 * DAY), 'a year': last(365 * DAY) };
 
-/** Every panel of every dashboard must find data, and the check must notice when one does not. */
-export function everyPanelHasData(storeOf: () => TimeSeriesStore): void {
-  const nowMs = Date.now();
+/** Everything but the slow sensor is down. */
+const OUTAGE = { fromMs: NOW_MS - 40 * MINUTE, toMs: NOW_MS - 25 * MINUTE };
+/** The hourly history of `attic`; its raw readings expire, except in VictoriaMetrics. */
+const HISTORY_END_MS = Math.floor(NOW_MS / DAY) * DAY - 3 * DAY;
+const HISTORY = { fromMs: HISTORY_END_MS - 60 * DAY, toMs: HISTORY_END_MS };
+const HISTORY_OUTAGE = { fromMs: HISTORY_END_MS - 12 * DAY, toMs: HISTORY_END_MS - 9 * DAY };
+/** A dot must not match the other device's dash. */
+const [FAST, SLOW] = ['hub.1', 'hub-1'];
 
-  it('gives data for every panel and every variable', async () => {
-    const store = storeOf();
-    await store.ensureDatabase();
-    expect(await store.write(meshPoints(nowMs - SPAN_MS, nowMs))).toEqual({ rejected: [] });
-    const results = await checkPanels((statement) => store.query(statement), { nowMs, spanMs: SPAN_MS });
-    expect(results.length).toBeGreaterThan(40);
-    expect(results.filter(({ values, fault }) => values === 0 || fault !== undefined)).toEqual([]);
+function times({ fromMs, toMs }: Range, stepMs: number, outage?: Range): number[] {
+  const all = Array.from({ length: Math.ceil((toMs - fromMs) / stepMs) }, (_, index) => fromMs + index * stepMs);
+  return all.filter((ms) => outage === undefined || ms < outage.fromMs || ms >= outage.toMs);
+}
+
+function reading(device: string, tsMs: number, values: Record<string, number | string>, unavailable?: string[]): Point {
+  const metrics = storedMetrics({ metrics: { humidity: 40, ...values }, unavailable });
+  return new ReadingPoint({ site: SITE, device, boot: 'b1', seq: 1, tsMs, timeQuality: 'sync', metrics });
+}
+
+function points(): Point[] {
+  const alert = (state: string, atMs: number): Point => ({
+    measurement: 'alert',
+    tags: { site: SITE, rule: 'too-warm', device: FAST, state },
+    fields: { active: Number(state === 'firing') },
+    timeNs: BigInt(atMs) * 1_000_000n,
+  });
+  const health = (range: Range, stepMs: number): Point[] =>
+    times(range, stepMs, OUTAGE).flatMap((atMs) => {
+      const step = (atMs - NOW_MS + 3 * DAY) / HEALTH_INTERVAL_MS;
+      const retired = atMs < NOW_MS - 5 * MINUTE ? [gatewayPoint('gateway-2', atMs, step)] : [];
+      return [brokerPoint('broker-1', atMs, step), gatewayPoint('gateway-1', atMs, step), ...retired];
+    });
+  return [
+    // It goes on into the future, for the panel that asks the store for the time.
+    ...times({ fromMs: NOW_MS - HOUR + 1, toMs: NOW_MS + 10 * MINUTE }, 10_000, OUTAGE).map((ms, index) =>
+      reading(FAST, ms, { temperature: 20 + (index % 2), pressure: 1013, error_count: 2, mode: 'eco' }, ['co2']),
+    ),
+    ...times(last(2 * DAY), 5 * MINUTE + 700).map((ms) => reading(SLOW, ms, { temperature: 10 })),
+    ...times(HISTORY, HOUR, HISTORY_OUTAGE).flatMap((ms) => [
+      reading('attic', ms + MINUTE, { temperature: 4, moisture: 1 }),
+      reading('attic', ms + 2 * MINUTE, { temperature: 8, moisture: 3 }),
+    ]),
+    ...health({ fromMs: NOW_MS - 2 * DAY, toMs: NOW_MS - HOUR }, HOUR),
+    ...health(last(HOUR), HEALTH_INTERVAL_MS),
+    ...[alert('firing', NOW_MS - 10 * MINUTE), alert('resolved', NOW_MS - 4 * MINUTE)],
+  ];
+}
+
+/** Rolls up with the statements of the gateways' job, and deletes the history's raw readings. */
+async function rollUpAndExpire(store: TimeSeriesStore, url: string): Promise<void> {
+  for (const level of LEVELS) {
+    await store.query(`CREATE RETENTION POLICY "${level.name}" ON "lattice" DURATION INF REPLICATION 1`);
+    const metrics = metricsIn(await store.query(fieldsStatement(level)), level);
+    const endMs = Math.floor(NOW_MS / level.bucketMs) * level.bucketMs;
+    const rollups = pointsOf(await store.query(bucketsStatement(level, metrics, [HISTORY.fromMs, endMs])), metrics);
+    expect((await sendLines(url, 'lattice', rollups.map(encodePoint).join('\n'), {}, { rp: level.name })).status).toBe(
+      204,
+    );
+  }
+  // DELETE would reach the rollups too, and expiry takes its time. So the default policy is replaced.
+  await store.query('CREATE RETENTION POLICY "recent" ON "lattice" DURATION INF REPLICATION 1 DEFAULT');
+  await store.query('DROP RETENTION POLICY "autogen" ON "lattice"');
+  await store.write(points().filter(({ tags }) => tags['device'] !== 'attic'));
+}
+
+const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
+
+/** `reader` is the account that Grafana would have. */
+export function panelSuite(
+  kind: 'influxql' | 'metricsql',
+  stores: () => { writer: TimeSeriesStore; reader: Store },
+): void {
+  const dashboards = kind === 'influxql' ? DASHBOARDS : VICTORIAMETRICS_DASHBOARDS;
+  const open = (name: string, range: Range, picks: Record<string, string> = { device: FAST }) =>
+    DashboardView.open(dashboards.find(({ uid }) => uid?.endsWith(name)) as Dashboard, stores().reader, range, picks);
+  const valuesOf = async (view: DashboardView, title: string) => (await view.lines(title)).flatMap(known);
+
+  async function emptyQueries(range: Range): Promise<string[]> {
+    const empty: string[] = [];
+    for (const { uid = '' } of dashboards) {
+      const view = await open(uid, range);
+      for (const panel of view.panels) {
+        const queries = await view.load(panel);
+        if (queries.some((lines) => lines.flatMap(known).length === 0)) empty.push(`${uid}: ${panel.title}`);
+      }
+      for (const name of ['site', 'device', 'metric'])
+        if (view.choices[name]?.length === 0) empty.push(`${uid}: $${name}`);
+    }
+    return empty;
+  }
+
+  let emptyBeforeRollups: string[];
+
+  beforeAll(async () => {
+    const { writer, reader } = stores();
+    await writer.ensureDatabase();
+    expect((await writer.write(points())).rejected).toEqual([]);
+    if (kind === 'metricsql') {
+      await eventually(async () => {
+        await fetch(`${reader.url}/internal/force_flush`);
+        const view = await open('fleet', last(HOUR));
+        expect((await view.annotations()).flat()).toHaveLength(2);
+      });
+      await fetch(`${reader.url}/internal/resetRollupResultCache`);
+    }
+    emptyBeforeRollups = await emptyQueries(RANGES['30 days']);
+    if (kind === 'influxql') await rollUpAndExpire(writer, reader.url);
   });
 
-  it('reports the panels of a time span without readings', async () => {
-    const store = storeOf();
-    const beforeAnything = nowMs - 100 * SPAN_MS;
-    const results = await checkPanels((statement) => store.query(statement), {
-      nowMs: beforeAnything,
-      spanMs: SPAN_MS,
+  it('has data in every panel of a store without rollups', () => {
+    expect(emptyBeforeRollups).toEqual([]);
+  });
+
+  it.each(Object.entries(RANGES))('has data for every query and variable over %s', async (_, range) => {
+    expect(await emptyQueries(range)).toEqual([]);
+  });
+
+  it.each(Object.entries(RANGES))('marks alerts at their exact time over %s', async (_, range) => {
+    for (const { uid = '' } of dashboards) {
+      expect(await (await open(uid, range)).annotations()).toEqual([
+        [[NOW_MS - 10 * MINUTE, 'too-warm', FAST]],
+        [[NOW_MS - 4 * MINUTE, 'too-warm', FAST]],
+      ]);
+    }
+    expect((await (await open('device', range, { device: SLOW })).annotations()).flat()).toEqual([]);
+  });
+
+  it('shows an outage in every chart, as one gap or as zero readings', async () => {
+    let checked = 0;
+    for (const { uid = '' } of dashboards) {
+      const view = await open(uid, last(HOUR));
+      for (const panel of view.panels.filter(({ type }) => type === 'timeseries' || type === 'state-timeline')) {
+        const lines = (await view.load(panel)).flat().filter(({ name }) => !name.startsWith(SLOW));
+        for (const line of lines) {
+          const label = `${uid}: ${panel.title}: ${line.name}`;
+          checked++;
+          if (panel.title?.startsWith('Readings per minute')) {
+            const at = (ms: number) => line.values[line.times.findIndex((timeMs) => timeMs >= ms)];
+            expect([at(OUTAGE.fromMs + 5 * MINUTE), at(OUTAGE.toMs + 5 * MINUTE)], label).toEqual([0, 6]);
+            continue;
+          }
+          const gaps = gapsOf(panel, line);
+          expect(gaps, label).toHaveLength(1);
+          expect(Math.abs(gaps[0]![0] - OUTAGE.fromMs), label).toBeLessThan(30_000);
+          expect(Math.abs(gaps[0]![1] - OUTAGE.toMs), label).toBeLessThan(30_000);
+        }
+      }
+    }
+    expect(checked).toBeGreaterThan(60);
+  });
+
+  it.each([15 * MINUTE, 6 * HOUR, DAY, 2 * DAY, 30 * DAY])(
+    'keeps the line of a sensor that reports every five minutes over %i ms',
+    async (spanMs) => {
+      for (const [name, title] of [
+        ['fleet', 'Temperature'],
+        ['device', '$metric'],
+      ] as const) {
+        const view = await open(name, last(spanMs), { device: SLOW });
+        const [line] = (await view.lines(title)).filter((each) => each.name !== FAST && each.name !== 'attic');
+        expect(known(line!).length).toBeGreaterThan(1);
+        expect(new Set(known(line!))).toEqual(new Set([10]));
+        expect(gapsOf(view.panel(title), line!)).toEqual([]);
+      }
+    },
+  );
+
+  it('does not mix rollups into intervals shorter than a minute', async () => {
+    const [mean] = await (await open('device', last(15 * MINUTE))).lines('$metric');
+    expect(new Set(known(mean!))).toEqual(new Set([20, 21]));
+  });
+
+  it.each([
+    ['a year', last(365 * DAY), 57 * 48],
+    ['30 days', { fromMs: HISTORY.toMs - 30 * DAY, toMs: HISTORY.toMs }, 27 * 48],
+    ['a day', { fromMs: HISTORY.toMs - DAY, toMs: HISTORY.toMs }, 48],
+    ['15 minutes', { fromMs: HISTORY.fromMs, toMs: HISTORY.fromMs + 15 * MINUTE }, 2],
+  ])('has the right figures for %s of old readings', async (_, range, count) => {
+    const view = await open('device', range, { device: 'attic' });
+    const figures = await Promise.all(['Last', 'Minimum', 'Maximum', 'Readings'].map((title) => valuesOf(view, title)));
+    expect(figures).toEqual([[8], [4], [8], [count]]);
+    expect(view.choices['metric']).toContain('moisture');
+    expect((await valuesOf(view, '$metric')).length).toBeGreaterThan(0);
+    const fleet = await open('fleet', range);
+    const row = (await fleet.lines('Temperature range by device')).filter(({ tags }) => tags['device'] === 'attic');
+    expect(row.flatMap(known)).toEqual([4, 6, 8]);
+    const rates = (await fleet.lines('Readings per minute by device')).find(({ name }) => name === 'attic');
+    expect(Math.max(...(known(rates!) as number[]))).toBeGreaterThan(0);
+  });
+
+  it.each(['30 days', 'a year'] as const)('shows an outage of three days over %s', async (name) => {
+    const view = await open('device', RANGES[name], { device: 'attic' });
+    const [mean] = await view.lines('$metric');
+    expect(new Set(known(mean!))).toEqual(new Set([6]));
+    expect(gapsOf(view.panel('$metric'), mean!).map(([, toMs]) => toMs)).toEqual([HISTORY_OUTAGE.toMs]);
+  });
+
+  it.each(Object.entries(RANGES))('counts a reading once, though it is also in a rollup, over %s', async (_, range) => {
+    const stored = points().filter(({ tags, timeNs, measurement }) => {
+      const ms = Number(timeNs / 1_000_000n);
+      return measurement === 'reading' && tags['device'] === SLOW && ms > range.fromMs && ms <= range.toMs;
     });
-    const panels = results.filter(({ panel }) => !['$site', '$device', '$metric'].includes(panel));
-    expect(panels.every(({ values }) => values === 0)).toBe(true);
+    expect(await valuesOf(await open('device', range, { device: SLOW }), 'Readings')).toEqual([stored.length]);
+  });
+
+  it('shows current figures: each device once, and no node that is down', async () => {
+    const view = await open('fleet', last(HOUR));
+    expect(await valuesOf(view, 'Mean temperature')).toEqual([15.5]);
+    expect((await view.lines('Devices per gateway')).map(({ name }) => name)).toEqual(['gateway-1']);
+    expect([[6], [7]]).toContainEqual(await valuesOf(view, 'Readings per minute'));
+    const rates = await valuesOf(await open('gateways', last(15 * MINUTE)), 'Stored per second');
+    expect(rates.toSorted()[Math.floor(rates.length / 2)]).toBe(10);
+  });
+
+  it('offers only numeric metrics, and shows the picked one in its unit', async () => {
+    const view = await open('device', last(HOUR), { device: FAST, metric: 'pressure' });
+    const offered = view.choices['metric']?.filter((name) => name !== 'moisture');
+    expect(offered).toEqual(['error_count', 'humidity', 'pressure', 'temperature']);
+    for (const title of ['Last', 'Minimum', 'Maximum', '$metric', 'Latest readings']) {
+      const [line] = await view.lines(title);
+      expect(shown(view.panel(title), line!.name, Number(known(line!)[0])), title).toBe('1013.0 hPa');
+    }
   });
 }

@@ -13,7 +13,7 @@ export function meshPoints(fromMs: number, toMs: number): Point[] {
   return points;
 }
 
-function brokerPoint(node: string, atMs: number, step: number): Point {
+export function brokerPoint(node: string, atMs: number, step: number): Point {
   const { links } = brokerHealth(node, ['other']);
   const health = brokerHealth(node, ['other'], {
     atMs,
@@ -25,7 +25,7 @@ function brokerPoint(node: string, atMs: number, step: number): Point {
   return recordPoint({ type: 'health', site: SITE, health });
 }
 
-function gatewayPoint(node: string, atMs: number, step: number): Point {
+export function gatewayPoint(node: string, atMs: number, step: number): Point {
   const health: GatewayHealth = {
     kind: 'gateway',
     node,

@@ -1,0 +1,21 @@
+/** How Grafana reads each query language. Dashboards and links refer to the uids, so they never change. */
+export const DATA_SOURCES = {
+  influxql: { type: 'influxdb', uid: 'lattice-store', name: 'Lattice', folder: 'generated' },
+  metricsql: {
+    type: 'prometheus',
+    uid: 'lattice-victoriametrics',
+    name: 'Lattice (VictoriaMetrics)',
+    folder: 'generated/victoriametrics',
+  },
+} as const;
+
+export type Language = keyof typeof DATA_SOURCES;
+
+/** Health is reported every 5 s, so a shorter interval would only show gaps. */
+export const INTERVAL_MIN = '10s';
+
+/** Panels, variables and annotations follow the dashboard's data source variable. */
+export function selectedDataSource(language: Language): { type: string; uid: string } {
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: Grafana's variable syntax
+  return { type: DATA_SOURCES[language].type, uid: '${datasource}' };
+}

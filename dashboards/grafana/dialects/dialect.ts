@@ -1,0 +1,69 @@
+import type { AnnotationQuery, DataTransformerConfig, VariableModel } from '@grafana/grafana-foundation-sdk/dashboard';
+import type { Language } from '../data-source.ts';
+
+/** The dashboard variables that filter a query; each is named after its tag. */
+export type Scope = readonly ('site' | 'device')[];
+
+/** Stands for the field that the metric picker selects. */
+export const PICKED = '$metric';
+
+export interface Selection {
+  measurement: string;
+  field: string;
+  scope: Scope;
+  /** One series for each value of this tag. */
+  by?: 'device' | 'node';
+  /** The series' name; it follows the value of `by`. */
+  name?: string;
+}
+
+/** A panel's query, without its `refId` and data source. */
+export type Target = Record<string, unknown>;
+
+export interface TableQuery {
+  targets: Target[];
+  transformations: DataTransformerConfig[];
+  description: string;
+}
+
+export type QueryVariable = Pick<VariableModel, 'regex'> & { query: string };
+
+/** What dashboards ask of a store. The boards are written against this, and each query language implements it. */
+export interface Dialect {
+  language: Language;
+  /** One value per interval, and none for an interval without data. `rate` is a counter's increase per second. */
+  series(aggregate: 'mean' | 'min' | 'max' | 'rate', selection: Selection): Target;
+  /** One value for the whole range. */
+  total(aggregate: 'last' | 'min' | 'max' | 'count', selection: Selection): Target;
+  /** The mean of each device's last value. */
+  meanOfDevices(selection: Selection): Target;
+  /** Readings per minute in each interval, 0 without any: all readings, or those that have the picked metric. */
+  readingRate(counted: 'all' | 'picked', selection: Omit<Selection, 'measurement' | 'field'>): Target;
+  /** The number of readings in the minute before now. */
+  recentReadings(scope: Scope): Target;
+  /** The columns device, lowest, mean and highest. */
+  rangeByDevice(selection: Selection): TableQuery;
+  latestReadings(scope: Scope): TableQuery;
+  /** Undefined if the store has no strings. */
+  texts(selection: Selection): Target | undefined;
+  tagValues(measurement: string, tag: string, scope: Scope): QueryVariable;
+  numericMetrics(scope: Scope): QueryVariable;
+  /** Hidden variables that the queries of readings depend on, with their usual values. */
+  readingVariables(scope: Scope): (QueryVariable & { name: string; usual: string })[];
+  alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
+}
+
+export const ALERT_MEASUREMENT = 'alert';
+
+/** A lookahead that rejects a reading's header fields and its strings, which are all stored as `NAME_text`. */
+export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text)$)';
+
+/** The metric comes last, where the unit overrides look for it. */
+export function seriesName(tag: string | undefined, { name }: Pick<Selection, 'name'>): string {
+  return [tag, name].filter((part) => part !== undefined).join(': ');
+}
+
+export function organize(hidden: readonly string[], renameByName: Record<string, string> = {}): DataTransformerConfig {
+  const excludeByName = Object.fromEntries(hidden.map((name) => [name, true]));
+  return { id: 'organize', options: { excludeByName, renameByName } };
+}

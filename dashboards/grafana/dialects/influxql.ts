@@ -1,0 +1,167 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Grafana's variable syntax
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
+import {
+  ALERT_MEASUREMENT,
+  type Dialect,
+  ONLY_METRICS,
+  organize,
+  PICKED,
+  type Scope,
+  type Selection,
+  seriesName,
+  type Target,
+} from './dialect.ts';
+
+/*
+ * Raw readings expire before their rollups do, and rollups lag behind the readings. A query of readings therefore aggregates each
+ * interval twice, in subqueries over the raw readings and over the rollups that fit the interval, and merges the results with a
+ * function for which duplicates do not matter. InfluxDB runs this as the embedded store does.
+ *
+ * `$minutes` and `$hours` are the rollups' retention policies. They are empty if the policy does not exist, which selects the default
+ * policy instead of failing the query. `$raw` is empty if the range has no raw readings.
+ */
+const READING = `"${MEASUREMENTS.reading}"`;
+const LEVELS = [
+  {
+    from: `"$minutes".${READING}`,
+    // In shorter intervals, a minute's rollup would distort the raw readings around it.
+    when: `$__interval_ms < ${ROLLUP_BUCKET_MS['1h']} AND ($__interval_ms >= ${ROLLUP_BUCKET_MS['1m']} OR '$raw' = '')`,
+  },
+  { from: `"$hours".${READING}`, when: `$__interval_ms >= ${ROLLUP_BUCKET_MS['1h']}` },
+];
+const INTERVAL = 'time($__interval)';
+
+type Aggregate = 'mean' | 'min' | 'max' | 'last' | 'count';
+
+// Without a format, Grafana guesses from the slashes in a query whether to escape a value.
+const quoted = (field: string): string => `"${field.replace(PICKED, '${metric:raw}')}"`;
+const matching = (scope: Scope): string[] => scope.map((tag) => `"${tag}" =~ /^\${${tag}:regex}$/`);
+const where = (scope: Scope, ...more: string[]): string =>
+  `WHERE ${['$timeFilter', ...matching(scope), ...more].join(' AND ')}`;
+
+function groupBy({ by }: Pick<Selection, 'by'>, fill?: 'none' | 'null' | '0'): string {
+  const tags = by === undefined ? [] : [`"${by}"`];
+  if (fill !== undefined) return ` GROUP BY ${[INTERVAL, ...tags].join(', ')} fill(${fill})`;
+  return by === undefined ? '' : ` GROUP BY ${tags}`;
+}
+
+function ofRollups(aggregate: Aggregate, field: string): string {
+  const part = (name: RollupPart): string => quoted(rollupField(field, name));
+  if (aggregate === 'mean') return `sum(${part('sum')}) / sum(${part('count')})`;
+  return `${aggregate === 'count' ? 'sum' : aggregate}(${part(aggregate)})`;
+}
+
+/** Subqueries over raw readings and rollups, with a column for each aggregate that is named after it. */
+function sources(aggregates: Aggregate[], selection: Selection, grouping: string, rawField = selection.field): string {
+  const { field, scope } = selection;
+  const columns = (call: (aggregate: Aggregate) => string): string =>
+    aggregates.map((aggregate) => `${call(aggregate)} AS "${aggregate}"`).join(', ');
+  const raw = `SELECT ${columns((aggregate) => `${aggregate}(${quoted(rawField)})`)} FROM ${READING} ${where(scope)}`;
+  const rollups = LEVELS.map(
+    ({ from, when }) =>
+      `SELECT ${columns((aggregate) => ofRollups(aggregate, field))} FROM ${from} ${where(scope, when)}`,
+  );
+  return [raw, ...rollups].map((select) => `(${select}${grouping})`).join(', ');
+}
+
+/** Merges the sources. Of two counts of an interval, the larger is the complete one. */
+const merged = (aggregate: Aggregate): string => `${aggregate === 'count' ? 'max' : aggregate}("${aggregate}")`;
+
+/** A subquery with one row per interval that has readings. */
+function intervals(aggregates: Aggregate[], selection: Selection): string {
+  const grouping = groupBy(selection, 'none');
+  const columns = aggregates.map((aggregate) => `${merged(aggregate)} AS "${aggregate}"`).join(', ');
+  return `(SELECT ${columns} FROM ${sources(aggregates, selection, grouping)} WHERE $timeFilter${grouping})`;
+}
+
+function total(aggregate: Exclude<Aggregate, 'mean'>, selection: Selection): string {
+  const { measurement, field, scope } = selection;
+  const grouping = groupBy(selection);
+  if (measurement !== MEASUREMENTS.reading)
+    return `SELECT ${aggregate}(${quoted(field)}) FROM "${measurement}" ${where(scope)}${grouping}`;
+  if (aggregate === 'count') return `SELECT sum("count") FROM ${intervals(['count'], selection)}${grouping}`;
+  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, grouping)}${grouping}`;
+}
+
+function series(aggregate: 'mean' | 'min' | 'max' | 'last' | 'rate', selection: Selection): string {
+  const { measurement, field, scope } = selection;
+  const [inner, outer] = [groupBy(selection, 'none'), groupBy(selection, 'null')];
+  const from = `FROM "${measurement}" ${where(scope)}`;
+  if (aggregate === 'rate') {
+    // A derivative skips empty intervals; the outer query turns them into nulls.
+    const rates = `SELECT non_negative_derivative(max(${quoted(field)}), 1s) AS "rate" ${from}${inner}`;
+    return `SELECT mean("rate") FROM (${rates}) WHERE $timeFilter${outer}`;
+  }
+  if (measurement !== MEASUREMENTS.reading || aggregate === 'last')
+    return `SELECT ${aggregate}(${quoted(field)}) ${from}${outer}`;
+  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, inner)} WHERE $timeFilter${outer}`;
+}
+
+function target(query: string, selection: Pick<Selection, 'by' | 'name'>): Target {
+  const alias = seriesName(selection.by && `$tag_${selection.by}`, selection);
+  return { query, rawQuery: true, resultFormat: 'time_series', alias };
+}
+
+const tableTarget = (query: string): Target => ({ query, rawQuery: true, resultFormat: 'table' });
+
+/** For Grafana's InfluxDB data source, on the embedded store or InfluxDB. */
+export const influxql: Dialect = {
+  language: 'influxql',
+  series: (aggregate, selection) => target(series(aggregate, selection), selection),
+  total: (aggregate, selection) => target(total(aggregate, selection), selection),
+  meanOfDevices: (selection) =>
+    target(`SELECT mean("last") FROM (${total('last', { ...selection, by: 'device' })})`, selection),
+  readingRate(counted, rest) {
+    const selection = { ...rest, measurement: MEASUREMENTS.reading, field: PICKED };
+    // Every raw reading has `tq`, but rollups count only metrics.
+    const from = sources(['count'], selection, groupBy(selection, 'none'), counted === 'all' ? 'tq' : PICKED);
+    const perMinute = `${merged('count')} * 60000 / $__interval_ms`;
+    return target(`SELECT ${perMinute} FROM ${from} WHERE $timeFilter${groupBy(selection, '0')}`, selection);
+  },
+  recentReadings(scope) {
+    const conditions = ['time > now() - 1m', 'time <= now()', ...matching(scope)].join(' AND ');
+    return target(`SELECT count("tq") FROM ${READING} WHERE ${conditions}`, { name: 'readings' });
+  },
+  rangeByDevice(selection) {
+    const columns = 'min("min") AS "lowest", mean("mean") AS "mean", max("max") AS "highest"';
+    const from = intervals(['min', 'mean', 'max'], { ...selection, by: 'device' });
+    return {
+      targets: [tableTarget(`SELECT ${columns} FROM ${from} GROUP BY "device"`)],
+      transformations: [organize(['Time'])],
+      description: 'Over the selected time range. Each interval has the same weight in the mean.',
+    };
+  },
+  latestReadings: (scope) => ({
+    targets: [
+      tableTarget(
+        `SELECT ${quoted(PICKED)}, "seq", "boot", "tq" FROM ${READING} ${where(scope)} ORDER BY time DESC LIMIT 50`,
+      ),
+    ],
+    transformations: [],
+    description: 'Raw readings; empty where they have expired.',
+  }),
+  texts: (selection) => target(series('last', selection), selection),
+  tagValues(measurement, tag, scope) {
+    const condition = scope.length === 0 ? '' : ` WHERE ${matching(scope).join(' AND ')}`;
+    return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}"${condition}` };
+  },
+  // Expired fields are known only by their rollups. A metric such as `error_count` looks like a rollup field, and is also listed
+  // through its own `_last`.
+  numericMetrics: () => ({
+    query: `SHOW FIELD KEYS FROM ${[READING, ...LEVELS.map(({ from }) => from)].join(', ')}`,
+    regex: `/^${ONLY_METRICS}(?!.*_(?:sum|count|min|max)$)(.+?)(?:_last)?$/`,
+  }),
+  readingVariables: (scope) => [
+    { name: 'minutes', query: 'SHOW RETENTION POLICIES', regex: '/^1m$/', usual: '1m' },
+    { name: 'hours', query: 'SHOW RETENTION POLICIES', regex: '/^1h$/', usual: '1h' },
+    { name: 'raw', query: `SELECT "tq" FROM ${READING} ${where(scope)} LIMIT 1`, usual: 'sync' },
+  ],
+  alerts(state, scope) {
+    // Tags alone select nothing, hence `active`.
+    const from = `FROM "${ALERT_MEASUREMENT}" ${where(scope, `"state" = '${state}'`)}`;
+    const query = `SELECT "rule", "device", "state", "active" ${from} ORDER BY time DESC LIMIT 1000`;
+    const columns = { titleColumn: 'rule', textColumn: 'device', tagsColumn: 'state' };
+    const target = { refId: 'Anno', query, rawQuery: true, fromAnnotations: true, textEditor: true, ...columns };
+    return { target } as Target;
+  },
+};

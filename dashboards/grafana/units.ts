@@ -1,0 +1,20 @@
+import type { FieldConfigSource } from '@grafana/grafana-foundation-sdk/dashboard';
+import { METRICS, type Metric } from '../../core/protocol/index.ts';
+
+/** A plain suffix, because Grafana's own units rescale: 1013 W and 1008 W would both be "1.0 kW". */
+export function formatOf({ symbol, decimals }: Metric): { unit: string; decimals: number } {
+  return { unit: symbol === '' ? 'none' : `suffix:${symbol}`, decimals };
+}
+
+/** A unit cannot be a variable, so these give a series the unit of the metric that ends its name, as `metricOf` would. */
+export function metricOverrides(): FieldConfigSource['overrides'] {
+  const groups = new Map<string, string[]>();
+  for (const [name, metric] of Object.entries(METRICS)) {
+    const format = JSON.stringify(formatOf(metric));
+    groups.set(format, [...(groups.get(format) ?? []), name]);
+  }
+  return [...groups].map(([format, names]) => ({
+    matcher: { id: 'byRegexp', options: `/^(?:.*(?:: |[./]))?(?:${names.join('|')})(?:[_.]\\d+)?$/` },
+    properties: Object.entries(JSON.parse(format)).map(([id, value]) => ({ id, value })),
+  }));
+}

@@ -1,0 +1,234 @@
+import { createRequire } from 'node:module';
+import type { DataFrame, FieldConfigSource } from '@grafana/data';
+import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
+import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { queryOnce } from '../../../core/store-client/index.ts';
+import { textsOf } from '../../../dashboards/grafana/check.ts';
+import { INTERVAL_MIN } from '../../../dashboards/grafana/data-source.ts';
+import { choicesOf, interpolate } from '../../../dashboards/grafana/templates.ts';
+
+/* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
+
+// Node cannot load the library's ES module build.
+const {
+  applyFieldOverrides,
+  applyNullInsertThreshold,
+  createDataFrame,
+  createTheme,
+  dateTime,
+  FieldConfigOptionsRegistry,
+  FieldType,
+  formattedValueToString,
+  rangeUtil,
+} = createRequire(import.meta.url)('@grafana/data') as typeof import('@grafana/data');
+
+export interface Store {
+  url: string;
+  username?: string;
+  password?: string;
+}
+
+export interface Range {
+  fromMs: number;
+  toMs: number;
+}
+
+export interface Line {
+  name: string;
+  tags: Record<string, string>;
+  times: number[];
+  values: unknown[];
+  /** Prometheus omits empty intervals, and tells the panel the step instead. */
+  stepMs?: number;
+}
+
+interface Target {
+  query?: string;
+  alias?: string;
+  expr?: string;
+  legendFormat?: string;
+  instant?: boolean;
+}
+
+/** An annotation's queries get as many points as the window has pixels. */
+const WINDOW_WIDTH = 1920;
+
+export class DashboardView {
+  readonly choices: Record<string, string[]> = {};
+  readonly #values: Record<string, string> = {};
+  readonly #dashboard: Dashboard;
+  readonly #store: Store;
+  readonly #range: Range;
+
+  private constructor(dashboard: Dashboard, store: Store, range: Range) {
+    this.#dashboard = dashboard;
+    this.#store = store;
+    this.#range = range;
+  }
+
+  static async open(dashboard: Dashboard, store: Store, range: Range, picks: Record<string, string> = {}) {
+    const view = new DashboardView(dashboard, store, range);
+    for (const { type, name, query, regex, current } of dashboard.templating?.list ?? []) {
+      if (type !== 'query') continue;
+      const choices = choicesOf(await view.#variable(String(query)), regex);
+      view.choices[name] = choices;
+      view.#values[name] = choices.find((choice) => choice === (picks[name] ?? current?.value)) ?? choices[0] ?? '';
+    }
+    return view;
+  }
+
+  get panels(): Panel[] {
+    return this.#dashboard.panels as Panel[];
+  }
+
+  panel(title: string): Panel {
+    const panel = this.panels.find((each) => each.title === title);
+    if (panel === undefined) throw new Error(`no panel "${title}"`);
+    return panel;
+  }
+
+  /** The series of each of a panel's queries. */
+  load({ targets = [], timeFrom, maxDataPoints, interval }: Panel): Promise<Line[][]> {
+    const { toMs } = this.#range;
+    const range = timeFrom === undefined ? this.#range : { fromMs: toMs - rangeUtil.intervalToMs(timeFrom), toMs };
+    return Promise.all(targets.map((target) => this.#run(target as Target, range, maxDataPoints, interval)));
+  }
+
+  async lines(title: string): Promise<Line[]> {
+    return (await this.load(this.panel(title))).flat();
+  }
+
+  /** The markers of each annotation, as [time, title, text]. */
+  annotations(): Promise<unknown[][][]> {
+    return Promise.all(
+      (this.#dashboard.annotations?.list ?? []).map(async (annotation) => {
+        const target = annotation.target as Target & { titleColumn: string; textColumn: string };
+        const lines = await this.#run(target, this.#range);
+        if (target.expr !== undefined) {
+          const { titleFormat = '', textFormat = '' } = annotation as unknown as Record<string, string>;
+          return lines.flatMap(({ values, tags }) =>
+            values.map((timeMs) => [Math.round(Number(timeMs)), legend(titleFormat, tags), legend(textFormat, tags)]),
+          );
+        }
+        const [title, text] = [target.titleColumn, target.textColumn].map((column) =>
+          lines.find(({ name }) => name === column),
+        );
+        return title?.times.map((timeMs, row) => [timeMs, title.values[row], text?.values[row]]) ?? [];
+      }),
+    );
+  }
+
+  async #variable(query: string): Promise<string[]> {
+    const text = this.#expand(query, this.#range).text;
+    const [, match, label] = /^label_values\((.+),\s*(\w+)\)$/.exec(text) ?? [];
+    if (match === undefined) return textsOf(await this.#influx(text));
+    const { fromMs, toMs } = this.#range;
+    return this.#prometheus(`label/${label}/values`, { 'match[]': match, start: fromMs / 1_000, end: toMs / 1_000 });
+  }
+
+  #expand(query: string, { fromMs, toMs }: Range, points = WINDOW_WIDTH, intervalMin = INTERVAL_MIN) {
+    const [from, to] = [dateTime(fromMs), dateTime(toMs)];
+    const { interval, intervalMs } = rangeUtil.calculateInterval({ from, to, raw: { from, to } }, points, intervalMin);
+    const text = interpolate(query, {
+      ...this.#values,
+      timeFilter: `time >= ${fromMs}ms and time <= ${toMs}ms`,
+      __interval: interval,
+      __interval_ms: String(intervalMs),
+      __range: `${Math.round((toMs - fromMs) / 1_000)}s`,
+    });
+    return { text, stepMs: intervalMs };
+  }
+
+  async #run(target: Target, range: Range, points?: number, intervalMin?: string): Promise<Line[]> {
+    const { text, stepMs } = this.#expand(target.query ?? target.expr ?? '', range, points, intervalMin);
+    if (target.query !== undefined) {
+      return (await this.#influx(text)).flatMap(({ tags = {}, columns, values }) => {
+        const aliases = Object.fromEntries(Object.entries(tags).map(([key, value]) => [`tag_${key}`, value]));
+        return columns.slice(1).map((column, index) => ({
+          name: interpolate(target.alias ?? column, { ...this.#values, ...aliases }),
+          tags,
+          times: values.map(([timeMs]) => Number(timeMs)),
+          values: values.map((row) => row[index + 1]),
+        }));
+      });
+    }
+    const aligned = (ms: number): number => (Math.floor(ms / stepMs) * stepMs) / 1_000;
+    type Sample = [number, string];
+    const { result } = await this.#prometheus<{ result: { metric: Line['tags']; value: Sample; values?: Sample[] }[] }>(
+      target.instant ? 'query' : 'query_range',
+      target.instant
+        ? { query: text, time: range.toMs / 1_000 }
+        : { query: text, start: aligned(range.fromMs), end: aligned(range.toMs), step: stepMs / 1_000 },
+    );
+    return result.map(({ metric, value, values = [value] }) => ({
+      name: legend(interpolate(target.legendFormat ?? '', this.#values), metric),
+      tags: metric,
+      times: values.map(([seconds]) => seconds * 1_000),
+      values: values.map(([, text]) => Number(text)),
+      stepMs,
+    }));
+  }
+
+  async #influx(statement: string) {
+    const { status, result } = await queryOnce({ ...this.#store, timeoutMs: 60_000 }, 'lattice', statement);
+    if (result === undefined || result.error !== undefined) throw new Error(`${status} ${result?.error}: ${statement}`);
+    return result.series;
+  }
+
+  async #prometheus<T>(path: string, parameters: Record<string, string | number>): Promise<T> {
+    const { url, username, password = '' } = this.#store;
+    const response = await fetch(`${url}/api/v1/${path}`, {
+      method: 'POST',
+      headers: username === undefined ? {} : { authorization: basicAuthHeader(username, password) },
+      body: new URLSearchParams(Object.entries(parameters).map(([name, value]) => [name, String(value)])),
+    });
+    if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
+    return ((await response.json()) as { data: T }).data;
+  }
+}
+
+const legend = (format: string, tags: Line['tags']): string =>
+  format.replace(/\{\{(\w+)\}\}/g, (_, tag: string) => tags[tag] ?? '');
+
+function frameOf({ name, times, values, stepMs }: Line, custom?: object): DataFrame {
+  return createDataFrame({
+    fields: [
+      { name: 'Time', type: FieldType.time, values: times, config: stepMs === undefined ? {} : { interval: stepMs } },
+      { name: 'Value', type: FieldType.number, values, config: { displayNameFromDS: name, custom } },
+    ],
+  });
+}
+
+/** Where a panel breaks a line: the times of the values on both sides. @grafana/data does not export the `spanNulls` step. */
+export function gapsOf(panel: Panel, line: Line): [fromMs: number, toMs: number][] {
+  const custom = panel.fieldConfig?.defaults.custom as { spanNulls?: number };
+  const [time, value] = applyNullInsertThreshold({ frame: frameOf(line, custom) }).fields;
+  const rows = (time?.values ?? []).map((timeMs: number, row) => ({ timeMs, row }));
+  const known = rows.filter(({ row }) => value?.values[row] !== null);
+  return known.flatMap(({ timeMs, row }, index): [number, number][] => {
+    const before = known[index - 1];
+    const isBroken = before !== undefined && row > before.row + 1 && timeMs - before.timeMs >= (custom.spanNulls ?? 0);
+    return isBroken ? [[before.timeMs, timeMs]] : [];
+  });
+}
+
+/** Grafana's application registers the standard options; the library has none. */
+const OPTIONS = new FieldConfigOptionsRegistry(() =>
+  ['unit', 'decimals'].map((id) => ({
+    ...{ id, path: id, name: id, editor: () => null, override: () => null },
+    process: (value: unknown) => value,
+    shouldApply: () => true,
+  })),
+);
+
+/** The text that a panel shows for a value of the named series. */
+export function shown(panel: Panel, name: string, value: number): string {
+  const [frame] = applyFieldOverrides({
+    data: [frameOf({ name, tags: {}, times: [0], values: [value] })],
+    fieldConfig: { overrides: [], ...panel.fieldConfig } as FieldConfigSource,
+    fieldConfigRegistry: OPTIONS,
+    replaceVariables: (text) => text,
+    theme: createTheme(),
+  });
+  return formattedValueToString(frame!.fields[1]!.display!(value));
+}
