@@ -14,7 +14,7 @@ import {
 import { systemClock } from '../../../core/time/index.ts';
 import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
 import { accountWriter, removeDevice } from '../support/accounts.ts';
-import { cleanup, connect, credentials, startBroker } from '../support/harness.ts';
+import { cleanup, connect, credentials, OPERATOR as LOGIN, startBroker } from '../support/harness.ts';
 
 const OPERATOR = { username: 'olga', role: 'operator' };
 /** MQTT 3.1.1, username `plug`, with a persistent session and no client id. */
@@ -178,6 +178,21 @@ describe("a broker's trace", () => {
         ]);
     },
   );
+
+  it.each([0, 1] as const)('sees a node behind a bridge to another broker, at QoS %i', async (qos) => {
+    const remote = await startBroker({ id: 'remote', siteKey: 'the key of another site' });
+    const routes = [{ direction: 'in', filter: 'zigbee2mqtt/#', qos }];
+    const { inspect } = await start({
+      bridges: [{ id: 'old', url: `mqtt://127.0.0.1:${remote.port}`, ...LOGIN, routes }],
+    });
+    const { mqtt } = await connect(remote.port);
+    // Published again until the bridge has subscribed.
+    const firstSighting = async () => {
+      await mqtt.publishAsync('zigbee2mqtt/lamp', '{}', { qos });
+      return (await inspect('lamp', { trace: { id: 't' } })).sightings?.[0];
+    };
+    await expect.poll(firstSighting).toMatchObject({ topic: 'zigbee2mqtt/lamp', hops: [{ state: 'passed' }] });
+  });
 
   it('stops recording at its limit, and loses no message', async () => {
     const { port, inspect } = await start();
