@@ -165,7 +165,11 @@ export class Engine {
     if (signal === undefined || this.mirror.revision === 0) return;
     const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
-    await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal);
+    await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
+      // A leader that cannot commit may have been replaced, and must not deliver.
+      if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
+      throw error;
+    });
     this.#dispatcher.poll(signal);
   }
 

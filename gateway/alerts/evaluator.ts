@@ -1,3 +1,4 @@
+import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { Committer } from './committer.ts';
@@ -57,8 +58,18 @@ export class Evaluator {
       for (const { name, condition } of mirror.rules.values())
         if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') names.add(name);
     }
-    for (const name of names) await committer.commit((head) => this.#step(name, head, site, isSettled), signal);
+    let refusal: unknown;
+    for (const name of names) {
+      await committer
+        .commit((head) => this.#step(name, head, site, isSettled), signal)
+        .catch((error: unknown) => {
+          // One rule's write, too large perhaps, must not hold up the others.
+          if (codeOf(error) !== 'COORDINATION_REJECTED') throw error;
+          refusal = error;
+        });
+    }
     await committer.commit((head) => this.#trim(head), signal);
+    if (refusal !== undefined) throw refusal;
   }
 
   #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {

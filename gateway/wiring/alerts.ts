@@ -39,7 +39,10 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
       const read = journals.filter(({ state }) => state === 'up');
       const isCaughtUp =
         read.length > 0 && read.every(({ caughtUpMs = 0 }) => clock.wallMs() - caughtUpMs < CAUGHT_UP_MS);
-      const gaps = delivery.gaps.sort((a, b) => b.toMs - a.toMs).slice(0, LOSSES_MAX);
+      const gaps = delivery
+        .status(owns)
+        .gaps.sort((a, b) => b.toMs - a.toMs)
+        .slice(0, LOSSES_MAX);
       return {
         currentShards: isCaughtUp ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),

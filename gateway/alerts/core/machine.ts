@@ -94,7 +94,7 @@ export function step(
       alerts.set(device, { ...alert, sinceMs: input.nowMs });
   }
   const transitions = [...fire(rule, alerts, input), ...remind(rule, alerts, input.nowMs)];
-  return { alerts, transitions: [...transitions, ...resolve(rule, alerts, input.nowMs)], untracked };
+  return { alerts, transitions: [...transitions, ...resolve(alerts, input.nowMs)], untracked };
 }
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, nowMs: number): Alert | undefined {
@@ -156,7 +156,7 @@ function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], now
   return [{ ...transition('firing', nowMs, members), isGroup: true }];
 }
 
-function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+function resolve(alerts: Map<string, Alert>, nowMs: number): Transition[] {
   const transitions: Transition[] = [];
   const close = (members: Member[], more: Partial<Transition> = {}): void => {
     if (transitions.length >= TRANSITIONS_MAX) return;
