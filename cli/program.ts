@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { VERSION } from '../core/version.ts';
+import { addAlertCommands } from './commands/alert/command.ts';
 import { addArtifactCommands } from './commands/artifact/command.ts';
 import { addAuditCommands } from './commands/audit/command.ts';
 import { addBackupCommands } from './commands/backup/command.ts';
@@ -73,6 +74,7 @@ export function createProgram(entry: string): Command {
   addServeCommand(program);
   addStatusCommand(program);
   addDeviceCommands(program, entered);
+  addAlertCommands(program);
   addSubCommand(program);
   addPubCommand(program);
   addDecodeCommand(program);

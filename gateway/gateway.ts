@@ -25,6 +25,7 @@ import {
 import { delay, repeat, type Timer } from '../core/time/index.ts';
 import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
+import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
 import { adminRoutes, createApi } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
@@ -41,6 +42,7 @@ import { SiteInspector } from './pipeline/trace/index.ts';
 import {
   bufferDirectoryOf,
   checkGatewayFormats,
+  createAlerts,
   FleetParts,
   type GatewayDeps,
   progressFileOf,
@@ -104,6 +106,7 @@ class Gateway {
   /** Undefined where shards never move. */
   #shards: ShardParts | undefined;
   #inspector: SiteInspector | undefined;
+  #alerts: AlertService | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -182,6 +185,13 @@ class Gateway {
     await this.#fleet.open();
     await this.#openShards();
     this.#site.duties?.start();
+    this.#alerts = createAlerts({
+      ...{ config: this.#config, deps: this.#deps, site: this.#site, fleet: this.#fleet, readings: this.#readings },
+      stores: [this.#store, ...this.#copies.slice(this.#copies.length - this.#config.copies.length)],
+      publish: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
+      owns: (shard) => this.#owns(shard),
+    });
+    this.#alerts?.engine.start();
     const { api, url } = await this.#listen();
     // For a wildcard, Fastify's URL names the first interface, which is loopback.
     const { address, port } = api.server.address() as AddressInfo;
@@ -211,6 +221,7 @@ class Gateway {
       () => this.#inspector?.stop(),
       () => this.#readings.feed.stop(),
       () => this.#client.stop(),
+      () => this.#alerts?.engine.stop(),
       () => this.#accounts.stop(),
       () => this.#shards?.stop(),
       () => this.#readings.stop(),
@@ -277,6 +288,7 @@ class Gateway {
         this.#site.fillMetrics(metrics);
         this.#fleet.fillMetrics(metrics);
         this.#readings.alerts.fillMetrics(metrics);
+        fillAlertMetrics(metrics, this.#alerts?.engine.status());
       },
       fleet: this.#site.sites,
       shadows: this.#fleet.shadows,
@@ -284,6 +296,7 @@ class Gateway {
       shards: this.#shards?.service,
       deadLetters: this.#readings,
       gaps: this.#readings,
+      alerts: this.#alerts,
       jobs: this.#site.duties,
       artifacts: this.#site.artifacts,
       keys: this.#config,
@@ -356,7 +369,12 @@ class Gateway {
 
   async #wholeStatus(): Promise<GatewayStatus> {
     const [agreement] = await Promise.all([this.#site.agreement?.status(), this.#readings.feed.refresh()]);
-    const status = { ...this.#status(), delivery: this.#readings.delivery(), problems: this.#problems() };
+    const status = {
+      ...this.#status(),
+      delivery: this.#readings.delivery(),
+      problems: this.#problems(),
+      alerts: this.#alerts?.engine.status(),
+    };
     if (agreement === undefined) return status;
     return { ...status, agreement: withMembership(agreement, this.#site.membership?.status()) };
   }

@@ -14,13 +14,19 @@ export async function askGateways(
   endpoints: Pick<Endpoints, 'username' | 'password'> & { gateways: readonly { http: string }[] },
   path: string,
   body?: object,
+  method?: 'DELETE',
 ): Promise<unknown> {
   const isChange = body !== undefined;
   let fault: unknown;
   for (const { http } of endpoints.gateways) {
     const url = `${http}${path}`;
     try {
-      const response = await gatewayRequest(url, { account: endpoints, body, timeoutMs: TIMEOUT_MS });
+      const response = await gatewayRequest(url, {
+        account: endpoints,
+        body,
+        timeoutMs: TIMEOUT_MS,
+        ...(method && { method }),
+      });
       return await answerOf(response, isChange);
     } catch (error) {
       if (error instanceof LatticeError) {

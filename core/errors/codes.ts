@@ -388,6 +388,14 @@ export const ERROR_CODES = {
     remedy: 'Correct the request, or send fewer at a time.',
   },
 
+  // alerts
+  ALERT_RULE_INVALID: { what: 'The alert rule or silence is invalid.', remedy: 'See `lattice alert add --help`.' },
+  ALERT_RULE_EXISTS: {
+    what: 'An alert rule of this name exists.',
+    remedy: 'Choose another name, or add `--replace`.',
+  },
+  ALERT_RULE_UNKNOWN: { what: 'The alert rule does not exist.', remedy: 'List rules with `lattice alert list`.' },
+
   // scheduled jobs
   JOB_UNKNOWN: {
     what: 'The job does not exist or is disabled.',

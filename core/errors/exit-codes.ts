@@ -9,6 +9,7 @@ export function exitCodeOf(error: unknown): number {
   if (error.exitCode !== undefined) return error.exitCode;
   switch (error.code) {
     case 'USAGE':
+    case 'ALERT_RULE_INVALID':
     case 'CONFIG_INVALID':
     case 'CONFIG_UNREADABLE':
     case 'CERTIFICATE_INVALID':
@@ -40,6 +41,7 @@ export function exitCodeOf(error: unknown): number {
     case 'ENCRYPTION_KEY_MISSING':
     case 'ENCRYPTION_KEY_WRONG':
     case 'ACCOUNT_EXISTS':
+    case 'ALERT_RULE_EXISTS':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':
       return EXIT.unfinished;

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { agreementStatusSchema } from './agreement-status.ts';
+import { alertsStatusSchema } from './alert-rules.ts';
 import { clockStatusSchema } from './clock-status.ts';
 import { deliveryStatusSchema } from './delivery.ts';
 import { membershipStatusSchema } from './membership-status.ts';
@@ -143,6 +144,8 @@ export const gatewayStatusSchema = z.object({
   time: clockStatusSchema.optional(),
   /** The state that it shares with the others. */
   state: stateStatusSchema.optional(),
+  /** Absent while the site has never had an alert rule. */
+  alerts: alertsStatusSchema.optional(),
 });
 export type GatewayStatus = z.infer<typeof gatewayStatusSchema>;
 

@@ -21,6 +21,8 @@ export const MEASUREMENTS = {
   gap: 'gap',
   /** What brokers gave up for each other. */
   linkGap: 'link_gap',
+  /** Firings and recoveries of alert rules. */
+  alert: 'alert',
   /** Readings of probes, apart from those of the fleet. */
   probe: 'probe',
 } as const;

@@ -4,12 +4,14 @@ import type { Authenticator, SiteKeyRing } from '../../core/auth/index.ts';
 import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
 import type { AgreementStatus, GatewayStatus } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import type { AlertService } from '../alerts/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
 import type { Artifacts } from '../devices/artifacts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { Rollouts } from '../devices/rollouts/index.ts';
+import { alertRoutes } from './alerts.ts';
 import { artifactRoutes } from './artifacts.ts';
 import { coordinationRoutes } from './coordination/index.ts';
 import { type DeadLettersApi, deadLetterRoutes } from './dead-letters.ts';
@@ -55,6 +57,7 @@ export interface ApiOptions {
   shards?: ShardsApi | undefined;
   deadLetters?: DeadLettersApi;
   gaps?: GapsApi;
+  alerts?: AlertService | undefined;
   trace?: TraceApi;
   /** Left out where this gateway takes part in no agreement. */
   jobs?: JobsApi | undefined;
@@ -106,6 +109,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
     void app.register(shadowRoutes(options.shadows), { prefix: '/devices/:site/:device/shadow' });
   }
   if (options.trace !== undefined) void app.register(traceRoutes(options.trace), { prefix: '/devices/:site/:device' });
+  void app.register(alertRoutes(options.alerts), { prefix: '/alerts' });
   void app.register(timeRoutes(options.time), { prefix: '/time' });
   void app.register(shardsRoutes(options.shards), { prefix: '/shards' });
   if (options.deadLetters !== undefined) {

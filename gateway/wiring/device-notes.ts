@@ -4,6 +4,7 @@ import {
   type DeviceMeta,
   deviceMetaSchema,
   type NormalReading,
+  type StampedReading,
   valuesOf,
 } from '../../core/protocol/index.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
@@ -22,6 +23,8 @@ interface Parts {
   discovery: Discovery;
   decoded: DecodedPublisher;
   devices: DeviceNotes;
+  /** `receivedMs` is undefined for a backfill or a replayed dead letter. */
+  onNewest?: (reading: StampedReading, receivedMs: number | undefined) => void;
 }
 
 export function decodeOptionsOf({
@@ -74,6 +77,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       discovery.noteReading(reading, unavailable);
       const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);
       if (isNewest) devices.noteReading(site, device, valuesOf({ metrics, unavailable }), receivedMs);
+      // Only the feed's messages have a shard.
+      if (isNewest) parts.onNewest?.(reading, how && (how.isLive || 'shard' in how) ? receivedMs : undefined);
       return isNewest;
     },
     noteDecoded: (site, device, reading) => decoded.note(site, device, reading),

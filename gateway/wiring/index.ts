@@ -1,3 +1,4 @@
+export { createAlerts } from './alerts.ts';
 export { bufferDirectoryOf } from './buffer-care.ts';
 export type { GatewayDeps } from './deps.ts';
 export { FleetParts } from './fleet.ts';

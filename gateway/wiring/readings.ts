@@ -14,6 +14,7 @@ import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { DeviceMatcher } from '../../core/trace/index.ts';
 import { VERSION } from '../../core/version.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
+import type { AlertService } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
@@ -105,6 +106,8 @@ export class Readings {
   readonly replicator: Replicator;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
+  /** Evaluates alert rules; undefined without an agreement. */
+  watcher: AlertService['engine']['watcher'] | undefined;
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #decoded: DecodedPublisher;
@@ -166,6 +169,7 @@ export class Readings {
           discovery: this.discovery,
           decoded: this.#decoded,
           devices,
+          onNewest: (reading, receivedMs) => this.watcher?.note(reading, receivedMs),
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         assertRoom: () => this.#care.bounds.assertRoom(),
@@ -174,6 +178,7 @@ export class Readings {
         onTaken: (reading, keptMs) => {
           devices.gatherer?.note(reading, keptMs);
           this.alerts.note(reading);
+          this.watcher?.noteDetected(reading);
         },
         onRepeated: (reading, verdict) => {
           if (verdict === 'duplicate') devices.gatherer?.add(reading.site, 'duplicates');
@@ -263,6 +268,7 @@ export class Readings {
     this.intake.forget(shards);
     this.registry.forget(shards);
     this.alerts.forget(shards);
+    this.watcher?.forget(shards);
     this.#options.devices.gatherer?.forget(shards);
   }
 

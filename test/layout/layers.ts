@@ -29,6 +29,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['clock-sync', 'devices', 'inputs', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics'],
+    ['alerts'],
     ['api'],
     ['wiring'],
   ],

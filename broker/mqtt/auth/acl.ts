@@ -1,6 +1,7 @@
 import { accountFilters, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
+  ALERT_TOPIC_PREFIX,
   BROKERS_TOPIC,
   FEED_RESPONSE_TOPIC,
   filterMatches,
@@ -101,7 +102,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
     }
     case 'gateway':
       return {
-        publish: MESH_FILTERS.map(exact),
+        publish: [...MESH_FILTERS, `${ALERT_TOPIC_PREFIX}${site}/+`].map(exact),
         subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC].map(exact),
       };
     case 'console':
@@ -168,10 +169,12 @@ function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boo
 /** A grant reaches control topics only on purpose: to read them it begins with mesh/v1/, to publish it names the kind. */
 function granted(filter: string, access: Access): Entry {
   const reachesControl = access === 'publish' ? CONTROL_TOPIC.test(filter) : filter.startsWith(MESH_PREFIX);
+  const reachesAlerts = access === 'subscribe' && filter.startsWith(ALERT_TOPIC_PREFIX);
   return excluding(
     filter,
     (topic) =>
       isReserved(topic) ||
+      (!reachesAlerts && topic.startsWith(ALERT_TOPIC_PREFIX)) ||
       (!reachesControl && CONTROL_TOPIC.test(topic)) ||
       (access === 'publish' && topic.startsWith('$SYS') && !filterMatches('$SYS/broker/connection/+/state', topic)),
   );

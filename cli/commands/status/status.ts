@@ -22,6 +22,7 @@ import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
+import { alertLines } from '../../views/alert-lines.ts';
 import { absences, agreementText } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
@@ -236,6 +237,7 @@ export function statusText(mesh: MeshStatus): string {
     ...sequenceLines(mesh.account),
     ...storeLines(mesh),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
+    ...alertLines(mesh.gateways),
     ...verdictLines(mesh),
   ].join('\n');
 }

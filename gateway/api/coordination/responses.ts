@@ -4,6 +4,9 @@ import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '..
 
 /** The HTTP status of an error; 500 for the others, which are faults of the gateway. */
 const STATUSES: Partial<Record<ErrorCode, number>> = {
+  ALERT_RULE_INVALID: 400,
+  ALERT_RULE_UNKNOWN: 404,
+  ALERT_RULE_EXISTS: 409,
   ARTIFACT_INVALID: 400,
   ARTIFACT_UNTRUSTED: 400,
   COORDINATION_REJECTED: 400,

@@ -43,6 +43,14 @@ export class SharedDevices {
     }
   }
 
+  /** When each device of a site last sent a reading. */
+  *lastSeen(site: string): Generator<[device: string, seenMs: number]> {
+    for (const doc of this.#state.docs(DEVICES)) {
+      const [name, seenMs] = [nameOf(doc), seenMsOf(doc)];
+      if (name.site === site && seenMs !== undefined && !isProbe(name.device)) yield [name.device, seenMs];
+    }
+  }
+
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc);

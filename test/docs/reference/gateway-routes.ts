@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { pageSchema as deadLetterPage } from '../../../cli/commands/dead-letter/dead-letters.ts';
 import { manifestSchema, releaseSchema } from '../../../core/device/artifacts/manifest.ts';
 import { siteDescriptionSchema } from '../../../core/local-mesh/index.ts';
+import * as alerts from '../../../core/protocol/alert-rules.ts';
 import {
   clockStatusSchema,
   deliveryGapSchema,
@@ -16,6 +17,7 @@ import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../c
 import * as admin from '../../../gateway/admin/index.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { authorSchema, builtInUserSchema } from '../../../gateway/api/admin.ts';
+import { historyQuerySchema } from '../../../gateway/api/alerts.ts';
 import { lackingSchema } from '../../../gateway/api/artifacts.ts';
 import * as requests from '../../../gateway/api/coordination/requests.ts';
 import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
@@ -202,6 +204,29 @@ export const GATEWAY: Api = {
     'POST /artifacts/releases/{name}/{version}/remove': {
       summary: 'Delete a release that no rollout needs.',
       response: z.object({ name: z.string(), version: z.int() }),
+    },
+    'GET /alerts': {
+      summary: 'Alert rules, pending and firing alerts, and delivery counters.',
+      response: alerts.alertsViewSchema,
+    },
+    'GET /alerts/rules': { summary: 'List alert rules.', response: z.array(alerts.alertRuleSchema) },
+    'POST /alerts/rules': {
+      summary: 'Add or replace an alert rule.',
+      body: alerts.alertRuleRequestSchema,
+      response: alerts.alertRuleSchema,
+    },
+    'DELETE /alerts/rules/{name}': { summary: 'Remove an alert rule.', response: z.object({}) },
+    'POST /alerts/rules/{name}/silence': {
+      summary: "Pause a rule's notifications.",
+      body: alerts.alertSilenceRequestSchema,
+      response: alerts.alertRuleSchema,
+    },
+    'DELETE /alerts/rules/{name}/silence': { summary: "End a rule's silences.", response: alerts.alertRuleSchema },
+    'POST /alerts/rules/{name}/test': { summary: 'Send a test notification.', response: alerts.alertTestResultSchema },
+    'GET /alerts/history': {
+      summary: 'Recent firings and recoveries, newest first.',
+      query: historyQuerySchema,
+      response: z.array(alerts.alertEventSchema),
     },
     'GET /rollouts': { summary: 'List OTA rollouts.', response: z.array(rollout) },
     'POST /rollouts': { summary: 'Start a staged rollout.', body: rolloutRequest, response: rollout },

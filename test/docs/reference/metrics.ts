@@ -1,6 +1,7 @@
 import { Registry } from 'prom-client';
 import { fillMetrics as fillBrokerMetrics } from '../../../broker/monitoring/metrics/metrics.ts';
 import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metrics.ts';
+import { fillAlertMetrics } from '../../../gateway/alerts/index.ts';
 import { Alerts } from '../../../gateway/analytics/anomalies/alerts.ts';
 import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/config.ts';
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
@@ -24,6 +25,7 @@ const SOURCES: Record<string, Fill[]> = {
     fillHlcMetrics,
     fillArtifactMetrics,
     fillJobMetrics,
+    fillAlertMetrics,
     (registry) => alerts.fillMetrics(registry),
   ],
   store: [fillStoreMetrics],

@@ -3,6 +3,7 @@ import { mayPublish, maySubscribe, TOPIC_BYTES_MAX } from '../../../broker/mqtt/
 import { accountTopic } from '../../../core/auth/account-record.ts';
 import { answerSchema, questionSchema } from '../../../core/clock-sync/mesh-time/follow/messages.ts';
 import { alertSchema } from '../../../core/protocol/alert.ts';
+import { alertNotificationSchema } from '../../../core/protocol/alert-rules.ts';
 import { brokerCommandSchema, brokerReplySchema } from '../../../core/protocol/broker-command.ts';
 import { BROKERS_TOPIC, brokerListSchema } from '../../../core/protocol/broker-list.ts';
 import { deadLetterSchema } from '../../../core/protocol/dead-letter.ts';
@@ -51,6 +52,10 @@ const PAYLOADS = {
   Alert: [
     alertSchema,
     '`metric` and `fromMs` identify the alert. `deviations` is the distance from `expected` in typical deviations; `by` is the gateway.',
+  ],
+  'Alert notification': [
+    alertNotificationSchema,
+    '`id` is the idempotency key. `device` is `site` for a group of `count` devices.',
   ],
   Access: [deviceAccessSchema, 'Passwords issued before `issuedSince` (Unix seconds) are rejected.'],
   'Dead letter': [deadLetterSchema, 'The [error code](errors.md), the original topic and the start of the payload.'],
@@ -136,6 +141,11 @@ const OTHERS: Record<string, Topic> = {
   '$SYS/{id}/disconnect/clients': ['broker', 'The id of a client that disconnected.'],
   '$share/{group}/{filter}': ['', 'Shared subscription: each message goes to one member of the group in the mesh.'],
   '$shard/{n}/{filter}': ['', `Subscribes to the devices of one shard, 0 to ${SHARD_COUNT - 1}, or \`+\` for all.`],
+  'lattice/alerts/{site}/{rule}': [
+    'gateway',
+    'An [alert](../alerts.md) fired or recovered. QoS 1.',
+    'Alert notification',
+  ],
   '$feed/request': ['gateway', 'Internal: fetches and commits ingested messages.'],
   '$feed/response': ['broker', 'Internal: the response, sent to the requesting connection only.'],
   'homeassistant/device/{id}/config': ['gateway', 'Home Assistant device discovery. Retained.'],
