@@ -63,7 +63,10 @@ export async function measureHistory({ store }: Site, devices: readonly string[]
 function* bodies({ driver }: StoreConfig, devices: readonly string[], fromMs: number): Generator<string> {
   const random = seededRandom('scaling');
   const tenths = new Int32Array(3 * devices.length).fill(215);
-  const next = (at: number): number => (tenths[at] = (tenths[at] as number) + random.below(5) - 2) / 10;
+  const next = (at: number): number => {
+    tenths[at] = (tenths[at] as number) + random.below(5) - 2;
+    return (tenths[at] as number) / 10;
+  };
   const own = driver === 'victoriametrics' ? 'tq=1' : 'boot="history",tq="sync"';
   for (let seq = 1; seq <= TICKS; seq++) {
     const lines = devices.map((device, at) => {

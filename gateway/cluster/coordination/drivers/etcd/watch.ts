@@ -70,7 +70,7 @@ export async function* watchEtcd(
       const fault = faultOf(error, 'watch', false);
       const text = messageOf(error);
       // Some versions report an outdated token as a lack of permission, so that is believed only the second time.
-      const isDoubted = text.includes('permission denied') && !wasDenied;
+      const isDoubted: boolean = text.includes('permission denied') && !wasDenied;
       wasDenied ||= isDoubted;
       const isStale = isDoubted || text.includes(TOKEN_FORGOTTEN) || text.includes(TOKEN_OUTDATED);
       if (!fault.isRetrySafe && !isStale) throw fault.error;
