@@ -32,7 +32,8 @@ const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable']
 const DISK_PERCENT = 90;
 
 /** Throws ALERT_RULE_INVALID, with a caret under the fault. */
-export function parseCondition(text: string): Condition {
+export function parseCondition(given: string): Condition {
+  const text = given.replace(/\p{Cc}/gu, ' ');
   const tokens = [...text.matchAll(TOKEN)].map((match): Token => {
     const quoted = match[1] ?? match[2];
     const [at, end] = [match.index, match.index + match[0].length];
@@ -40,11 +41,7 @@ export function parseCondition(text: string): Condition {
   });
   const fail = (token: Token | undefined, problem: string): never => {
     const { at, end } = token ?? { at: text.trimEnd().length + 1, end: text.trimEnd().length + 2 };
-    const shown = text.replace(/\p{Cc}/gu, ' ');
-    throw new LatticeError(
-      'ALERT_RULE_INVALID',
-      `${problem}\n  ${shown}\n  ${' '.repeat(at)}${'^'.repeat(end - at)}\n`,
-    );
+    throw new LatticeError('ALERT_RULE_INVALID', `${problem}\n  ${text}\n  ${' '.repeat(at)}${'^'.repeat(end - at)}\n`);
   };
   const [first, second, third, extra] = tokens;
   const stray = tokens.find((token) => !token.isQuoted && /^["']$/.test(token.text));

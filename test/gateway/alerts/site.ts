@@ -1,0 +1,205 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { pino } from 'pino';
+import { createSigningKey } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  type AlertNotification,
+  type AlertRuleRequest,
+  alertRuleRequestSchema,
+  type MetricValue,
+  type Point,
+  SHARD_COUNT,
+  type StampedReading,
+} from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
+import type { Report } from '../../../gateway/alerts/core/index.ts';
+import { AlertService } from '../../../gateway/alerts/index.ts';
+import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
+import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import type { FrameListener } from '../../../gateway/cluster/transport/index.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
+
+const STEP_MS = 250;
+const NAMES = ['gateway-1', 'gateway-2'];
+
+interface Gateway {
+  service: AlertService;
+  detector: Detector;
+  lead: (token: number | undefined) => void;
+  onFrame?: FrameListener;
+}
+
+/** Two gateways' alerting over an in-memory KV store, in virtual time. The first that runs leads and owns every device. */
+export class Site {
+  readonly clock = new VirtualClock();
+  readonly store = new MemoryStore(this.clock);
+  readonly group = new MemoryCoordinator(this.store);
+  readonly devices = new Map<string, DeviceEntry>();
+  /** Every attempt to publish, and those that succeeded. */
+  readonly attempts: AlertNotification[] = [];
+  readonly sent: AlertNotification[] = [];
+  readonly points: Point[] = [];
+  readonly errors: string[] = [];
+  isBrokerUp = true;
+  hasQuorum = true;
+  report: Partial<Report> = {};
+  readonly #gateways = new Map<string, Gateway>();
+  readonly #author = { name: 'gateway', key: createSigningKey() };
+  #boots = 0;
+
+  static async start(): Promise<Site> {
+    const site = new Site();
+    await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
+    for (const name of NAMES) site.boot(name);
+    await site.pass(20_000);
+    return site;
+  }
+
+  get service(): AlertService {
+    return this.#first.service;
+  }
+
+  get summaries(): string[] {
+    return this.sent.map(({ state, summary }) => `${state}: ${summary}`);
+  }
+
+  get states(): string[] {
+    return this.sent.map(({ state }) => state);
+  }
+
+  get #first(): Gateway {
+    return this.#gateways.values().next().value as Gateway;
+  }
+
+  add(rule: Omit<AlertRuleRequest, 'name'> & { name?: string }): ReturnType<AlertService['add']> {
+    return this.settle(this.service.add(alertRuleRequestSchema.parse({ name: 'rule', ...rule }), 'ada'));
+  }
+
+  /** `ageMs`: of its timestamp. `waitedMs`: at the broker. */
+  send(
+    device: string,
+    metrics: Record<string, MetricValue>,
+    { ageMs = 0, waitedMs = 0, isBackfill = false } = {},
+  ): void {
+    const receivedMs = this.clock.wallMs() - waitedMs;
+    const tsMs = receivedMs - ageMs;
+    const reading: StampedReading = {
+      site: 'home',
+      device,
+      boot: undefined,
+      seq: undefined,
+      tsMs,
+      timeQuality: 'sync',
+      metrics,
+    };
+    const lastSeenMs = isBackfill ? tsMs : receivedMs;
+    this.devices.set(device, { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs, metrics });
+    const { service, detector } = this.#first;
+    service.engine.watcher.note(reading, isBackfill ? undefined : receivedMs);
+    detector.note(reading);
+    service.engine.watcher.noteDetected(reading);
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= STEP_MS) {
+      this.clock.advance(Math.min(STEP_MS, left));
+      await turn();
+    }
+  }
+
+  /** Runs the clock until the work is done. */
+  async settle<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): void => {
+      isDone = true;
+    };
+    work.then(done, done);
+    while (!isDone) await this.pass(10);
+    return work;
+  }
+
+  async kill(name: string): Promise<void> {
+    const gateway = this.#gateways.get(name) as Gateway;
+    this.#gateways.delete(name);
+    await this.settle(gateway.service.engine.stop());
+    this.#first?.lead(++this.#boots);
+  }
+
+  async stop(): Promise<void> {
+    for (const name of [...this.#gateways.keys()]) await this.kill(name);
+    this.store.stop();
+  }
+
+  boot(name: string): void {
+    const detector = new Detector({ by: name, metrics: { temperature: 0.2 }, devicesMax: 10, onAlert: () => {} });
+    const gateway = { detector } as Gateway;
+    const { group } = this;
+    const unavailable = (): Promise<never> =>
+      Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
+    const coordinator = new Proxy(group, {
+      get: (_, key: 'get' | 'watch') => (this.hasQuorum || key === 'watch' ? group[key].bind(group) : unavailable),
+    });
+    const listen =
+      <T>(set: (listener: T) => void) =>
+      (listener: T) => {
+        set(listener);
+        return () => {};
+      };
+    gateway.service = new AlertService({
+      ...{
+        site: 'home',
+        gateway: name,
+        keys: { siteKey: 'a-site-key-for-tests' },
+        author: this.#author,
+        seenLagMs: 1_000,
+      },
+      ...{ clock: this.clock, random: seededRandom(`${name}-${++this.#boots}`), detector: () => detector },
+      log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
+      agreement: {
+        coordinator,
+        onLeadership: listen((listener) => Object.assign(gateway, { lead: listener })),
+        onMembers: listen((listener) => listener(NAMES)),
+        transport: {
+          isUp: (peer) => this.#gateways.has(peer),
+          onFrame: (_, listener) => listen(() => Object.assign(gateway, { onFrame: listener }))(undefined),
+          send: (peer, _, bytes) =>
+            this.#gateways.get(peer)?.onFrame?.(name, Buffer.from(bytes), undefined) === undefined,
+        },
+      },
+      devices: {
+        entries: () => this.#entries(),
+        lastSeen: () => this.#lastSeen(),
+      },
+      report: async () => ({
+        currentShards: this.#first === gateway ? [...Array(SHARD_COUNT).keys()] : [],
+        ...{ brokers: [{ id: 'broker-1', isUp: true }], isStoreUp: true, diskPercent: 50, losses: [], ...this.report },
+      }),
+      publish: async (_, payload) => {
+        this.attempts.push(JSON.parse(payload));
+        if (!this.isBrokerUp) throw new Error('The broker is down.');
+        this.sent.push(JSON.parse(payload));
+      },
+      stores: [
+        {
+          write: async (points) => {
+            this.points.push(...points);
+            return { rejected: [] };
+          },
+        },
+      ],
+    });
+    this.#gateways.set(name, gateway);
+    gateway.service.engine.start();
+    if (this.#first === gateway) gateway.lead(this.#boots);
+  }
+
+  *#entries(): Generator<DeviceEntry> {
+    yield* this.devices.values();
+  }
+
+  *#lastSeen(): Generator<[string, number]> {
+    for (const { device, lastSeenMs = 0 } of this.devices.values()) yield [device, lastSeenMs];
+  }
+}

@@ -1,0 +1,93 @@
+import { connectAsync, type MqttClient } from 'mqtt';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../core/protocol/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { whileDown } from '../support/mesh-faults.ts';
+import { WebhookReceiver } from '../support/webhook.ts';
+
+describe('alerts in a mesh', () => {
+  let mesh: TestMesh;
+  let webhook: WebhookReceiver;
+  let client: MqttClient;
+  const published: string[] = [];
+  const cli = (...args: string[]): ReturnType<typeof lattice> => lattice(...args, '--data', mesh.dataDir);
+  const get = async <T>(http: string, path: string): Promise<T> =>
+    (await gatewayRequest(`${http}${path}`, { account: mesh.endpoints })).json() as T;
+  const report = (temperature: number): Promise<unknown> =>
+    client.publishAsync(meshTopic('home', 'freezer', 'state'), JSON.stringify({ temperature }), { qos: 1 });
+
+  beforeAll(async () => {
+    webhook = await WebhookReceiver.start();
+    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '3');
+    const { username, password } = mesh.endpoints;
+    client = await connectAsync(`mqtt://127.0.0.1:${mesh.broker(0).port}`, { username, password });
+    client.on('message', (topic, payload) => published.push(`${topic} ${JSON.parse(String(payload)).state}`));
+    await client.subscribeAsync('lattice/alerts/#', { qos: 1 });
+  });
+
+  afterAll(async () => {
+    await client?.endAsync(true);
+    await mesh?.destroy();
+    await webhook?.stop();
+  });
+
+  it('fires and recovers once when the owning gateway is killed during --for', async () => {
+    const rule = ['freezer', '--when', 'temperature > -15', '--for', '8s', '--webhook', webhook.url];
+    expect(await cli('alert', 'add', ...rule)).toMatchObject({ code: 0, stdout: expect.stringContaining('Warning') });
+    const { gateways } = mesh.endpoints;
+    const owner = await eventually(async () => {
+      const all = await Promise.all(gateways.map(({ http }) => get<GatewayStatus>(http, '/status')));
+      const owners = all.filter(({ shards }) => shards.includes(shardOf('home', 'freezer')));
+      expect(owners).toHaveLength(1);
+      return owners[0]!.id;
+    }, 60_000);
+    const { http } = gateways.find(({ id }) => id !== owner)!;
+    const active = async (): Promise<AlertsView['active']> => (await get<AlertsView>(http, '/alerts')).active;
+
+    // The only warm reading: the alert must fire from its replicated state.
+    await report(-10);
+    await expect.poll(active).toHaveLength(1);
+    const [pending] = await active();
+    await whileDown(mesh, [owner], async () => {
+      await expect.poll(() => webhook.states).toEqual(['firing']);
+      expect(webhook.notifications[0]).toMatchObject({ device: 'freezer', value: -10, sinceMs: pending?.sinceMs });
+      await report(-9);
+    });
+    await report(-20);
+    await expect.poll(() => webhook.states).toEqual(['firing', 'resolved']);
+    await expect.poll(async () => (await get<AlertsView>(http, '/alerts')).deliveries.queued).toBe(0);
+
+    expect(webhook.requests.map(({ headers }) => headers['idempotency-key'])).toEqual(
+      webhook.notifications.map(({ id }) => id),
+    );
+    await expect
+      .poll(() => published)
+      .toEqual(['firing', 'resolved'].map((state) => `lattice/alerts/home/freezer ${state}`));
+    const [series] = await queryStore(mesh.endpoints, 'SELECT active, value, state, rule, device FROM alert');
+    expect(series?.values.map((row) => row.slice(1))).toEqual([
+      [1, -10, 'firing', 'freezer', 'freezer'],
+      [0, -20, 'resolved', 'freezer', 'freezer'],
+    ]);
+    expect((await cli('alert', 'history')).stdout).toMatch(/resolved +freezer: temperature is back at -20\n.*firing/);
+    expect(webhook.states).toEqual(['firing', 'resolved']);
+  });
+
+  it('lets a reader see rules, but not their secrets, and change nothing', async () => {
+    const account = { username: 'ada', password: 'a-long-enough-password' };
+    expect((await cli('user', 'add', 'ada', '--role', 'reader', '--password', account.password)).code).toBe(0);
+    const ask = (path: string, method: 'GET' | 'POST' | 'DELETE' = 'GET'): Promise<Response> =>
+      gatewayRequest(`${mesh.endpoints.gateways[0]?.http}${path}`, { account, method });
+    await expect.poll(async () => (await ask('/alerts')).status).toBe(200);
+    for (const path of ['/alerts', '/v1/coordination/range?prefix=lattice/', '/v1/coordination/ledger']) {
+      const text = await (await ask(path)).text();
+      expect(text).toContain('temperature > -15');
+      expect(text).not.toContain('s3cr3t');
+    }
+    for (const path of ['', '/freezer/silence', '/freezer/test'])
+      expect((await ask(`/alerts/rules${path}`, 'POST')).status).toBe(403);
+    expect((await ask('/alerts/rules/freezer', 'DELETE')).status).toBe(403);
+  });
+});
