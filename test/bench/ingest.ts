@@ -4,11 +4,14 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SITE } from '../../core/local-mesh/index.ts';
 import { isInstalled } from '../support/peers.ts';
+import { cpuMs } from './broker/proc.ts';
+import type { Figure } from './figures.ts';
 import { Generator } from './ingest/generator.ts';
 import { startLattice } from './ingest/lattice.ts';
 import { CACHE, nodeRedFolder } from './ingest/node-red.ts';
 import { startPeer } from './ingest/peer.ts';
 import { figuresOf, lineOf } from './ingest/report.ts';
+import { addRules, costFigure } from './ingest/rules.ts';
 import { nextRate } from './ingest/search.ts';
 import type { Side } from './ingest/side.ts';
 import { type Extent, LATENCY_MS_MAX, type Trial, tryRate } from './ingest/trial.ts';
@@ -29,6 +32,8 @@ const QUICK: typeof WHOLE = { warmUpMs: 500, measureMs: 2_500, quietMs: 8_000, h
 const COLD = { perSecond: 500, warmUpMs: 0, measureMs: 6_000 };
 /** With --quick, a search starts no trial after this time. */
 const QUICK_SEARCH_MS = 12_000;
+/** The search for the highest rate is too coarse to show 5%, so --rules compares CPU time at one rate. */
+const RULES = { perSecond: 10_000, rounds: 5, roundsQuick: 2 };
 const KINDS = ['numbered', 'plain', 'tasmota'];
 
 const HELP = `npm run bench:ingest [-- OPTIONS]
@@ -47,6 +52,7 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
   --case KIND      only numbered, plain or tasmota readings
   --without-peer   only Lattice
   --rate N         only this rate, for Lattice alone
+  --rules N        instead: the CPU time that N alert rules add, in alternating trials on two meshes at --rate (default: ${RULES.perSecond})
   --brokers N      brokers of the mesh (default: 1)
   --gateways N     gateways of the mesh (default: 1)
   --encrypt        with encryption at rest
@@ -58,10 +64,12 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
 Examples:
   $ npm run bench:ingest -- --quick
   $ npm run bench:ingest -- --rate 10000 --profile .artifacts/profile
+  $ npm run bench:ingest -- --rules 1000
   $ npm run bench:ingest -- --json | tail -1`;
 
 const options = readOptions(HELP, {
   ...{ quick: FLAG, case: TEXTS, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
+  rules: TEXT,
   encrypt: FLAG,
   tls: FLAG,
 });
@@ -73,7 +81,9 @@ const counts = {
 };
 const extent = options.quick ? QUICK : WHOLE;
 const first = options.quick ? FIRST_QUICK : FIRST;
-const hasPeer = !options['without-peer'] && rate === undefined;
+const rules = wholeNumber('rules', options.rules, 0);
+const devices = Array.from({ length: DEVICES }, (_, index) => `bench-${String(index).padStart(4, '0')}`);
+const hasPeer = !options['without-peer'] && rate === undefined && rules === 0;
 if (hasPeer) {
   for (const peer of ['mosquitto', 'influxd'] as const) {
     if (!isInstalled(peer)) refuse(`${peer} is missing: see CONTRIBUTING.md, or leave it out by --without-peer`);
@@ -88,17 +98,16 @@ async function compare(folder: string): Promise<void> {
   const [processor] = cpus();
   say(`${cpus().length} cores (${processor?.model ?? 'unknown'}), for the load generator too.`);
   const figures: ReturnType<typeof figuresOf> = [];
-  for (const kind of options.case ?? KINDS) {
-    const ours = await trialsOf(
-      await startLattice(counts, {
-        folder,
-        profileTo: options.profile,
-        keyFile,
-        settings: { tls: { required: options.tls === true } },
-      }),
-      first.ours,
-      kind,
-    );
+  const start = (): ReturnType<typeof startLattice> =>
+    startLattice(counts, {
+      folder,
+      profileTo: options.profile,
+      keyFile,
+      settings: { tls: { required: options.tls === true } },
+    });
+  if (rules > 0) figures.push({ ...(await costOfRules(start, options.case?.[0] ?? 'numbered')), peer: null });
+  for (const kind of rules > 0 ? [] : (options.case ?? KINDS)) {
+    const ours = await trialsOf(await start(), first.ours, kind);
     const peers =
       nodeRed === undefined || kind === 'tasmota'
         ? undefined
@@ -122,22 +131,10 @@ async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Tr
   await untilStored(side);
   const generator = new Generator();
   const trials: Trial[] = [];
-  const devices = Array.from({ length: DEVICES }, (_, index) => `bench-${String(index).padStart(4, '0')}`);
-  const { ports, ca, username, password } = side;
   const isPlain = kind !== 'numbered';
   say(`\n${side.name}, ${kind} readings`);
   try {
-    await generator.open({
-      ports,
-      ca,
-      username,
-      password,
-      site: SITE,
-      devices,
-      connections: CONNECTIONS,
-      isTasmota: kind === 'tasmota',
-    });
-    await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD, isPlain });
+    await warmUp(side, generator, kind);
     const quickEndMs = performance.now() + QUICK_SEARCH_MS;
     while (!options.quick || !trials.some(({ isHeld }) => isHeld) || performance.now() < quickEndMs) {
       const next =
@@ -151,6 +148,45 @@ async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Tr
   } finally {
     generator.close();
     await side.stop();
+  }
+}
+
+async function warmUp(side: Side, generator: Generator, kind: string): Promise<void> {
+  const { ports, ca, username, password } = side;
+  const isTasmota = kind === 'tasmota';
+  await generator.open({ ports, ca, username, password, site: SITE, devices, connections: CONNECTIONS, isTasmota });
+  await tryRate(side, generator, devices, COLD.perSecond, { ...extent, ...COLD, isPlain: kind !== 'numbered' });
+}
+
+async function costOfRules(start: () => ReturnType<typeof startLattice>, kind: string): Promise<Figure> {
+  const runs = [];
+  try {
+    for (const count of [0, rules]) {
+      const run = { count, side: await start(), generator: new Generator(), costsUs: [] as number[] };
+      runs.push(run);
+      await untilStored(run.side);
+      await addRules(run.side.endpoints, count, devices);
+      await warmUp(run.side, run.generator, kind);
+    }
+    for (let round = 0; round < (options.quick ? RULES.roundsQuick : RULES.rounds); round++) {
+      for (const { count, side, generator, costsUs } of round % 2 === 0 ? runs : runs.toReversed()) {
+        const { brokers, gateways, store } = side.endpoints;
+        const usedMs = (): number => [...brokers, ...gateways, store].reduce((sum, { pid }) => sum + cpuMs(pid), 0);
+        const beforeMs = usedMs();
+        const trial = await tryRate(side, generator, devices, rate ?? RULES.perSecond, {
+          ...extent,
+          isPlain: kind !== 'numbered',
+        });
+        costsUs.push((1_000 * (usedMs() - beforeMs)) / trial.stored);
+        say(`${lineOf(trial)}; ${count} rules, ${costsUs.at(-1)?.toFixed(1)} µs of CPU for each`);
+      }
+    }
+    return costFigure(rules, runs[0]?.costsUs ?? [], runs[1]?.costsUs ?? []);
+  } finally {
+    for (const { side, generator } of runs) {
+      generator.close();
+      await side.stop();
+    }
   }
 }
 

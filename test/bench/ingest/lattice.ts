@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { trustEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, trustEndpoints } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning, TestMesh } from '../../support/mesh.ts';
 import { endWithParent } from '../processes.ts';
@@ -17,7 +17,7 @@ export async function startLattice(
     settings,
     keyFile,
   }: { folder: string; profileTo?: string | undefined; settings?: object; keyFile?: string | undefined },
-): Promise<Side> {
+): Promise<Side & { endpoints: Endpoints }> {
   const mesh = await TestMesh.prepare(folder);
   if (settings !== undefined) mesh.configure(settings);
   if (profileTo !== undefined) {
@@ -44,6 +44,7 @@ export async function startLattice(
   trustEndpoints(endpoints);
   return {
     name: 'Lattice',
+    endpoints,
     ports: endpoints.brokers.map(({ port }) => port),
     ca: endpoints.tlsRequired ? endpoints.ca : undefined,
     pids: [mesh.pid],
