@@ -15,6 +15,8 @@ export interface AdvertisedAddressesOptions {
   /** All gateways of the site. */
   members: readonly string[];
   coordinator: Pick<Coordinator, 'range' | 'put'>;
+  /** This gateway's host, if not the one that it listens on. */
+  advertise?: string | undefined;
   /** Started. */
   transport: Pick<TcpTransport, 'address' | 'setPeer'>;
   clock: Clock;
@@ -61,9 +63,9 @@ export class AdvertisedAddresses {
   }
 
   async #exchange(): Promise<void> {
-    const { name: own, members, coordinator, transport } = this.#options;
+    const { name: own, members, coordinator, transport, advertise } = this.#options;
     const { host, port } = transport.address;
-    const address = formatAddress({ host: EVERY_INTERFACE.has(host) ? hostname() : host, port });
+    const address = formatAddress({ host: advertise ?? (EVERY_INTERFACE.has(host) ? hostname() : host), port });
     const options = { timeoutMs: LOOK_TIMEOUT_MS };
     const { keyValues } = await coordinator.range({ prefix: PREFIX }, options);
     this.#known = new Map(keyValues.map(({ key, value }) => [key.slice(PREFIX.length), value]));

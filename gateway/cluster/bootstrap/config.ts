@@ -98,8 +98,15 @@ const throughEtcdSchema = etcdDriverSchema.safeExtend({
     .extend({ port: listenSchema.shape.port.default(0).describe('TCP port; 0 picks a free one.') })
     .prefault({})
     .describe('RPC listener for other gateways; a wildcard address is advertised as the host name.'),
+  advertise: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('The host at which other gateways reach this one. Default: from `listen`.'),
+  tls: raftDriverSchema.shape.tls,
 });
 
 export const agreementSchema = z.discriminatedUnion('driver', [raftDriverSchema, throughEtcdSchema]);
 export type AgreementConfig = z.output<typeof agreementSchema>;
+export type EtcdAgreementConfig = z.output<typeof throughEtcdSchema>;
 export type RaftDriverConfig = z.output<typeof raftDriverSchema>;

@@ -4,6 +4,7 @@ import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
 import { AdvertisedAddresses } from './advertised-addresses.ts';
+import type { EtcdAgreementConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
@@ -23,10 +24,19 @@ export class EtcdAgreement implements Agreement {
   readonly #stopped = new AbortController();
   #campaigning: Promise<void> = Promise.resolve();
 
-  constructor(coordinator: Coordinator, listen: { host: string; port: number }, options: AgreementOptions) {
+  constructor(
+    coordinator: Coordinator,
+    config: Pick<EtcdAgreementConfig, 'listen' | 'tls' | 'advertise'>,
+    options: AgreementOptions,
+  ) {
     this.coordinator = coordinator;
-    this.transport = connectionsOf({ listen }, options);
-    this.#addresses = new AdvertisedAddresses({ ...options, coordinator, transport: this.transport });
+    this.transport = connectionsOf(config, options);
+    this.#addresses = new AdvertisedAddresses({
+      ...options,
+      coordinator,
+      transport: this.transport,
+      advertise: config.advertise,
+    });
     this.#options = options;
   }
 

@@ -1,6 +1,7 @@
 import { openEtcdCoordinator } from '../coordination/index.ts';
 import type { AgreementConfig } from './config.ts';
 import { EtcdAgreement } from './etcd-agreement.ts';
+import { seedEtcd } from './etcd-seed.ts';
 import { RaftAgreement } from './raft-agreement.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
 
@@ -12,7 +13,12 @@ export async function openAgreement(config: AgreementConfig, options: AgreementO
     return agreement;
   }
   const { clock, random } = options;
-  const agreement = new EtcdAgreement(await openEtcdCoordinator(config, { clock, random }), config.listen, options);
+  const etcd = await openEtcdCoordinator(config, { clock, random });
+  await seedEtcd(etcd, options).catch(async (error: unknown) => {
+    await etcd.close();
+    throw error;
+  });
+  const agreement = new EtcdAgreement(etcd, config, options);
   await agreement.start();
   return agreement;
 }

@@ -13,5 +13,5 @@ export { rangeIncludes } from './keys.ts';
 export { Lessor } from './lessor.ts';
 export { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, STATE_LIMITS } from './limits.ts';
 export { CoordinationMachine } from './machine.ts';
-export { snapshotPieces, unknownSnapshotFormat } from './snapshot.ts';
+export { readSnapshot, snapshotPieces, unknownSnapshotFormat } from './snapshot.ts';
 export { WatchHub } from './watch-hub.ts';
