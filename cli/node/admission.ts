@@ -1,7 +1,8 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { readSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
-import { isLoopback } from '../../core/net/index.ts';
+import { readSecrets, siteDirOf, siteEngines } from '../../core/local-mesh/index.ts';
+import { hostOf, isLoopback } from '../../core/net/index.ts';
 import { keyPinOf } from '../../core/net/links/index.ts';
+import { withoutLogin } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
 import { nodeFile } from './folder.ts';
@@ -38,13 +39,14 @@ export class Admission {
   }
 
   /** `reachedAt`: this node's address on the connection. A refused request leaves the token valid. */
-  join({ secret, publicKey, node: joining }: JoinRequest, reachedAt: string): Promise<JoinResponse> {
+  join({ secret, publicKey, node: joining, ...wanted }: JoinRequest, reachedAt: string): Promise<JoinResponse> {
     const node = this.#node;
     const { setup } = node;
     return this.#inTurn(async () => {
       const authority = readSiteAuthority(siteDirOf(setup.dataDir));
       const { number, cert } = await this.#tokens.redeem(secret, async () => {
         this.#checkJoining(joining);
+        this.#checkEngines(joining, wanted);
         const number = await this.#claimNumber();
         const name = nodeName({ number });
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
@@ -64,6 +66,7 @@ export class Admission {
         caKey: authority.caKey,
         secrets,
         settings: sharedSettings(setup.settings),
+        engines: setup.settings.engines,
       };
     });
   }
@@ -71,7 +74,7 @@ export class Admission {
   remove(names: readonly string[], force: boolean): Promise<void> {
     const node = this.#node;
     return this.#inTurn(async () => {
-      checkRemoval(await node.list(), names, force);
+      checkRemoval(await node.list(), names, force, siteEngines(node.setup.settings).etcd !== undefined);
       if (names.includes(nodeName(node.own))) refuse('A node cannot remove itself, and no other node responded.');
       const leaving = node.setup.state.nodes.filter((each) => names.includes(nodeName(each)));
       await node.merge(leaving.map((each) => ({ ...each, isRemoved: true })));
@@ -96,6 +99,21 @@ export class Admission {
     );
   }
 
+  #checkEngines(joining: JoinRequest['node'], wanted: Pick<JoinRequest, 'store' | 'etcd'>): void {
+    const { own, setup } = this.#node;
+    const { store, etcd } = siteEngines(setup.settings);
+    const members = etcd?.endpoints ?? [];
+    if (wanted.store !== undefined && wanted.store !== (store && withoutLogin(store.url)))
+      refuse(`The site's store is not ${wanted.store}. Leave out --store: a joining node gets the site's.`);
+    if (wanted.etcd !== undefined && !wanted.etcd.some((url) => members.includes(url)))
+      refuse("The site does not use that etcd cluster. Leave out --etcd: a joining node gets the site's.");
+    const local = [store?.url, store?.queryUrl, ...members].find((url) => url && isLoopback(hostOf(url)));
+    if (local === undefined || joining.host === own.host || isLoopback(joining.host)) return;
+    refuse(
+      `The new node could not reach ${withoutLogin(local)}. Restart ${nodeName(own)} with an address that other machines can use in --store or --etcd.`,
+    );
+  }
+
   /** Goes through Raft, so that joins at two nodes never get the same number. */
   async #claimNumber(): Promise<number> {
     const node = this.#node;
@@ -113,7 +131,7 @@ export class Admission {
           { timeoutMs: QUORUM_TIMEOUT_MS },
         )
         .catch((cause: unknown) => {
-          const detail = `A join needs a Raft quorum: start or remove the offline nodes, then use the same token again. ${messageOf(cause)}`;
+          const detail = `A join needs ${node.parts.agreement?.driver === 'etcd' ? 'etcd: start its members' : 'a Raft quorum: start or remove the offline nodes'}, then use the same token again. ${messageOf(cause)}`;
           throw new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause });
         });
       if (succeeded) return number;

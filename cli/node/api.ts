@@ -104,14 +104,15 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   const caller = state.nodes.find((each) => each.keyPin === keyPin);
   if (caller === undefined)
     throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
-  const { siteId, nodes, keys } = syncSchema.parse(request.body);
+  const { siteId, nodes, keys, store } = syncSchema.parse(request.body);
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
   if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
   await node.merge(nodes);
   // Checked after each wait, since a removal may arrive meanwhile.
   const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);
   if (isMember()) await node.keys.refresh(keys);
-  return { ...node.status(), ...(isMember() && { keys: node.keys.current }) };
+  if (isMember()) await node.followStore(store);
+  return { ...node.status(), ...(isMember() && node.secrets()) };
 }
 
 /** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */

@@ -4,7 +4,14 @@ import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
-import { loadSecrets, type MeshNetwork, saveSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
+import {
+  loadSecrets,
+  type MeshNetwork,
+  type SavedEngines,
+  saveEngines,
+  saveSecrets,
+  siteDirOf,
+} from '../../core/local-mesh/index.ts';
 import { keyPinOf, pinnedTo } from '../../core/net/links/index.ts';
 import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
 import { nodeRequest } from '../clients/node-api.ts';
@@ -38,15 +45,29 @@ export async function joinSite(
   token: JoinToken,
   own: NodeRecord,
   network: MeshNetwork,
+  wanted: SavedEngines = {},
 ): Promise<NodeState> {
   const { address, ca, clientAddress } = await findIssuer(token);
   const host = network.deviceHosts.includes(clientAddress) ? clientAddress : own.host;
   const { publicKey, privateKey: key } = generateKeys();
-  const { cert, caKey, secrets, settings, ...site } = await nodeRequest(`https://${address}/v1/join`, {
+  const {
+    cert,
+    caKey,
+    secrets,
+    settings,
+    engines = {},
+    ...site
+  } = await nodeRequest(`https://${address}/v1/join`, {
     ca,
     servername: token.node,
     ...pinnedTo(token.key),
-    body: { secret: token.secret, publicKey, node: { ...own, host } },
+    body: {
+      secret: token.secret,
+      publicKey,
+      node: { ...own, host },
+      store: wanted.store?.target?.url,
+      etcd: wanted.etcd?.endpoints,
+    },
     schema: joinResponseSchema,
     timeoutMs: JOIN_TIMEOUT_MS,
   });
@@ -55,6 +76,9 @@ export async function joinSite(
   const settingsFile = join(dataDir, 'settings.yaml');
   if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
     await writeFileAtomic(settingsFile, stringify(settings));
+  // The paths of certificates are this machine's own.
+  const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
+  if (engines.store ?? etcd) await saveEngines(dataDir, { ...engines, etcd });
   // In this order, a crash cannot leave a folder that would start a second site with the same key.
   await saveState(dataDir, state);
   await saveSecrets(dataDir, secrets);

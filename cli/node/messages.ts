@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { meshKeysSchema, secretsSchema } from '../../core/local-mesh/index.ts';
+import { meshKeysSchema, savedEnginesSchema, secretsSchema, storeChoiceSchema } from '../../core/local-mesh/index.ts';
 import { nodeSchema } from './roster.ts';
 
 /* The bodies of the node API. */
@@ -9,6 +9,9 @@ export const joinRequestSchema = z.object({
   secret: z.string(),
   publicKey: z.string(),
   node: nodeSchema.pick({ hostname: true, host: true, portBase: true, roles: true }).strip(),
+  /** The URLs of its --store and --etcd, which must be the site's. */
+  store: z.string().optional(),
+  etcd: z.array(z.string()).optional(),
 });
 export type JoinRequest = z.infer<typeof joinRequestSchema>;
 
@@ -20,6 +23,7 @@ export const joinResponseSchema = z.object({
   caKey: z.string(),
   secrets: secretsSchema,
   settings: z.record(z.string(), z.unknown()),
+  engines: savedEnginesSchema.optional(),
 });
 export type JoinResponse = z.infer<typeof joinResponseSchema>;
 
@@ -36,6 +40,8 @@ export const syncSchema = z.object({
   keyState: z.string().optional(),
   /** Secret: only for a node that is in the roster and not removed. */
   keys: meshKeysSchema.optional(),
+  /** The last --store; as secret as the keys. */
+  store: storeChoiceSchema.optional(),
 });
 export type Sync = z.infer<typeof syncSchema>;
 

@@ -108,7 +108,7 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
   const config = gatewayConfigSchema.parse(raw);
   log.level = config.log.level;
   const gone = removedParts(roster, 'gateway');
-  if (gone.length > 0 && activeNodes(roster, 'gateway').length === 1) {
+  if (config.agreement?.driver === 'raft' && gone.length > 0 && activeNodes(roster, 'gateway').length === 1) {
     // A gateway ingests even with a damaged Raft log.
     await forceSoleVoter({ directory: join(config.dataDir, 'consensus'), name: config.id, gone }, clock).catch(
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),

@@ -6,7 +6,9 @@ import {
   merged,
   meshConfigs,
   planMesh,
+  runsEmbeddedStore,
   type SettingsFile,
+  siteEngines,
   tlsSettingsOf,
   withSettings,
 } from '../../core/local-mesh/index.ts';
@@ -71,12 +73,18 @@ export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup
   return {
     ...alone,
     tls: tlsSettingsOf(dataDir, settings),
+    engines: siteEngines(settings),
     brokers: parts('broker'),
     gateways: parts('gateway'),
     stores: [store, ...stores],
     store: { ...alone.store, copies: STORE_COPIES },
     console: parts('console')[0] ?? alone.console,
   };
+}
+
+/** A node keeps the role `store` while the site has an external one, and runs it again if the site switches back. */
+export function runningRoles({ roles }: Pick<NodeRecord, 'roles'>, settings: SettingsFile): Role[] {
+  return roles.filter((role) => role !== 'store' || runsEmbeddedStore(siteEngines(settings)));
 }
 
 /** The configurations of this node's parts: those of `up`, opened to the other nodes, then the settings. Throws CONFIG_INVALID. */
@@ -90,7 +98,9 @@ export function partConfigs(setup: NodeSetup): PartConfigs {
     const name = partId(own, kind);
     return { kind, name, config: merged(site.find((each) => each.name === name)?.config ?? {}, overlays[kind] ?? {}) };
   });
-  const used = withSettings(dataDir, all, settings).filter(({ kind }) => own.roles.some((role) => role === kind));
+  const used = withSettings(dataDir, all, settings).filter(({ kind }) =>
+    runningRoles(own, settings).some((role) => role === kind),
+  );
   return Object.fromEntries(used.map(({ kind, config }) => [kind, config]));
 }
 
@@ -113,7 +123,9 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       agreement: {
         listen,
         tls: gatewayTls(setup.dataDir, setup.state),
-        members: (others.length > 0 ? others : [own]).map(raftMember),
+        ...(layout.engines?.etcd
+          ? { advertise: own.host }
+          : { members: (others.length > 0 ? others : [own]).map(raftMember) }),
       },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',

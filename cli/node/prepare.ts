@@ -15,35 +15,45 @@ import {
   settleNetwork,
 } from '../../core/local-mesh/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
+import type { EngineOptions } from '../arguments/engine-options.ts';
 import { ROLES, type Role } from '../arguments/roles.ts';
+import { adoptEngines, withEngineOptions } from '../engines/index.ts';
 import { checkSettings } from './config-check.ts';
 import { createSite, joinSite } from './enrol.ts';
 import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
-import { type NodeSetup, siteLayout } from './plan.ts';
+import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
 import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
 
 /** The options of `lattice serve`. Those left out are taken from the data folder. */
-export interface NodeChoice extends NetworkChoice {
+export interface NodeChoice extends NetworkChoice, EngineOptions {
   portBase?: number | undefined;
   roles?: Role[] | undefined;
   join?: string | undefined;
-  forceLayout?: boolean | undefined;
 }
 
 /** Checks the options, settings and ports, and only then creates a site, joins one, or updates the node's record. */
-export async function prepareNode(dataDir: string, choice: NodeChoice): Promise<NodeSetup> {
+export async function prepareNode(
+  dataDir: string,
+  choice: NodeChoice,
+  warn: (text: string) => void = () => {},
+): Promise<NodeSetup> {
   const saved = await readState(dataDir);
   if (saved !== undefined) checkEnrolled(dataDir, saved);
   const token = choice.join === undefined ? undefined : unspentToken(dataDir, decodeToken(choice.join), saved);
   const network = await settleNetwork(dataDir, { ...choice, listen: choice.listen ?? (token && listenFor(token)) });
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
-  const settings = loadSettings(dataDir);
+  const settings = await withEngineOptions(dataDir, loadSettings(dataDir), choice, { siteId: state.siteId });
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
-  await checkPorts(siteLayout({ dataDir, state, network, settings }), tcpPorts(ownRecord(state)));
-  if (token !== undefined) state = await joinSite(dataDir, token, ownRecord(state), network);
+  const own = ownRecord(state);
+  await checkPorts(
+    siteLayout({ dataDir, state, network, settings }),
+    tcpPorts({ ...own, roles: runningRoles(own, settings) }),
+  );
+  if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
+  if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines);
   else if (saved === undefined) state = await createSite(dataDir, state);
   else if (state !== saved) await saveState(dataDir, state);
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });

@@ -4,7 +4,12 @@ import { STORE_COPIES } from './plan.ts';
 import { refuse } from './refuse.ts';
 
 /** Throws unless the site can do without the named nodes. `force` accepts a possible loss of data. */
-export function checkRemoval(nodes: readonly NodeView[], names: readonly string[], force: boolean): void {
+export function checkRemoval(
+  nodes: readonly NodeView[],
+  names: readonly string[],
+  force: boolean,
+  usesEtcd = false,
+): void {
   const unknown = names.find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) throw new LatticeError('USAGE', `There is no ${unknown}; the nodes are ${list(nodes)}.`);
   const leaving = nodes.filter(({ name }) => names.includes(name));
@@ -13,7 +18,8 @@ export function checkRemoval(nodes: readonly NodeView[], names: readonly string[
     if (withRole(staying, role).length === 0) refuse(`The site would have no ${role} left. Join another node first.`);
   }
   const voters = nodes.filter(({ raft }) => raft === 'leader' || raft === 'voter');
-  const hasQuorum = 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
+  const hasQuorum =
+    usesEtcd || 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
   if (!hasQuorum && withRole(staying, 'gateway').length > 1) {
     refuse('The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one with --force.');
   }

@@ -7,7 +7,9 @@ import {
   type Endpoints,
   endpointsOf,
   readSecrets,
+  type StoreChoice,
   saveEndpoints,
+  saveEngines,
   tlsOf,
 } from '../../core/local-mesh/index.ts';
 import { interfaceAddresses, reachableHosts } from '../../core/net/index.ts';
@@ -19,7 +21,7 @@ import { NodeKeys } from './keys.ts';
 import type { NodeView, Sync } from './messages.ts';
 import { Parts } from './parts.ts';
 import { Peers } from './peers.ts';
-import { type NodeSetup, partConfigs, siteLayout } from './plan.ts';
+import { type NodeSetup, partConfigs, runningRoles, siteLayout } from './plan.ts';
 import { nextMemberChanges } from './raft-plan.ts';
 import {
   activeNodes,
@@ -56,6 +58,7 @@ export class SiteNode {
   /** The roster that the parts run with. */
   #applied: Roster | undefined;
   #appliedKeys: string | undefined;
+  #appliedSettings: NodeSetup['settings'] | undefined;
 
   constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
     const read = (name: keyof Credentials): string => readCredential(setup.dataDir, name);
@@ -70,8 +73,12 @@ export class SiteNode {
       tls: this.tls,
       log,
       state: () => setup.state,
-      message: () => ({ ...this.status(), keys: this.keys.current }),
-      receive: ({ nodes, keys }) => this.merge(nodes).then(() => this.keys.refresh(keys)),
+      message: () => ({ ...this.status(), ...this.secrets() }),
+      receive: async ({ nodes, keys, store }) => {
+        await this.merge(nodes);
+        await this.keys.refresh(keys);
+        await this.followStore(store);
+      },
     });
   }
 
@@ -107,18 +114,41 @@ export class SiteNode {
     return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
   }
 
-  /** Reconfigures the parts if the roster or the site key has changed. */
+  /** What only the site's own nodes may learn. */
+  secrets(): Pick<Sync, 'keys' | 'store'> {
+    return { keys: this.keys.current, store: this.setup.settings.engines?.store };
+  }
+
+  /** Adopts a peer's --store if it is the later choice. */
+  followStore(store: StoreChoice | undefined): Promise<void> {
+    return this.#saving(async () => {
+      const { dataDir, settings } = this.setup;
+      if (store === undefined || store.chosenMs <= (settings.engines?.store?.chosenMs ?? 0)) return;
+      const engines = { ...settings.engines, store };
+      await saveEngines(dataDir, engines);
+      this.setup.settings = { ...settings, engines };
+      this.log.warn(
+        { store: store.target?.url ?? 'embedded' },
+        'switching to the store that another node was started with',
+      );
+    });
+  }
+
+  /** Reconfigures the parts if the roster, the site key or the store has changed. */
   apply(): Promise<void> {
     return this.#applying(async () => {
       const { nodes } = this.setup.state;
       const keyState = this.keys.state;
-      if ((nodes === this.#applied && keyState === this.#appliedKeys) || this.#stopped.signal.aborted) return;
+      const { settings } = this.setup;
+      const isApplied = nodes === this.#applied && keyState === this.#appliedKeys && settings === this.#appliedSettings;
+      if (isApplied || this.#stopped.signal.aborted) return;
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
       trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
       await this.parts.apply(partConfigs(this.setup), nodes);
       this.#applied = nodes;
       this.#appliedKeys = keyState;
+      this.#appliedSettings = settings;
       await saveEndpoints(this.setup.dataDir, this.endpoints()).catch((error: unknown) =>
         this.log.warn({ reason: messageOf(error) }, 'failed to save mesh.json'),
       );
@@ -154,23 +184,26 @@ export class SiteNode {
   /** Contacts every node for its current state. */
   async list(): Promise<NodeView[]> {
     await this.#peers.exchange();
-    const raft = await this.#applying(async () => this.parts.agreement?.status());
+    const raft = await this.#applying(async () =>
+      this.parts.agreement?.driver === 'raft' ? this.parts.agreement.status() : undefined,
+    );
     const { nodes } = this.setup.state;
     return activeNodes(nodes).map((node) => {
       const status = node === this.own ? this.status() : this.#peers.statusOf(node);
+      const roles = runningRoles(node, this.setup.settings);
       const gateway = partId(node, 'gateway');
       const history = status?.seededFor === storeSetOf(nodes) ? 'complete' : 'copying';
       return {
         name: nodeName(node),
         hostname: node.hostname,
         address: apiAddress(node),
-        roles: node.roles,
+        roles,
         online: status !== undefined,
         version: status?.version,
         settingsHash: status?.settingsHash,
         keyState: status?.keyState,
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
-        history: status && node.roles.includes('store') ? history : undefined,
+        history: status && roles.includes('store') ? history : undefined,
       };
     });
   }
@@ -223,7 +256,8 @@ export class SiteNode {
 
   async #seedStore(): Promise<void> {
     const storeSet = storeSetOf(this.setup.state.nodes);
-    if (this.setup.state.seededFor === storeSet || !this.own.roles.includes('store')) return;
+    if (this.setup.state.seededFor === storeSet || !runningRoles(this.own, this.setup.settings).includes('store'))
+      return;
     // Once every gateway writes to the new set, no reading can fall between the copy and the live writes.
     const involved = this.#peers.others.filter(({ roles }) => roles.includes('store') || roles.includes('gateway'));
     const statuses = [this.status(), ...involved.map((node) => this.#peers.statusOf(node))];

@@ -4,6 +4,7 @@ import { type Account, consoleCredentials, derivedPassword, storeCredentials } f
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
+import type { StoreConfig } from '../store-client/index.ts';
 import { siteCaFile, type TlsConfig, tlsUrl } from '../tls/index.ts';
 import { siteDirOf } from './certificates.ts';
 import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
@@ -44,6 +45,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   }));
 
   const group = groupOf(layout);
+  const { store: external, etcd } = layout.engines ?? {};
   const stores = layout.stores.map(
     ({ id, port }): ProcessConfig => ({
       name: id,
@@ -97,7 +99,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         members,
         admin: { meshDir: dataDir },
         broker: { url: brokerUrls[index % brokerUrls.length], urls: brokerUrls },
-        store: {
+        store: external ?? {
           driver: 'embedded',
           url: storeUrl,
           database,
@@ -107,13 +109,15 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           ...(group === undefined ? {} : { group }),
         },
         // The other store gets it from the buffer as soon as it can, or by repair.
-        ...(group === undefined ? {} : { replication: { consistency: 'one' } }),
-        agreement: {
-          driver: 'raft',
-          listen: { host: LOOPBACK, port: peerPort },
-          members: voters,
-          addresses: 'configured',
-        },
+        ...(group === undefined || external ? {} : { replication: { consistency: 'one' } }),
+        agreement: etcd
+          ? { listen: { host: LOOPBACK, port: peerPort }, ...etcd }
+          : {
+              driver: 'raft',
+              listen: { host: LOOPBACK, port: peerPort },
+              members: voters,
+              addresses: 'configured',
+            },
         time: { devices: { listen: { host: bindAddress, port } } },
         ...(keepDays === undefined ? {} : { retention: { readingsDays: keepDays } }),
       },
@@ -130,14 +134,22 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       accessToken: secrets.consoleToken,
       brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
       gateways: layout.gateways.map((part) => ({ id: part.id, http: httpUrlOf(layout, part) })),
-      store: {
-        url: storeUrl,
-        others: layout.stores.slice(1).map((part) => httpUrlOf(layout, part)),
-        database,
-      },
+      store: external
+        ? readingSide(external)
+        : {
+            url: storeUrl,
+            others: layout.stores.slice(1).map((part) => httpUrlOf(layout, part)),
+            database,
+          },
     },
   };
   return [...stores, ...brokers, ...gateways, console];
+}
+
+/** The console's `store` for an external one. */
+function readingSide({ driver, url, queryUrl, database, bucket, username, password, token }: StoreConfig): object {
+  const all = { driver, url, queryUrl, database, bucket, username, password, token };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
 /** The `tls` of each part's configuration. */

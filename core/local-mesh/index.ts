@@ -20,6 +20,7 @@ export {
   trustEndpoints,
 } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
+export { runsEmbeddedStore, type SiteEngines, siteEngines } from './engines.ts';
 export {
   keyStateOf,
   type MeshKeys,
@@ -42,6 +43,16 @@ export {
   settleCounts,
   type WantedCounts,
 } from './saved-counts.ts';
+export {
+  ENGINES_FILE,
+  etcdPrefixOf,
+  readEngines,
+  type SavedEngines,
+  type StoreChoice,
+  savedEnginesSchema,
+  saveEngines,
+  storeChoiceSchema,
+} from './saved-engines.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
 export { loadSecrets, type MeshSecrets, RESTORE_FOLDER, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
 export {

@@ -2,9 +2,10 @@ import { readCas } from '../tls/index.ts';
 import { credentialsOf } from './built-in-users.ts';
 import { siteDirOf } from './certificates.ts';
 import type { Endpoints } from './endpoints.ts';
-import { httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
+import { embeddedStores, httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
+import { storeEndpointOf } from './store-endpoint.ts';
 
 interface RunningMesh {
   secrets: MeshSecrets;
@@ -16,7 +17,7 @@ interface RunningMesh {
 
 /** The ready line of `up` and `serve`. A part on another node has the pid 0. */
 export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, listenHosts }: RunningMesh): Endpoints {
-  const { site, host, brokers, gateways, store, stores } = layout;
+  const { site, host, brokers, gateways, store, stores, engines } = layout;
   const { bindAddress, advertise, deviceHosts } = networkOf(layout);
   const url = (part: Omit<MeshPart, 'id'>): string => httpUrlOf(layout, part);
   const pid = ({ id, remoteHost }: MeshPart): number => (remoteHost === undefined ? pidOf(id) : 0);
@@ -30,8 +31,11 @@ export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, liste
       return { id, host, listen, ...ports, http: url({ remoteHost: LOOPBACK, port: metricsPort }), pid: pidOf(id) };
     }),
     gateways: gateways.map((part) => ({ id: part.id, http: url(part), pid: pid(part) })),
-    store: { url: url(stores[0]), db: store.database, pid: pid(stores[0]) },
-    stores: stores.map((part) => ({ id: part.id, url: url(part), pid: pid(part) })),
+    store: engines?.store
+      ? { ...storeEndpointOf(engines.store), pid: 0 }
+      : { url: url(stores[0]), db: store.database, pid: pid(stores[0]) },
+    ...(engines?.etcd && { etcd: engines.etcd.endpoints }),
+    stores: embeddedStores(layout).map((part) => ({ id: part.id, url: url(part), pid: pid(part) })),
     console: `${url(layout.console)}/?token=${secrets.consoleToken}`,
     listen: bindAddress,
     ...(advertise === undefined ? {} : { advertise }),

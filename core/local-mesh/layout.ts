@@ -1,6 +1,7 @@
 import { LatticeError } from '../errors/index.ts';
 import { hostPort, isLoopback, isWildcard } from '../net/index.ts';
 import type { TlsSettings } from '../tls/index.ts';
+import { runsEmbeddedStore, type SiteEngines } from './engines.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 /** What a person chooses when starting a mesh on one machine. */
@@ -19,6 +20,7 @@ export interface MeshChoice {
   /** Default: loopback. */
   network?: MeshNetwork | undefined;
   tls?: TlsSettings | undefined;
+  engines?: SiteEngines | undefined;
 }
 
 export interface MeshPart {
@@ -36,6 +38,7 @@ export interface MeshLayout {
   network?: MeshNetwork | undefined;
   /** Undefined for a mesh without certificates. */
   tls?: TlsSettings | undefined;
+  engines?: SiteEngines | undefined;
   /** `tlsPort` accepts only TLS; `port` accepts it too. */
   brokers: (MeshPart & { tlsPort?: number | undefined; wsPort: number; linkPort: number; metricsPort: number })[];
   gateways: (MeshPart & { peerPort: number })[];
@@ -79,6 +82,7 @@ export function planMesh(choice: MeshChoice): MeshLayout {
     host: network === undefined || isWildcard(network.bindAddress) ? LOOPBACK : network.bindAddress,
     network,
     tls: choice.tls,
+    engines: choice.engines,
     brokers: range(choice.brokers).map((index) => ({
       id: `broker-${index + 1}`,
       port: ports.mqtt + index,
@@ -100,6 +104,11 @@ export function planMesh(choice: MeshChoice): MeshLayout {
     store: { database: 'lattice', keepDays: choice.keepDays },
     console: { port: ports.console },
   };
+}
+
+/** The stores that run: none in a site with an external one. */
+export function embeddedStores({ stores, engines }: MeshLayout): MeshPart[] {
+  return runsEmbeddedStore(engines) ? stores : [];
 }
 
 /** Where the ports for clients listen, and where devices find them. */
@@ -135,7 +144,7 @@ export function portsOf(layout: MeshLayout): { port: number; purpose: string; is
       { port, purpose: `HTTP of ${id}` },
       { port: peerPort, purpose: `consensus of ${id}`, isInternal: true },
     ]),
-    ...layout.stores.map(({ id, port }) => ({
+    ...embeddedStores(layout).map(({ id, port }) => ({
       port,
       purpose: id === 'store' ? 'the time-series store' : `the time-series store ${id}`,
     })),

@@ -7,6 +7,7 @@ import { keyFor } from '../files/index.ts';
 import { inputsSchema } from '../inputs/index.ts';
 import { type TlsSettings, tlsSettingsSchema } from '../tls/index.ts';
 import type { ProcessConfig } from './configs.ts';
+import { readEngines, type SavedEngines } from './saved-engines.ts';
 
 type Settings = Record<string, unknown>;
 
@@ -22,12 +23,15 @@ const settingsSchema = z
 export interface SettingsFile {
   file: string;
   sections: z.output<typeof settingsSchema>;
+  /** What --store and --etcd chose. */
+  engines?: SavedEngines | undefined;
 }
 
 /** Reads `file`, or else the data folder's settings.yaml, which need not exist. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
 export function loadSettings(dataDir: string, file?: string): SettingsFile {
-  if (file !== undefined) return { file, sections: loadConfig(file, settingsSchema) };
-  return { file: join(dataDir, 'settings.yaml'), sections: readSettings(dataDir) };
+  const engines = readEngines(dataDir);
+  if (file !== undefined) return { file, sections: loadConfig(file, settingsSchema), engines };
+  return { file: join(dataDir, 'settings.yaml'), sections: readSettings(dataDir), engines };
 }
 
 /**

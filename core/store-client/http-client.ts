@@ -23,6 +23,8 @@ export interface Answer {
   body: string;
   /** Whether it has `X-Influxdb-Version`, which a proxy's own answers lack. So do those of InfluxDB 3. */
   isFromInflux: boolean;
+  /** The value of that header. */
+  influxVersion?: string | undefined;
   /** The wait that its `Retry-After` asks for. */
   retryAfterMs?: number | undefined;
 }
@@ -141,6 +143,7 @@ function answerTo(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Prom
           status: response.statusCode ?? 0,
           bytes: Buffer.concat(chunks),
           isFromInflux: response.headers['x-influxdb-version'] !== undefined,
+          influxVersion: response.headers['x-influxdb-version']?.toString(),
           retryAfterMs: retryAfterMsOf(response.headers, clock.wallMs()),
         });
       });

@@ -1,3 +1,4 @@
+export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
 export { withDeadline } from './deadline.ts';
 export {
   escapeMeasurement,
@@ -10,7 +11,14 @@ export {
   unquoteString,
 } from './escape.ts';
 export { createReader, readHistory } from './history.ts';
-export { type Answer, HttpClient, type HttpRequest, type RawAnswer, streamRequest } from './http-client.ts';
+export {
+  type Answer,
+  HttpClient,
+  type HttpRequest,
+  type RawAnswer,
+  streamRequest,
+  unreachableAt,
+} from './http-client.ts';
 export { policyDurationMs } from './influxql-reader.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';

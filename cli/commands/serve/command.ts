@@ -1,9 +1,10 @@
 import type { Command } from 'commander';
 import { encryptionOption, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
 import { parseRoles, ROLES } from '../../arguments/roles.ts';
 
 export function addServeCommand(program: Command): void {
-  meshOptions(program.command('serve'))
+  engineOptions(meshOptions(program.command('serve')))
     .description("run this machine's node of a site, in one process")
     .option('--join <token>', 'join the site that issued this token; see `lattice token create`')
     .option(
@@ -20,7 +21,11 @@ export function addServeCommand(program: Command): void {
       whole(1, 65_000),
     )
     .option('--roles <list>', `parts to run (default: last used, else ${ROLES.join()})`, parseRoles)
-    .option('--force-layout', 'take over a `lattice up` folder that has several brokers or gateways', false)
+    .option(
+      '--force-layout',
+      'take over a `lattice up` folder that has several brokers or gateways, or change between Raft and etcd',
+      false,
+    )
     .addOption(encryptionOption())
     .addHelpText(
       'after',
@@ -29,8 +34,11 @@ Without --join, an empty data folder starts a new site. --json prints one line w
 ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
 Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/deployment.md.
 
+${ENGINES_HELP}
+
 Examples:
   $ lattice serve --listen 0.0.0.0
+  $ lattice serve --listen 0.0.0.0 --store http://db:8428 --etcd http://db1:2379,http://db2:2379,http://db3:2379
   $ lattice serve --join TOKEN
   $ lattice serve --join TOKEN --roles broker,gateway
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,

@@ -40,7 +40,7 @@ export async function serve(options: ServeOptions): Promise<number> {
 
 async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
-  const setup = await prepareNode(dataDir, options);
+  const setup = await prepareNode(dataDir, options, (text) => process.stderr.write(`${text}\n`));
   const ended = Promise.withResolvers<unknown>();
   void untilToldToEnd().then(ended.resolve);
   const node = new SiteNode(
@@ -74,7 +74,9 @@ async function caughtUp(node: SiteNode): Promise<void> {
     const nodes = await node.list();
     const gateways = nodes.filter(({ roles }) => roles.includes('gateway'));
     const voters = gateways.filter(({ raft }) => raft === 'leader' || raft === 'voter');
-    const isInRaft = gateways.every(({ raft }) => raft !== undefined) && (gateways.length < 3 || voters.length >= 3);
+    const isInRaft =
+      node.parts.agreement?.driver === 'etcd' ||
+      (gateways.every(({ raft }) => raft !== undefined) && (gateways.length < 3 || voters.length >= 3));
     if ((isInRaft || !node.own.roles.includes('gateway')) && nodes.every(({ history }) => history !== 'copying'))
       return;
     await delay(clock, JOIN_POLL_MS);

@@ -1,5 +1,5 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { deviceBrokerUrls, type Endpoints } from '../../../core/local-mesh/index.ts';
+import { deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
@@ -12,17 +12,21 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
     const own = hostOf(url);
     return nodes === undefined || isLoopback(own) || own === endpoints.listen ? withHost(url, host) : url;
   };
+  const storeLine =
+    store.driver === undefined
+      ? `${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})`
+      : `${storeTitle(store)}   (database ${store.db}${store.queryUrl ? `, queried at ${store.queryUrl}` : ''})`;
   return `
   Lattice is running${nodes ? ` as ${nodes[0]?.name}` : ''}.
 
   Console      ${shown(console)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}
   WebSocket    ${brokers.map((each) => `${isTls ? 'wss' : 'ws'}://${hostPort(each.isRemote ? each.host : host, each.wsPort)}`).join('   ')}
-  Store        ${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})
+  Store        ${storeLine}${endpoints.etcd ? `\n  etcd         ${endpoints.etcd.join('   ')}` : ''}
   TLS          ${tlsLines(endpoints, host, command).join('\n               ')}
   Username     ${username}
   Password     ${password}
-  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for Grafana and other dashboards)
+  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for ${store.driver ? 'the console and MQTT' : 'Grafana and other dashboards'})
   Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
   Network      ${networkLines(endpoints, command).join('\n               ')}
 

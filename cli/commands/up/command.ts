@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { dataOption, encryptionOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
 
 /** `lattice up`; `entry` is the file that its processes are started from. What carries it out is loaded when it is called. */
 export function addUpCommand(program: Command, entry: string): void {
-  program
-    .command('up')
+  engineOptions(program.command('up'))
     .description('run a complete mesh on this machine')
     .addOption(dataOption())
     .option(
@@ -23,7 +23,11 @@ export function addUpCommand(program: Command, entry: string): void {
       'number of stores, 1 to 8; several are sharded with replication factor 2 (default: last used, else 1)',
       whole(1, 8),
     )
-    .option('--force-layout', 'allow changing the number of brokers, gateways or stores', false)
+    .option(
+      '--force-layout',
+      'allow changing the number of brokers, gateways or stores, or between Raft and etcd',
+      false,
+    )
     .option('--devices <n>', 'number of simulated devices, 0 to 20000, plus four replayed ones', whole(0, 20_000), 20)
     .option('--no-demo', 'start no simulated, replayed or local sensor devices')
     .option(
@@ -46,12 +50,15 @@ Changing the number of brokers, gateways or stores is refused (exit code 4), bec
 readings. With --force-layout, readings queued for a removed process or a gateway that switches brokers stay on disk
 and do not reach the store.
 
+${ENGINES_HELP}
+
 Examples:
   $ lattice up
   $ lattice up --listen 0.0.0.0
   $ lattice up --listen 0.0.0.0 --advertise 192.168.1.10
   $ lattice up --port-base 21000 --data /tmp/mesh --devices 1000
   $ lattice up --stores 3
+  $ lattice up --store http://localhost:8428
   $ lattice up --no-demo --json`,
     )
     .action(run(async (options) => (await import('./up.ts')).up({ ...options, entry })));

@@ -22,6 +22,7 @@ import {
   type ProcessConfig,
   planMesh,
   readSecrets,
+  runsEmbeddedStore,
   type SettingsFile,
   saveCounts,
   saveEndpoints,
@@ -145,7 +146,8 @@ export class MeshRun {
   #configsOf(secrets: MeshSecrets, settings: SettingsFile): ProcessConfig[] {
     const { dataDir } = this.#options;
     const shim = shimConfig(this.#layout, secrets, dataDir);
-    return withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim], settings);
+    const configs = withSettings(dataDir, [...meshConfigs(this.#layout, secrets, dataDir), shim], settings);
+    return configs.filter(({ kind }) => kind !== 'store' || runsEmbeddedStore(this.#layout.engines));
   }
 
   async #startParts(configs: readonly ProcessConfig[]): Promise<void> {
@@ -225,7 +227,7 @@ export class MeshRun {
     const endpoints = this.endpoints();
     const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
     const statuses = answers.flatMap((answer) =>
-      answer.status === 'fulfilled' && answer.value.agreement ? [answer.value.agreement] : [],
+      answer.status === 'fulfilled' && answer.value.agreement?.driver === 'raft' ? [answer.value.agreement] : [],
     );
     const { gateways } = this.#layout;
     const running = gateways.map(({ id, peerPort }) => ({ id, address: `${LOOPBACK}:${peerPort}` }));

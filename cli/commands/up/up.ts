@@ -4,16 +4,20 @@ import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
+  loadSettings,
   type MeshChoice,
   type NetworkChoice,
   readCounts,
   settleCounts,
   settleNetwork,
+  siteEngines,
   type WantedCounts,
 } from '../../../core/local-mesh/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
+import type { EngineOptions } from '../../arguments/engine-options.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { adoptEngines, withEngineOptions } from '../../engines/index.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
@@ -24,6 +28,7 @@ import { MeshRun } from './mesh-run.ts';
 export interface UpOptions
   extends Pick<MeshChoice, 'devices' | 'demo' | 'portBase' | 'keepDays'>,
     WantedCounts,
+    Omit<EngineOptions, 'forceLayout'>,
     NetworkChoice {
   data: string;
   json: boolean;
@@ -51,20 +56,28 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   };
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
   const network = await settleNetwork(dataDir, options);
+  const settings = await withEngineOptions(dataDir, loadSettings(dataDir), options);
+  const engines = siteEngines(settings);
+  if (options.store !== undefined && engines.store && (options.stores ?? 1) > 1)
+    throw new LatticeError('USAGE', '--stores counts embedded stores, and none runs with --store.');
+  (await adoptEngines(dataDir, settings, options.keepDays)).forEach(tell);
   const fatal = Promise.withResolvers<never>();
   const ended = Promise.race([untilToldToEnd(), fatal.promise]);
   const run = new MeshRun({
     ...options,
     ...counts,
     network,
+    engines,
     dataDir,
     onRestarting: (name, reason) => tell(`${name} ${reason}; restarting.`),
     onWarning: tell,
     onFatal: fatal.reject,
   });
   try {
-    const stores = counts.stores === 1 ? 'the store' : `${counts.stores} stores`;
-    say(`Starting ${counts.brokers} brokers, ${counts.gateways} gateways, ${stores} and the console …`);
+    const stores = counts.stores === 1 ? ', the store' : `, ${counts.stores} stores`;
+    say(
+      `Starting ${counts.brokers} brokers, ${counts.gateways} gateways${engines.store ? '' : stores} and the console …`,
+    );
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
       process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);

@@ -1,0 +1,1 @@
+export { adoptEngines, withEngineOptions } from './settle.ts';

@@ -1,0 +1,32 @@
+import { type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
+import type { SettingsFile } from './settings.ts';
+
+/** The external engines of a site; none by default. */
+export interface SiteEngines {
+  store?: StoreConfig | undefined;
+  /** The gateways' `agreement`. */
+  etcd?: (Record<string, unknown> & { endpoints?: string[] }) | undefined;
+  /** One of the gateways' `copies` is an embedded store, so those run although the main store is external. */
+  keepsEmbedded?: boolean | undefined;
+}
+
+/**
+ * The settings' `gateway.store` and `gateway.agreement` if they name a driver, or else the saved flags with the settings on top.
+ * An invalid section counts as absent: the gateway's own check reports it.
+ */
+export function siteEngines({ sections, engines = {} }: Omit<SettingsFile, 'file'>): SiteEngines {
+  const { store, agreement, copies } = sections['gateway'] ?? {};
+  const over = (saved: object | undefined, section: unknown) =>
+    Object(section).driver === undefined ? { ...saved, ...Object(section) } : section;
+  const target = storeTargetSchema.safeParse(over(engines.store?.target, store)).data;
+  const etcd = over(engines.etcd && { driver: 'etcd', ...engines.etcd }, agreement);
+  return {
+    store: target?.driver === 'embedded' ? undefined : target,
+    etcd: etcd.driver === 'etcd' ? etcd : undefined,
+    keepsEmbedded: Array.isArray(copies) && copies.some((copy) => (copy?.driver ?? 'embedded') === 'embedded'),
+  };
+}
+
+export function runsEmbeddedStore(engines: SiteEngines | undefined): boolean {
+  return engines?.store === undefined || engines.keepsEmbedded === true;
+}

@@ -1,0 +1,42 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { loadConfig } from '../config/index.ts';
+import { writeProtectedFile } from '../files/index.ts';
+import { storeTargetSchema } from '../store-client/index.ts';
+
+export const ENGINES_FILE = 'engines.json';
+
+/** The last `--store` of a site; without `target`, the embedded store. Of two nodes' choices, the later one wins. */
+export const storeChoiceSchema = z.object({ chosenMs: z.int(), target: storeTargetSchema.optional() });
+export type StoreChoice = z.infer<typeof storeChoiceSchema>;
+
+/** What `--store` and `--etcd` chose. Secret: it has their credentials. */
+export const savedEnginesSchema = z.object({
+  store: storeChoiceSchema.optional(),
+  etcd: z
+    .object({
+      endpoints: z.array(z.string()),
+      prefix: z.string(),
+      username: z.string().optional(),
+      password: z.string().optional(),
+      caFile: z.string().optional(),
+      certFile: z.string().optional(),
+      keyFile: z.string().optional(),
+    })
+    .optional(),
+});
+export type SavedEngines = z.infer<typeof savedEnginesSchema>;
+
+/** Throws CONFIG_UNREADABLE. */
+export function readEngines(dataDir: string): SavedEngines {
+  const path = join(dataDir, ENGINES_FILE);
+  return existsSync(path) ? loadConfig(path, savedEnginesSchema, 'CONFIG_UNREADABLE') : {};
+}
+
+export function saveEngines(dataDir: string, engines: SavedEngines): Promise<void> {
+  return writeProtectedFile(join(dataDir, ENGINES_FILE), `${JSON.stringify({ version: 1, ...engines }, null, 2)}\n`);
+}
+
+/** Keeps sites apart that share an etcd cluster, and a new or restored site from the keys of an old one. */
+export const etcdPrefixOf = (uniqueId: string): string => `lattice/site-${uniqueId.slice(0, 8)}/`;
