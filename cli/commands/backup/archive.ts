@@ -18,7 +18,13 @@ import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
 
 const recordSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('site'), site: z.string(), createdAt: z.string(), hasNodes: z.boolean().optional() }),
+  z.object({
+    type: z.literal('site'),
+    site: z.string(),
+    createdAt: z.string(),
+    externalStore: z.string().optional(),
+    hasNodes: z.boolean().optional(),
+  }),
   ...snapshotRecordSchema.options,
   z.object({
     type: z.literal('database'),

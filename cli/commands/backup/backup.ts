@@ -5,10 +5,11 @@ import { bytes } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { keyFor, readKeyFile } from '../../../core/files/index.ts';
 import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
-import { withStores } from '../store/remote.ts';
+import { engineAdvice } from '../../clients/external-store.ts';
+import { type StoreRemote, withStores } from '../store/remote.ts';
 import { type BackupRecord, writeArchive } from './archive.ts';
 import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';
 import { Summary } from './summary.ts';
@@ -35,13 +36,15 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const key = options.unencrypted ? undefined : (given ?? keyFor(options.data));
   const missing = new Set(await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
   const summary = new Summary();
-  await withStores(resolve(options.data), async ([store]) => {
+  const external = endpoints.store.driver === undefined ? undefined : endpoints.store;
+  const write = async (store?: StoreRemote): Promise<void> => {
     async function* records(): AsyncGenerator<BackupRecord> {
       yield {
         type: 'site',
         site: endpoints.site,
         createdAt: new Date(systemClock.wallMs()).toISOString(),
         hasNodes: endpoints.nodes !== undefined,
+        ...(external && { externalStore: storeTitle(external) }),
       };
       for await (const line of splitLines(await openSnapshot(endpoints))) {
         const record = snapshotRecordSchema.parse(JSON.parse(line));
@@ -49,20 +52,24 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
           missing.add(`parts of the artifact ${record.artifact}`);
         yield record;
       }
-      yield* exportStore(endpoints, store);
+      if (store !== undefined) yield* exportStore(endpoints, store);
     }
     await writeArchive(file, summary.track('Backing up', records()), key).catch((cause: unknown) => {
       if (cause instanceof LatticeError) throw cause;
       throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
     });
-  });
+  };
+  await (external ? write() : withStores(resolve(options.data), 'backup', ([store]) => write(store)));
   const { size } = statSync(file);
   for (const what of missing) process.stderr.write(`Warning: the backup lacks ${what}.\n`);
   const advice =
     key === undefined
       ? 'The file is not encrypted and holds the site key; keep it private.'
       : `The file is encrypted; restoring it needs the key in ${key.file}.`;
-  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${advice}`;
+  const readings = external
+    ? `It has no readings: back up ${storeTitle(external)} too. ${engineAdvice(external, 'backup')}\n`
+    : '';
+  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${readings}${advice}`;
   process.stdout.write(
     `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
   );

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { pino } from 'pino';
 import { brokerConfigSchema } from '../../../broker/config/config.ts';
@@ -5,7 +6,16 @@ import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
-import { planMesh, readCounts, readSecrets, SITE, saveCounts } from '../../../core/local-mesh/index.ts';
+import {
+  etcdPrefixOf,
+  planMesh,
+  readCounts,
+  readEngines,
+  readSecrets,
+  SITE,
+  saveCounts,
+  saveEngines,
+} from '../../../core/local-mesh/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
@@ -49,6 +59,9 @@ export async function rebuildFolder(
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));
+  // The backup's keys are loaded into etcd at the first start, beside those of the original site.
+  const { etcd, ...engines } = readEngines(dataDir);
+  if (etcd) await saveEngines(dataDir, { ...engines, etcd: { ...etcd, prefix: etcdPrefixOf(randomUUID()) } });
   const counts = isSingleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
   await saveCounts(dataDir, counts);
   const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });

@@ -32,7 +32,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const keyOf = (): EncryptionKey | undefined => (key ??= keyToRead(file));
   const summary = new Summary();
   for await (const _record of summary.track('Verifying', readArchive(file, keyOf)));
-  const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}`;
+  const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}${summary.externalStore ? `; its readings are in ${summary.externalStore}, not in the backup` : ''}`;
   if (options.dryRun) {
     process.stdout.write(`${options.json ? JSON.stringify(summary) : `The backup is intact. It holds ${contents}.`}\n`);
     return EXIT.ok;

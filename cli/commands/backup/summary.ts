@@ -9,6 +9,8 @@ export class Summary {
   createdAt = '';
   /** The site ran under `lattice serve`. */
   hasNodes = false;
+  /** Where the readings are, if not in the backup. */
+  externalStore: string | undefined;
   readings = 0;
   keys = 0;
   retained = 0;
@@ -29,12 +31,14 @@ export class Summary {
   }
 
   toString(): string {
-    return `${count(this.readings)} readings, ${count(this.keys)} KV keys and ${count(this.retained)} retained messages`;
+    const readings = this.externalStore === undefined ? `${count(this.readings)} readings, ` : '';
+    return `${readings}${count(this.keys)} KV keys and ${count(this.retained)} retained messages`;
   }
 
   #add(record: BackupRecord): void {
     if (record.type === 'site')
       Object.assign(this, { site: record.site, createdAt: record.createdAt, hasNodes: record.hasNodes === true });
+    if (record.type === 'site') this.externalStore = record.externalStore;
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'retained') this.retained++;

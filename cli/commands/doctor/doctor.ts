@@ -32,7 +32,9 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const agreement = agreementFaults(statuses);
   const time = clockFaults(statuses).map(({ text }) => `${text}; see \`lattice time\`.`);
   const ok = results.every((result) => result.ok) && [agreement, time, shards].every(({ length }) => length === 0);
-  const text = [doctorText(results), ...agreement, ...time, ...shards].join('\n');
+  const text = [doctorText(results, endpoints.store.driver !== 'line-protocol'), ...agreement, ...time, ...shards].join(
+    '\n',
+  );
   const told = { ok, paths: results, agreement, time, shards };
   process.stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
   return ok ? EXIT.ok : EXIT.failed;
@@ -64,7 +66,7 @@ function shardFaults(map: ShardsView | undefined): string[] {
   return [`Shards without a standby: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
 }
 
-function doctorText(results: readonly ProbeResult[]): string {
+function doctorText(results: readonly ProbeResult[], isQueried: boolean): string {
   const rows = results.map(({ broker, gateway, ok, hop, reason, tookMs }) => [
     broker,
     gateway,
@@ -75,6 +77,8 @@ function doctorText(results: readonly ProbeResult[]): string {
   const codes = new Set(results.flatMap(({ code }) => (code === undefined ? [] : [code as ErrorCode])));
   for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${ERROR_CODES[code].remedy}`);
   if (results.every(({ ok }) => ok))
-    lines.push('Every path works: broker, rights (ACL), link, gateway, store, dashboard query.');
+    lines.push(
+      `Every path works: broker, rights (ACL), link, gateway, store${isQueried ? ', dashboard query' : ' (write-only)'}.`,
+    );
   return lines.join('\n');
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
 import {
@@ -11,7 +12,7 @@ import {
   shardOf,
   shardPreference,
 } from '../../../core/protocol/index.ts';
-import type { Series } from '../../../core/store-client/index.ts';
+import { type Series, storeProbesSchema } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { gatewayDevice, gatewayStatus } from '../../clients/gateway-api.ts';
 import type { MeshShards } from '../../clients/mesh-shards.ts';
@@ -34,6 +35,8 @@ export interface ProbeResult {
 }
 
 const POLL_MS = 50;
+const EXTERNAL_POLL_MS = 200;
+const EXTERNAL_ANSWER_MS = 1_000;
 const SEND_AGAIN_MS = 250;
 
 class HopFailure extends Error {
@@ -164,7 +167,8 @@ class Probe {
       await this.#hop('rights', () => this.#publish(sender, topic));
       await this.#hop('gateway', () => this.#until('The probe did not arrive', () => this.#isAtGateway()));
       await this.#hop('store', () => this.#until('The probe was not stored', () => this.#isInStore()));
-      await this.#hop('dashboard query', () => this.#until('No data', () => this.#isOnDashboard()));
+      if (this.#endpoints.store.driver !== 'line-protocol')
+        await this.#hop('dashboard query', () => this.#until('No data', () => this.#isOnDashboard()));
       await this.#hop('link', () => this.#awaitAtOthers(arrivals, () => this.#publish(sender, topic)));
     } finally {
       await Promise.allSettled(clients.map((client) => client.endAsync(true)));
@@ -225,12 +229,34 @@ class Probe {
     return device?.metrics['probe'] === this.#mark;
   }
 
+  /** An external store is asked through the gateway, which has its credentials. */
+  async #externalProbes(): Promise<{ marks: number[]; buckets: number }> {
+    await delay(this.#clock, EXTERNAL_POLL_MS);
+    const url = `${this.#gateway.http}/v1/store/probes?${new URLSearchParams({ device: this.#device })}`;
+    const timeoutMs = Math.max(this.#leftMs(), EXTERNAL_ANSWER_MS);
+    const response = await gatewayRequest(url, { account: this.#endpoints, timeoutMs }).catch((cause: unknown) => {
+      throw lost(url, false, cause);
+    });
+    return storeProbesSchema.parse(await answerOf(response, false));
+  }
+
+  /** A write-only store cannot be asked; an empty backlog shows that it acknowledged the probe. */
+  async #isWritten(): Promise<boolean> {
+    const { stores: [store] = [] } = await gatewayStatus(this.#endpoints, this.#gateway);
+    if (store?.fault) throw new LatticeError('STORE_UNREACHABLE', store.fault.reason);
+    return store?.isUp === true && store.behind === 0;
+  }
+
   async #isInStore(): Promise<boolean> {
+    const { driver } = this.#endpoints.store;
+    if (driver === 'line-protocol') return this.#isWritten();
+    if (driver !== undefined) return (await this.#externalProbes()).marks.includes(this.#mark);
     const statement = `SELECT "probe" FROM "${MEASUREMENTS.probe}" WHERE "device" = '${this.#device}' ORDER BY time DESC LIMIT 5`;
     return hasMark(await queryStore(this.#endpoints, statement, this.#leftMs()), this.#mark);
   }
 
   async #isOnDashboard(): Promise<boolean> {
+    if (this.#endpoints.store.driver !== undefined) return (await this.#externalProbes()).buckets > 0;
     const statement = dashboardStatement(this.#device, this.#mark);
     return hasMark(await queryStore(this.#endpoints, statement, this.#leftMs()), this.#mark);
   }

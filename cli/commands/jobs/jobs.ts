@@ -1,10 +1,12 @@
 import { resolve } from 'node:path';
 import { duration, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { hasPolicies } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { type JobsView, jobsViewSchema } from '../../../gateway/jobs/scheduler/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
+import { engineAdvice, leftToEngine } from '../../clients/external-store.ts';
 import { printJson } from '../../clients/site.ts';
 
 interface Options {
@@ -17,15 +19,21 @@ const POLL_MS = 250;
 
 /** Prints when each job ran and will run. Throws UNREACHABLE. */
 export async function listJobs({ data, json }: Options): Promise<number> {
-  const view = await readJobs(loadEndpoints(resolve(data)));
+  const endpoints = loadEndpoints(resolve(data));
+  const view = await readJobs(endpoints);
   if (json) printJson(view);
-  else process.stdout.write(`${jobsTable(view)}\n`);
+  else
+    process.stdout.write(
+      `${[jobsTable(view), ...engineJobs(endpoints).map((job) => `No ${job} job on ${storeTitle(endpoints.store)}. ${engineAdvice(endpoints.store, job)}`)].join('\n')}\n`,
+    );
   return view.jobs.some(({ last }) => last?.outcome === 'failed') ? EXIT.failed : EXIT.ok;
 }
 
 /** Has the leader run a job, and tells how it went. Throws UNREACHABLE, COORDINATION_UNAVAILABLE, and what the leader says. */
 export async function runJob({ data, json, name, timeoutS }: Options & { name: string; timeoutS: number }) {
   const endpoints = loadEndpoints(resolve(data));
+  const engineJob = engineJobs(endpoints).find((job) => job === name);
+  if (engineJob !== undefined) throw leftToEngine(endpoints.store, engineJob);
   const { leader } = await readJobs(endpoints);
   const gateways = endpoints.gateways.filter(({ id }) => id === leader);
   if (gateways.length === 0) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');
@@ -49,6 +57,11 @@ export function jobsTable({ leader, jobs }: JobsView): string {
     ['JOB', 'SCHEDULE', 'LAST RUN (UTC)', 'GATEWAY', 'DURATION', 'RESULT', 'NEXT RUN (UTC)', 'LEADER', 'DETAIL'],
     rows,
   );
+}
+
+/** The jobs that the site's external store has no use for. */
+function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
+  return hasPolicies({ driver: store.driver ?? 'embedded', bucket: store.bucket }) ? [] : ['rollups', 'retention'];
 }
 
 async function readJobs(endpoints: Endpoints): Promise<JobsView> {

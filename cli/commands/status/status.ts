@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints, type StoreEndpoint, storeTitle } from '../../../core/local-mesh/index.ts';
 import {
   type BrokerHealth,
   type GatewayStatus,
@@ -16,8 +16,9 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
-import type { Series } from '../../../core/store-client/index.ts';
+import { type Series, storeCountSchema } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
@@ -55,6 +56,10 @@ export interface MeshStatus {
   storeLacks?: number;
   /** The store lets old readings go, as it was told to: then fewer than were written say nothing. */
   storeLetsGo?: true;
+  /** The site's store, if it is external. */
+  externalStore?: StoreEndpoint;
+  /** It keeps a resent reading twice and is too large to count exactly, so a small loss could be hidden. */
+  storeMayCountTwice?: true;
   /** Why the store did not answer. */
   storeError?: string | undefined;
   /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
@@ -67,6 +72,8 @@ export interface MeshStatus {
 const HEALTH_TIMEOUT_MS = HEALTH_INTERVAL_MS + 1_000;
 /** Older health is of a broker that does not run any more. */
 const HEALTH_AGE_MS_MAX = 15_000;
+/** VictoriaMetrics acknowledges a write some seconds before queries see it. */
+const SEARCHABLE_AFTER_MS = 6_000;
 
 /** Prints the state of every part and the account of readings. Exit code 1 when the account is not closed. */
 export async function status(options: { data: string; json: boolean }): Promise<number> {
@@ -81,13 +88,23 @@ export async function status(options: { data: string; json: boolean }): Promise<
 export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
   const parts = await meshStatus(endpoints, systemClock);
-  // Queried after the gateways, so that it has at least what they count as stored.
-  return withStore(parts, { ...(await askStore(endpoints)), storeLacksAcknowledged: acknowledgedStoreGap(dataDir) });
+  const { pid: _pid, ...store } = endpoints.store;
+  if (store.driver !== undefined) parts.externalStore = store;
+  if (store.driver === 'line-protocol') return parts;
+  const storeLacksAcknowledged = acknowledgedStoreGap(dataDir);
+  const deadlineMs = systemClock.monotonicMs() + (store.driver === 'victoriametrics' ? SEARCHABLE_AFTER_MS : 0);
+  for (;;) {
+    // Queried after the gateways, so that it has at least what they count as stored.
+    const answer = await (store.driver === undefined ? askStore(endpoints) : askExternalStore(endpoints, parts));
+    const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
+    if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
+    await delay(systemClock, 1_000);
+  }
 }
 
 type StoreAnswer = Pick<
   MeshStatus,
-  'storePoints' | 'storeLacksAcknowledged' | 'storeCount' | 'storeLetsGo' | 'storeError'
+  'storePoints' | 'storeLacksAcknowledged' | 'storeCount' | 'storeLetsGo' | 'storeMayCountTwice' | 'storeError'
 >;
 
 /** The account is closed only when the store, too, has what was written to it, but for what it was told to let go. */
@@ -176,6 +193,21 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   }
 }
 
+/** Through a gateway, which has the store's credentials. */
+async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promise<StoreAnswer> {
+  const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
+  try {
+    const answer = storeCountSchema.parse(await askGateways({ ...endpoints, gateways }, '/v1/store/count'));
+    return {
+      ...{ storeCount: answer.numbered, storePoints: answer.points },
+      ...(answer.mayHaveExpired && { storeLetsGo: true }),
+      ...(answer.mayCountTwice && { storeMayCountTwice: true }),
+    };
+  } catch (error) {
+    return { storeError: messageOf(error) };
+  }
+}
+
 /** Whether the default policy, which the readings are in, keeps them for a time only; 0s is for ever. */
 function letsGo(policies: readonly Series[]): boolean {
   return policies.some(({ columns, values }) =>
@@ -245,10 +277,14 @@ export function statusText(mesh: MeshStatus): string {
 function storeLines(mesh: MeshStatus): string[] {
   const { storeCount, storePoints = storeCount, storeLacks = 0, storeLacksAcknowledged = 0, storeError } = mesh;
   if (storeError !== undefined) return [`Store    unavailable: ${storeError}`];
-  if (storePoints === undefined) return [];
+  const where = mesh.externalStore === undefined ? '' : ` in ${storeTitle(mesh.externalStore)}`;
+  if (storePoints === undefined) return where ? [`Store    cannot count the readings${where}: it is write-only`] : [];
   const advice = storeLacks > storeLacksAcknowledged ? lackOf(mesh) : 'acknowledged';
   return [
-    `Store    ${count(storePoints)} readings${mesh.storeLetsGo ? '; retention applies' : ''}`,
+    `Store    ${count(storePoints)} readings${where}${mesh.storeLetsGo ? '; retention applies' : ''}`,
+    ...(mesh.storeMayCountTwice
+      ? ['Store    may count resent readings twice; run it with -dedup.minScrapeInterval=1ms']
+      : []),
     ...(storeLacks > 0 ? [`Store    is missing ${count(storeLacks)} readings that were written to it: ${advice}`] : []),
   ];
 }
@@ -266,7 +302,9 @@ function brokerState({ journalFault, isDraining }: BrokerHealth): string {
   return isDraining ? 'draining' : 'up';
 }
 
-function lackOf({ gateways }: MeshStatus): string {
+function lackOf({ gateways, externalStore }: MeshStatus): string {
+  if (externalStore !== undefined)
+    return 'if they predate the switch to it, run `lattice store migrate`. To accept the loss: lattice gap ack store';
   const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));
   return wasAway
     ? 'a store outage outlasted the buffers. To backfill now: lattice jobs run repair'

@@ -12,7 +12,7 @@ export function addStoreCommands(program: Command): void {
       'after',
       `
 The store serves the InfluxDB 1.x HTTP API. Maintenance commands use the running stores, or open the files of a
-stopped \`lattice up\` mesh directly.
+stopped \`lattice up\` mesh directly. With an external store, they name the engine's own tool and exit with code 1.
 
 Examples:
   $ lattice store --config .lattice/config/store.yaml      run it
@@ -77,6 +77,20 @@ Examples:
   $ lattice store repair http://127.0.0.1:8087 --give --days 30`,
     )
     .action(run(async (options, url) => (await import('./repair.ts')).storeRepair(options, url)));
+  meshOptions(store.command('migrate'))
+    .description("copy the embedded store's history to the site's external store")
+    .addHelpText(
+      'after',
+      `
+Restart the site with --store URL, then run this on a machine that had an embedded store, while the site runs. It
+copies raw points and rollups, deletes nothing, and is safe to interrupt and repeat. Exit code 1 if points were
+rejected or are older than the new store's retention.
+
+Examples:
+  $ lattice store migrate
+  $ lattice store migrate --data /var/lib/lattice --json`,
+    )
+    .action(run(async (options) => (await import('./migrate.ts')).storeMigrate(options)));
   store
     .command('export [file]')
     .description('export line protocol to a file or standard output')

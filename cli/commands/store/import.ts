@@ -72,7 +72,7 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
 
 async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
   const { withStores } = await import('./remote.ts');
-  return withStores(resolve(data), async ([remote]) => {
+  return withStores(resolve(data), 'import', async ([remote]) => {
     const written: Written = { lines: 0, refusals: [] };
     showProgress('Reading …');
     for await (const piece of pieces) {

@@ -6,14 +6,17 @@ import { pino } from 'pino';
 import { loadConfig } from '../../../core/config/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { streamRequest } from '../../../core/store-client/index.ts';
+import { type StoreConfig, streamRequest } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
+import { externalTarget, leftToEngine, type StoreTask } from '../../clients/external-store.ts';
 
 const PING_TIMEOUT_MS = 10_000;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
+
+type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
 
 /** A store that is asked over HTTP as its operator. It may take as long as it needs: merging a year of readings does. */
 export class StoreRemote {
@@ -23,12 +26,12 @@ export class StoreRemote {
   readonly url: string;
   /** It did not respond to withStores' ping. */
   isOffline = false;
-  /** The operator's. */
-  readonly account: { username: string; password: string };
+  /** The operator's, or an external store's own. */
+  readonly account: Account;
 
-  constructor(url: string, database: string, account: { username: string; password: string }, id = 'store') {
+  constructor(url: string, database: string, account: Account, id = 'store') {
     this.url = url;
-    this.account = { username: account.username, password: account.password };
+    this.account = { username: account.username, password: account.password, token: account.token };
     this.id = id;
     this.database = database;
   }
@@ -69,10 +72,20 @@ export type Stores = readonly [StoreRemote, ...StoreRemote[]];
 
 /**
  * Works with the stores of the mesh in a data folder. When none runs they are started for as long as that takes; one that is alone listens
- * where nobody else looks. Rejects with UNREACHABLE when no mesh has run there, and as the work does.
+ * where nobody else looks. Rejects with UNREACHABLE when no mesh has run there, STORE_EXTERNAL when the task is its engine's, and as the work does.
  */
-export async function withStores<T>(dataDir: string, work: (stores: Stores) => Promise<T>): Promise<T> {
+export async function withStores<T>(
+  dataDir: string,
+  task: StoreTask,
+  work: (stores: Stores) => Promise<T>,
+): Promise<T> {
   const endpoints = loadEndpoints(dataDir);
+  const { driver, bucket } = endpoints.store;
+  if (driver === 'influx' && bucket === undefined && (task === 'import' || task === 'repair')) {
+    const { url, database, username, password, token } = externalTarget(dataDir, endpoints);
+    return work([new StoreRemote(url, database, { username, password, token })]);
+  }
+  if (driver !== undefined) throw leftToEngine(endpoints.store, task);
   const { store, stores = [{ id: 'store', url: store.url }] } = endpoints;
   const remotes = stores.map(({ id, url }) => new StoreRemote(url, store.db, endpoints, id));
   const running = await Promise.all(remotes.map(isRunning));

@@ -8,6 +8,7 @@ import {
   type RepairSide,
   repair,
   repairSide,
+  type StoreConfig,
   storeTargetSchema,
 } from '../../../gateway/outputs/index.ts';
 import { withStores } from './remote.ts';
@@ -27,7 +28,7 @@ const DAY_MS = 24 * HOUR_MS;
 /** Exit code 1 when points were refused. Rejects with USAGE, STORE_UNREACHABLE, STORE_AUTH. */
 export function storeRepair(options: StoreRepairOptions, url: string): Promise<number> {
   const there = addressOf(url);
-  return withStores(resolve(options.data), async ([store]) => {
+  return withStores(resolve(options.data), 'repair', async ([store]) => {
     const own = sideOf({ ...store.account, url: store.url, database: store.database });
     const other = sideOf({ ...there, database: options.db ?? store.database });
     const nowMs = Math.floor(systemClock.wallMs());
@@ -50,7 +51,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
   });
 }
 
-function sideOf(target: { url: string; database: string; username?: string; password?: string }): RepairSide {
+function sideOf(target: Partial<StoreConfig>): RepairSide {
   return repairSide(storeTargetSchema.parse({ ...target, timeoutMs: HOUR_MS }), { clock: systemClock }) as RepairSide;
 }
 

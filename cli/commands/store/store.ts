@@ -22,7 +22,7 @@ interface Maintenance {
 }
 
 export function storeCompact({ data, json }: StoreOptions): Promise<number> {
-  return withStores(resolve(data), async (stores) => {
+  return withStores(resolve(data), 'compact', async (stores) => {
     const { isPartial, ...done } = await onlineMaintenance(stores, '/store/compact');
     print(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
     return isPartial ? EXIT.unreachable : EXIT.ok;
@@ -31,7 +31,7 @@ export function storeCompact({ data, json }: StoreOptions): Promise<number> {
 
 /** Exit code 1 when something is damaged. */
 export function storeCheck({ data, json }: StoreOptions): Promise<number> {
-  return withStores(resolve(data), async (stores) => {
+  return withStores(resolve(data), 'check', async (stores) => {
     const { isPartial, ...found } = await onlineMaintenance(stores, '/store/check');
     const verdict =
       found.damaged === 0
@@ -44,7 +44,7 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
 }
 
 export function storeBackup({ data, json }: StoreOptions, folder: string): Promise<number> {
-  return withStores(resolve(data), async (stores) => {
+  return withStores(resolve(data), 'backup', async (stores) => {
     const directory = resolve(folder);
     // Of several stores each has a folder of its own in there.
     const isOne = stores.length === 1;
@@ -59,7 +59,7 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
 }
 
 export function storeExport({ data, db }: { data: string; db?: string }, file?: string): Promise<number> {
-  return withStores(resolve(data), async ([store]) => {
+  return withStores(resolve(data), 'export', async ([store]) => {
     const text = await store.open('GET', '/store/export', { db: db ?? store.database });
     const target: Writable = file === undefined ? process.stdout : (await opened(file)).createWriteStream();
     // The standard output stays open for whoever wrote to it before.

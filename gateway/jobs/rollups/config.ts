@@ -3,7 +3,7 @@ import type { LevelName } from './levels.ts';
 
 const days = z.number().min(1).max(36_500);
 
-/** How long the embedded store keeps what, in days. The leader of the site sees to it, so all gateways should say the same. */
+/** How long the embedded store or InfluxDB 1.x keeps what, in days. The leader of the site sees to it, so all gateways should say the same. */
 export const retentionConfigSchema = z.strictObject({
   readingsDays: days.optional().describe("Retention of raw readings once rolled up. Default: the store's own."),
   minutesDays: days.default(730).describe('Retention of minute rollups.'),

@@ -1,0 +1,182 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { count, table } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { storeLimitsSchema } from '../../../store/config.ts';
+import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
+import { externalTarget } from '../../clients/external-store.ts';
+import { type Destination, type MigrationTarget, migrationTarget, msOf } from './migration-target.ts';
+
+const PAGE_ROWS = 5_000;
+const EXPIRY_MARGIN_MS = 120_000;
+const REASONS_MAX = 5;
+
+/** Points, by what became of them. */
+interface Counts {
+  copied: number;
+  present: number;
+  expired: number;
+  rejected: number;
+}
+
+/** Copies the embedded stores' files to the site's external store. Exit code 1 if a point was left behind. */
+export async function storeMigrate({ data, json }: { data: string; json: boolean }): Promise<number> {
+  const dataDir = resolve(data);
+  const endpoints = loadEndpoints(dataDir);
+  if (endpoints.store.driver === undefined)
+    throw new LatticeError('USAGE', 'The site uses the embedded store. Restart it with --store URL first.');
+  const config = externalTarget(dataDir, endpoints);
+  const folders = storeFolders(dataDir);
+  const migration = new Migration(migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) }));
+  await migration.run(folders).finally(() => replaceLine(process.stderr));
+  const { policies, textsOmitted, notes } = migration;
+  const all = Object.values(policies);
+  if (all.every((counts) => Object.values(counts).every((points) => points === 0)))
+    throw new LatticeError('USAGE', `${dataDir} has no embedded history. Run this on a node that had the role store.`);
+  const expired = all.some((counts) => counts.expired > 0);
+  if (expired) notes.add("Some points are older than the new store's retention. Lengthen it, then run this again.");
+  const isComplete = notes.size === 0;
+  const rows = Object.entries(policies).map(([name, counts]) => [name, ...Object.values(counts).map(count)]);
+  const lines = [
+    table(['POINTS', 'COPIED', 'ALREADY THERE', 'BEYOND RETENTION', 'REJECTED'], rows),
+    ...(textsOmitted > 0 ? [`${count(textsOmitted)} text values were left out, since it stores only numbers.`] : []),
+    ...notes,
+    `${isComplete ? 'The history' : 'Part of the history'} is in ${storeTitle(endpoints.store)}. The originals remain in ${folders.join(', ')}.`,
+  ];
+  const result = { complete: isComplete, policies, textsOmitted, notes: [...notes], folders };
+  process.stdout.write(`${json ? JSON.stringify(result) : lines.join('\n')}\n`);
+  return isComplete ? EXIT.ok : EXIT.failed;
+}
+
+/** In the data folder, or where the settings put them. */
+function storeFolders(dataDir: string): string[] {
+  const isStore = (name: string): boolean => /^store(-\d+)?$/.test(name);
+  const moved = Object.entries(loadSettings(dataDir).sections).flatMap(([name, section]) =>
+    isStore(name) && Object(section).dataDir ? [resolve(String(Object(section).dataDir))] : [],
+  );
+  const inside = readdirSync(dataDir)
+    .filter(isStore)
+    .map((name) => join(dataDir, name));
+  return [...new Set([...inside, ...moved])].filter((folder) => existsSync(folder));
+}
+
+class Migration {
+  /** By "raw", or the name of a rollup level or of another retention policy. */
+  readonly policies: Record<string, Counts> = {};
+  /** What was left behind, and why. */
+  readonly notes = new Set<string>();
+  textsOmitted = 0;
+  readonly #target: MigrationTarget;
+  #readings = { fromMs: Number.POSITIVE_INFINITY, toMs: 0 };
+  #rolledUpToMs = 0;
+  #seen = 0;
+  #shownMs = clock.monotonicMs();
+
+  constructor(target: MigrationTarget) {
+    this.#target = target;
+  }
+
+  async run(folders: readonly string[]): Promise<void> {
+    try {
+      for (const folder of folders) await this.#copyStore(folder);
+      // The embedded store stopped before it rolled up its last hour, which the new store has the rest of.
+      const fromMs = Math.max(this.#readings.fromMs, this.#rolledUpToMs);
+      if (fromMs <= this.#readings.toMs) await this.#target.rollUp(fromMs, this.#readings.toMs + 1);
+    } finally {
+      await this.#target.close();
+    }
+  }
+
+  async #copyStore(dataDir: string): Promise<void> {
+    const limits = storeLimitsSchema.parse({ fieldsPerMeasurementMax: 65_536 });
+    const engine = await openEngine({ dataDir, clock, limits });
+    try {
+      for (const { name, policies } of engine.databases()) {
+        const used = policies.filter((policy) => policy.measurements().length > 0);
+        if (name === 'lattice') for (const policy of used) await this.#copyPolicy(policy);
+        else if (used.length > 0) this.notes.add(`The database ${name} is not the site's, and was not copied.`);
+      }
+      if (engine.stats().damaged > 0) this.notes.add(`Damaged parts of ${dataDir} were skipped.`);
+    } finally {
+      await engine.close();
+    }
+  }
+
+  async #copyPolicy(policy: RetentionPolicy): Promise<void> {
+    const { name, isDefault, durationNs } = policy;
+    const keepMs = Number(durationNs / 1_000_000n) || Number.POSITIVE_INFINITY;
+    const destination = await this.#target.open({ name, isDefault, keepMs });
+    if (destination === undefined) {
+      this.notes.add(`The retention policy ${name} was not copied: the new store has no retention policies.`);
+      return;
+    }
+    const label = isDefault ? 'raw' : name;
+    this.policies[label] ??= { copied: 0, present: 0, expired: 0, rejected: 0 };
+    for (const measurement of policy.measurements()) {
+      for await (const page of pagesOf(measurement)) {
+        if (measurement.name === MEASUREMENTS.reading) this.#noteSpan(label, page);
+        await this.#copyPage(page, destination, this.policies[label]);
+        this.#showProgress(`${label} ${measurement.name}`, page.length);
+      }
+    }
+  }
+
+  async #copyPage(page: Point[], destination: Destination, counts: Counts): Promise<void> {
+    const horizonMs = clock.wallMs() - destination.keepMs + EXPIRY_MARGIN_MS;
+    const kept = page.filter((point) => msOf(point) > horizonMs);
+    const missing = await destination.missing(kept);
+    const { rejected, texts } = await destination.write(missing);
+    counts.expired += page.length - kept.length;
+    counts.present += kept.length - missing.length;
+    counts.rejected += rejected.length;
+    counts.copied += missing.length - rejected.length;
+    this.textsOmitted += texts;
+    if (rejected[0] && this.notes.size < REASONS_MAX) this.notes.add(`Rejected: ${rejected[0].reason}.`);
+  }
+
+  #noteSpan(label: string, page: Point[]): void {
+    const [fromMs, toMs] = [msOf(page[0]!), msOf(page.at(-1)!)];
+    if (label === '1h') this.#rolledUpToMs = Math.max(this.#rolledUpToMs, toMs + ROLLUP_BUCKET_MS['1h']);
+    if (label !== 'raw') return;
+    // A device with a wrong clock must not stretch the span over decades.
+    const untilMs = Math.min(toMs, Math.round(clock.wallMs()));
+    this.#readings = { fromMs: Math.min(this.#readings.fromMs, fromMs), toMs: Math.max(this.#readings.toMs, untilMs) };
+  }
+
+  /** One line on a terminal, and a line every 10 s elsewhere. */
+  #showProgress(what: string, points: number): void {
+    this.#seen += points;
+    const line = `${count(this.#seen)} points read; copying ${what} …`;
+    if (process.stderr.isTTY) replaceLine(process.stderr, line);
+    else if (clock.monotonicMs() - this.#shownMs >= 10_000) {
+      this.#shownMs = clock.monotonicMs();
+      process.stderr.write(`${line}\n`);
+    }
+  }
+}
+
+/** Consecutive points of one series at a time. */
+async function* pagesOf(measurement: Measurement): AsyncGenerator<Point[]> {
+  const fields = [...measurement.fields.values()];
+  for (const series of measurement.series()) {
+    const tags = Object.fromEntries(series.tags);
+    for (let fromNs = -(2n ** 63n); ; ) {
+      const range = { fromNs, toNs: 2n ** 63n - 1n, descending: false, rowsMax: PAGE_ROWS };
+      const rows = measurement.page(series, fields, range);
+      const last = rows.at(-1);
+      if (last === undefined) break;
+      yield rows.map(([timeNs, ...values]) => {
+        const present = fields.flatMap(({ name, type }, at) => {
+          const value = values[at] ?? null;
+          return value === null ? [] : [[name, type === 'integer' ? BigInt(value) : value] as const];
+        });
+        return { measurement: measurement.name, tags, fields: Object.fromEntries(present), timeNs };
+      });
+      fromNs = last[0] + 1n;
+    }
+  }
+}

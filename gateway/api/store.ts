@@ -1,0 +1,62 @@
+import { statSync } from 'node:fs';
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import {
+  createReader,
+  type EngineReader,
+  hasPolicies,
+  type StoreConfig,
+  type StoreCount,
+} from '../../core/store-client/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import { answerErrors, checked } from './coordination/index.ts';
+
+const DAY_MS = 86_400_000;
+/** VictoriaMetrics' default, for a store that does not report its retention. */
+const ASSUMED_RETENTION_MS = 31 * DAY_MS;
+/** More than a probe may take, and than the clocks of its sender and this gateway should differ. */
+const PROBE_WINDOW_MS = 15 * 60_000;
+
+export const probeQuerySchema = z.strictObject({ device: z.string().min(1).max(128) });
+
+/** Answers the questions of `status` and `doctor` about the store, so that they need neither its credentials nor its query language. */
+export function storeRoutes(
+  { site, store, dataDir }: { site: string; store: StoreConfig; dataDir: string },
+  clock: Clock,
+): FastifyPluginAsync {
+  const withReader = async <T>(ask: (reader: EngineReader) => Promise<T>): Promise<T> => {
+    const reader = createReader(store, { clock });
+    return ask(reader).finally(() => reader.close());
+  };
+  const count = async (reader: EngineReader): Promise<StoreCount> => {
+    const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, retentionMs = ASSUMED_RETENTION_MS] = await Promise.all([
+      reader.countReadings(),
+      reader.retentionMs(),
+    ]);
+    if (hasPolicies(store)) return { ...counts, mayHaveExpired: Number.isFinite(retentionMs) };
+    // Retention explains a shortfall only once the site or its data is nearly that old.
+    const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);
+    return { ...counts, mayHaveExpired: clock.wallMs() - sinceMs > 0.9 * retentionMs };
+  };
+  /** Concurrent requests share one count, which scans the whole store. */
+  let counting: Promise<StoreCount> | undefined;
+  return async (scope) => {
+    answerErrors(scope);
+    scope.get('/count', () => {
+      counting ??= withReader(count).finally(() => {
+        counting = undefined;
+      });
+      return counting;
+    });
+    scope.get('/probes', ({ query }) => {
+      const nowMs = Math.round(clock.wallMs());
+      const series = { measurement: MEASUREMENTS.probe, site, ...checked(probeQuerySchema, query), metric: 'probe' };
+      const range = { ...series, fromMs: nowMs - PROBE_WINDOW_MS, toMs: nowMs + PROBE_WINDOW_MS };
+      return withReader(async (reader) => ({
+        marks: await reader.values(range),
+        buckets: (await reader.buckets(range, 10_000)).length,
+      }));
+    });
+  };
+}
