@@ -118,7 +118,9 @@ export const gatewayConfigSchema = z.strictObject({
     ),
   anomalies: anomaliesConfigSchema.prefault({}).describe('Anomaly detection on readings.'),
   artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases. Needs `agreement`.'),
-  retention: retentionConfigSchema.prefault({}).describe('Embedded store retention; the same on all gateways.'),
+  retention: retentionConfigSchema
+    .prefault({})
+    .describe('Retention in the embedded store or InfluxDB 1.x; the same on all gateways.'),
   log: z
     .strictObject({
       level: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').describe('Lowest level logged.'),

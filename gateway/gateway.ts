@@ -26,7 +26,7 @@ import { delay, repeat, type Timer } from '../core/time/index.ts';
 import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
-import { adminRoutes, createApi } from './api/index.ts';
+import { adminRoutes, createApi, storeRoutes } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
@@ -313,6 +313,7 @@ class Gateway {
       clock: this.#deps.clock,
     };
     void api.register(adminRoutes(admin), { prefix: '/v1/admin' });
+    void api.register(storeRoutes(this.#config, this.#deps.clock), { prefix: '/v1/store' });
     secureApp(api, tls, this.#deps.log);
     try {
       const url = await api.listen(http);

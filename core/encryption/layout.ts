@@ -19,7 +19,7 @@ const PART_FILES: Record<string, RegExp> = {
   artifacts: /^[0-9a-f]{64}$/,
 };
 const MESH_FILES: Record<string, RegExp> = {
-  '.': /^(secrets\.json|mesh\.json|operator\.key)$/,
+  '.': /^(secrets\.json|engines\.json|mesh\.json|operator\.key)$/,
   config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
   node: /^(.+\.key|server\.pem|node\.json|tokens\.json)$/,
   'audit-pending': /\.json$/,

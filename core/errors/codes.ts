@@ -344,6 +344,14 @@ export const ERROR_CODES = {
     remedy:
       "Check the credentials in the URL, the command's options, or the gateway's store.username and store.password.",
   },
+  STORE_EXTERNAL: {
+    what: 'Lattice leaves this task to the external store; nothing was done.',
+    remedy: "Use the engine's own tools; see docs/external-stores.md.",
+  },
+  ETCD_UNAVAILABLE: {
+    what: 'The etcd cluster given with --etcd is unreachable or refused the login.',
+    remedy: 'Check its URLs, certificates and credentials; see docs/external-stores.md.',
+  },
   STORE_MEMBER_AWAY: {
     what: 'The request needs a member of the store group that is offline.',
     remedy: 'Start it. DELETE and DROP need every store online; otherwise repair would restore the data.',

@@ -16,6 +16,7 @@ import { adminAccount } from './accounts.ts';
 const SITE_FILES = [
   'secrets.json',
   'settings.yaml',
+  'engines.json',
   'layout.json',
   'network.json',
   'operator.key',
@@ -24,7 +25,7 @@ const SITE_FILES = [
 ] as const;
 
 /** Keys about the present members, their terms and their progress. A restored cluster creates its own. */
-const CLUSTER_KEYS = /^lattice\/(disks\/|fences\/|gateways\/|rollups\/|fleet\/(shards|addresses\/))/;
+const CLUSTER_KEYS = /^lattice\/(disks\/|fences\/|gateways[/-]|rollups\/|fleet\/(shards|addresses\/))/;
 const RETAINED_TIMEOUT_MS = 600_000;
 
 /** `data` is Base64. */

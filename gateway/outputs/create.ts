@@ -42,6 +42,11 @@ export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
   return store instanceof EmbeddedStoreClient || store instanceof GroupClient ? store : undefined;
 }
 
+/** InfluxDB 1.x ignores fencing tokens. Rollups can do without, since a deposed leader computes them from the same readings. */
+export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedStore | undefined {
+  return config.driver === 'influx' && config.bucket === undefined ? new EmbeddedStoreClient(config, deps) : undefined;
+}
+
 /** The store as a group that can be told which of its members lack readings; undefined when it is none. */
 export function asGroup(store: TimeSeriesStore): Pick<GroupClient, 'noteBehind'> | undefined {
   return store instanceof GroupClient ? store : undefined;

@@ -1,4 +1,4 @@
-import { quoteIdentifier } from '../../core/store-client/index.ts';
+import { policyDurationMs, quoteIdentifier } from '../../core/store-client/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
 
 /** How long a retention policy of the store keeps points; Infinity is for ever. */
@@ -28,7 +28,9 @@ export async function settlePolicy(
   if (found?.keepMs === keepS * 1_000) return false;
   const duration = Number.isFinite(keepS) ? `${keepS}s` : 'INF';
   const what = `RETENTION POLICY ${quoteIdentifier(name)} ON ${quoteIdentifier(database)} DURATION ${duration}`;
-  await store.query(found === undefined ? `CREATE ${what} REPLICATION 1` : `ALTER ${what}`, signal);
+  // InfluxDB refuses a duration below the policy's shard duration, which is a week for one that kept for ever.
+  const shard = keepS < 7 * 86_400 ? ` SHARD DURATION ${keepS < 2 * 86_400 ? '1h' : '1d'}` : '';
+  await store.query(found === undefined ? `CREATE ${what} REPLICATION 1` : `ALTER ${what}${shard}`, signal);
   return true;
 }
 
@@ -37,18 +39,8 @@ export function policiesIn(answer: readonly QuerySeries[]): Policy[] {
     const at = (name: string): number => columns.indexOf(name);
     return values.map((row) => ({
       name: String(row[at('name')]),
-      keepMs: keepMsOf(String(row[at('duration')])),
+      keepMs: policyDurationMs(String(row[at('duration')])),
       isDefault: row[at('default')] === true,
     }));
   });
-}
-
-const UNIT_MS = { h: 3_600_000, m: 60_000, s: 1_000 };
-
-/** As Go writes durations: 17520h0m0s; 0s is for ever. */
-function keepMsOf(text: string): number {
-  let ms = 0;
-  for (const [, number, unit] of text.matchAll(/(\d+)([hms])/g))
-    ms += Number(number) * UNIT_MS[unit as 'h' | 'm' | 's'];
-  return ms === 0 ? Number.POSITIVE_INFINITY : ms;
 }

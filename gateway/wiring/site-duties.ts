@@ -17,7 +17,13 @@ import {
   StoreRepairs,
   storeUsageJob,
 } from '../jobs/scheduler/index.ts';
-import { asFencedStore, type RepairSide, repairPairs, type TimeSeriesStore } from '../outputs/index.ts';
+import {
+  asFencedStore,
+  type FencedStore,
+  influxRollupStore,
+  repairPairs,
+  type TimeSeriesStore,
+} from '../outputs/index.ts';
 import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 
@@ -45,7 +51,9 @@ export class SiteDuties {
   readonly #runner: JobRunner;
   /** Undefined where there is one store, or none that can be compared. */
   readonly #repairs: StoreRepairs | undefined;
-  readonly #repairSides: readonly RepairSide[];
+  readonly #clients: readonly Pick<TimeSeriesStore, 'close'>[];
+  /** Undefined for an engine without retention policies. */
+  readonly #rollupStore: FencedStore | undefined;
   readonly #shards: MapReconciler;
   readonly #reporter: TouchReporter | undefined;
   readonly #stopped = new AbortController();
@@ -63,7 +71,9 @@ export class SiteDuties {
     };
     const { coordinator } = agreement;
     const { pairs, sides } = repairPairs(config.store, config.copies, { clock });
-    this.#repairSides = sides;
+    const influx = influxRollupStore(config.store, { clock });
+    this.#rollupStore = asFencedStore(options.store) ?? influx;
+    this.#clients = [...sides, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
     const { missed } = options;
     // What was rolled up without them is rolled up again.
@@ -96,7 +106,7 @@ export class SiteDuties {
     this.#stopped.abort();
     this.#stopListening();
     await Promise.all([this.#runner.stop(), this.#reporter?.stop(), this.#shards.stop(), this.#enrolling]);
-    await Promise.all(this.#repairSides.map((side) => side.close()));
+    await Promise.all(this.#clients.map((client) => client.close()));
   }
 
   /** How far stores are compared, where this gateway has done so. */
@@ -137,17 +147,17 @@ export class SiteDuties {
     return all.filter(({ schedule }) => schedule !== 'off');
   }
 
-  /** Only a store that checks tokens can be written to by a leader that may not know yet that it leads no more. */
   #storeJobs(): Job[] {
     const { config, agreement, store, meshClock } = this.#options;
     const { jobs, site, retention } = config;
     const fenced = asFencedStore(store);
-    if (fenced === undefined) return [];
+    const rollupStore = this.#rollupStore;
+    if (rollupStore === undefined) return [];
     const { database } = config.store;
-    const shared = { store: fenced, database, coordinator: agreement.coordinator, clock: meshClock };
+    const shared = { store: rollupStore, database, coordinator: agreement.coordinator, clock: meshClock };
     const { readingsDays } = retention;
     return [
-      storeUsageJob({ schedule: jobs['store-usage'], site, store: fenced, clock: meshClock }),
+      ...(fenced ? [storeUsageJob({ schedule: jobs['store-usage'], site, store: fenced, clock: meshClock })] : []),
       rollupJob({ ...shared, schedule: jobs.rollups, keepMs: keepMsOf(retention) }),
       ...(readingsDays === undefined
         ? []
@@ -156,8 +166,7 @@ export class SiteDuties {
   }
 
   get #rollsUp(): boolean {
-    const { config, store } = this.#options;
-    return config.jobs.rollups !== 'off' && asFencedStore(store) !== undefined;
+    return this.#options.config.jobs.rollups !== 'off' && this.#rollupStore !== undefined;
   }
 
   /** What this gateway does for its site stands in the ledger in its own name. */

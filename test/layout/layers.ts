@@ -34,7 +34,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['wiring'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http']],
-  cli: [['arguments', 'clients'], ['node', 'views'], ['commands']],
+  cli: [['arguments', 'clients'], ['engines'], ['node', 'views'], ['commands']],
 };
 
 /** Why an import breaks the layering, or undefined if it does not. */

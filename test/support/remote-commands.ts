@@ -55,6 +55,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['store import points.txt', /stored|Imported/],
   ['store export', /note n=7/],
   ['store repair $STORE', /\d/],
+  ['store migrate', /uses the embedded store/, 2],
   ['dead-letter list', /No dead letters.*gateway-1 did not respond/s, 3],
   ['dead-letter replay --all', /^0 stored/, 3],
   ['dead-letter discard --all', /^0 discarded/, 3],

@@ -14,6 +14,7 @@ import {
   traceViewSchema,
 } from '../../../core/protocol/index.ts';
 import { shadowDocumentSchema, requestSchema as shadowRequest } from '../../../core/protocol/shadow/document.ts';
+import { storeCountSchema, storeProbesSchema } from '../../../core/store-client/index.ts';
 import * as admin from '../../../gateway/admin/index.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { authorSchema, builtInUserSchema } from '../../../gateway/api/admin.ts';
@@ -28,6 +29,7 @@ import { requestSchema as rolloutRequest } from '../../../gateway/api/rollouts.t
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
 import { settlementSchema } from '../../../gateway/api/shadows.ts';
 import { weightSchema } from '../../../gateway/api/shards.ts';
+import { probeQuerySchema } from '../../../gateway/api/store.ts';
 import * as wire from '../../../gateway/cluster/coordination/drivers/http/wire.ts';
 import { transactionSchema } from '../../../gateway/cluster/coordination/state/commands.ts';
 import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.ts';
@@ -283,6 +285,15 @@ export const GATEWAY: Api = {
       summary: 'Transfer leadership.',
       body: requests.transferBody,
       response: object,
+    },
+    'GET /v1/store/count': {
+      summary: "The store's own count of readings, for `lattice status`.",
+      response: storeCountSchema,
+    },
+    'GET /v1/store/probes': {
+      summary: "A device's recent probes in the store, for `lattice doctor`.",
+      query: probeQuerySchema,
+      response: storeProbesSchema,
     },
     'GET /v1/admin/site': { summary: "The site's addresses, for `lattice login`.", response: siteDescriptionSchema },
     'GET /v1/admin/keys': {

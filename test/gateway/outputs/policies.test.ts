@@ -8,5 +8,7 @@ test('a policy that keeps points for a part of a day is changed once, and not at
   const { signal } = new AbortController();
   expect(await settlePolicy({ query }, wanted, [policy], signal)).toBe(false);
   expect(await settlePolicy({ query }, wanted, [{ ...policy, keepMs: 86_400_000 }], signal)).toBe(true);
-  expect(query.mock.calls).toEqual([['ALTER RETENTION POLICY "1m" ON "lattice" DURATION 198720s', signal]]);
+  expect(query.mock.calls).toEqual([
+    ['ALTER RETENTION POLICY "1m" ON "lattice" DURATION 198720s SHARD DURATION 1d', signal],
+  ]);
 });
