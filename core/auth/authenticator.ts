@@ -111,7 +111,8 @@ export class Authenticator {
     const { username, role, issue } = identity;
     if (this.isRetired(identity)) return false;
     if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
-    return this.#verifiedAgainst.get(identity)?.passwordHash === this.directory.users.get(username)?.passwordHash;
+    const [verified, current] = [this.#verifiedAgainst.get(identity), this.directory.users.get(username)];
+    return verified?.passwordHash === current?.passwordHash && verified?.role === current?.role;
   }
 
   #verify(login: Login): Promise<LoginResult> | LoginResult {
@@ -121,7 +122,7 @@ export class Authenticator {
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
     if (waitMs > 0) return throttled(waitMs);
-    const attempt = JSON.stringify([username, password, account?.passwordHash]);
+    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
     const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
     return this.#results.get(mac) ?? this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
   }

@@ -24,6 +24,7 @@ export {
   ownLogin,
   storeCredentials,
 } from './credentials.ts';
+export { DELEGATION_HEADER, type Delegation, LOGIN_LINK_USER, signDelegation, verifyDelegation } from './delegation.ts';
 export {
   aclFilterFault,
   aclFilterSchema,

@@ -11,6 +11,7 @@ import { secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
+import { GatewayClient } from './feed/gateways.ts';
 import { Poller } from './feed/poller.ts';
 import { StoreReader } from './feed/store.ts';
 import { Login } from './http/login.ts';
@@ -85,6 +86,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     model,
     store,
     poller,
+    gateways: new GatewayClient({ gateways: config.gateways, keys: config, password }),
     login,
     sessions,
     clock,

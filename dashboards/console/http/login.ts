@@ -1,10 +1,36 @@
 import type { FastifyRequest } from 'fastify';
-import { type Authenticator, equalSecrets, parseBasicAuth } from '../../../core/auth/index.ts';
+import {
+  type Authenticator,
+  type Delegation,
+  equalSecrets,
+  LOGIN_LINK_USER,
+  parseBasicAuth,
+} from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
 import type { Sessions } from './sessions.ts';
+
+export type User = Pick<Delegation, 'username' | 'role'>;
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** Who is logged in; undefined on the open routes. */
+    user: User | undefined;
+  }
+}
+
+/** The user of a request that needed a login, as a gateway is told. */
+export function delegationOf({ user, ip, socket }: FastifyRequest): Delegation {
+  return { ...(user as User), isLocal: isLoopback(ip) || ip === socket.localAddress };
+}
 
 /** Devices and gateways have accounts too, but no business here. */
 const ROLES: readonly string[] = ['operator', 'reader', 'console'];
+
+const BUILT_IN_ROLES = new Map([
+  [LOGIN_LINK_USER, 'operator'],
+  ['console', 'reader'],
+]);
 
 /** AUTH_THROTTLED, and how long to wait. */
 export class LoginThrottled extends LatticeError {
@@ -24,17 +50,25 @@ export class Login {
     this.#options = options;
   }
 
-  /** The user name behind a request; undefined when it has neither a session nor HTTP Basic. Throws as withPassword does. */
-  async usernameOf(request: FastifyRequest): Promise<string | undefined> {
+  /** The user behind a request; undefined when it has neither a session nor HTTP Basic. Throws as withPassword does. */
+  async userOf(request: FastifyRequest): Promise<User | undefined> {
     const { sessions, authenticator } = this.#options;
     const { cookie } = request.headers;
-    const session = sessions.usernameOf(cookie);
-    if (session !== undefined) {
-      authenticator.openLogins.add(request.socket, session, () => sessions.usernameOf(cookie) === session);
-      return session;
+    const ofSession = (): User | undefined => this.#named(sessions.usernameOf(cookie));
+    const user = ofSession();
+    if (user !== undefined) {
+      authenticator.openLogins.add(request.socket, user.username, () => ofSession()?.role === user.role);
+      return user;
     }
     const basic = parseBasicAuth(request.headers.authorization);
-    return basic === undefined ? undefined : this.withPassword(request, basic.username, basic.password);
+    return basic && this.#named(await this.withPassword(request, basic.username, basic.password));
+  }
+
+  /** The role is looked up for each request, so a session does not outlive a demotion. */
+  #named(username: string | undefined): User | undefined {
+    if (username === undefined) return undefined;
+    const role = this.#options.authenticator.directory.users.get(username)?.role ?? BUILT_IN_ROLES.get(username);
+    return role === 'operator' || role === 'reader' ? { username, role } : undefined;
   }
 
   /** Checks a user name and a password and returns the name. Throws AUTH_FAILED or LoginThrottled. */

@@ -1,16 +1,20 @@
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type History, type MeshSnapshot } from '../model/types.ts';
 import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
-import { type Login, LoginThrottled } from './login.ts';
+import { forwardRoutes } from './forward.ts';
+import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
+import { pageUrlOf } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
 import { StreamHub } from './stream.ts';
 
@@ -64,6 +68,7 @@ export interface ConsoleServerOptions {
   model: MeshModel;
   store: StoreReader;
   poller: Pick<Poller, 'refresh'>;
+  gateways: Pick<GatewayClient, 'send'>;
   login: Login;
   sessions: Sessions;
   clock: Clock;
@@ -76,29 +81,40 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   const assets = loadAssets();
   const headers = securityHeaders();
   const streams = new StreamHub(model, clock);
+  const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
+    sessions.csrfToken((user as User).username, headers.cookie);
   // Requests are not logged: the address of the login link holds its token.
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES_MAX, forceCloseConnections: true });
   app.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_request, body, done) => {
     done(null, Object.fromEntries(new URLSearchParams(String(body))));
   });
 
+  app.decorateRequest('user', undefined);
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(headers);
     if (!isKnownHost(request.headers.host, options.names)) {
       throw new LatticeError('REFUSED_FOR_SAFETY', 'The Host header is not allowed; see listen.names.');
     }
-    if (request.method === 'POST' && !isSameOrigin(request.headers.origin, request.headers.host)) {
+    const isChange = request.method !== 'GET' && request.method !== 'HEAD';
+    if (isChange && !isSameOrigin(request.headers.origin, request.headers.host)) {
       throw new LatticeError('REFUSED_FOR_SAFETY', 'Cross-origin requests are not allowed.');
     }
     if (OPEN_PATHS.includes(pathOf(request))) return;
     const token = z.object({ token: z.string() }).safeParse(request.query);
-    if (pathOf(request) === '/' && token.success) {
+    if (PAGE_ROUTES.some((route) => route === request.routeOptions.url) && token.success) {
       if (!login.isToken(token.data.token)) {
         throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
-      return reply.header('set-cookie', sessions.open('login link', request.protocol === 'https')).redirect('/', 303);
+      const cookie = sessions.open(LOGIN_LINK_USER, request.protocol === 'https');
+      return reply.header('set-cookie', cookie).redirect(pageUrlOf(request.url), 303);
     }
-    if ((await login.usernameOf(request)) === undefined) throw new LatticeError('AUTH_REQUIRED', 'Log in first.');
+    request.user = await login.userOf(request);
+    if (request.user === undefined) throw new LatticeError('AUTH_REQUIRED', 'Log in first.');
+    // Logging out is a plain form, and takes no token.
+    const needsToken = isChange && pathOf(request) !== '/logout';
+    if (needsToken && !equalSecrets(String(request.headers['x-csrf-token']), csrfTokenOf(request))) {
+      throw new LatticeError('REFUSED_FOR_SAFETY', 'The x-csrf-token header is missing or outdated; reload the page.');
+    }
     return undefined;
   });
 
@@ -110,7 +126,8 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     if (error instanceof LoginThrottled) reply.header('retry-after', error.retryAfterS);
     const wantsPage = !pathOf(request).startsWith('/api/') && [401, 429].includes(fault.status);
     if (wantsPage && (request.headers.accept ?? '').includes('text/html')) {
-      return sendHtml(reply, loginPage(assets, options.site, fault.code === 'AUTH_REQUIRED' ? '' : fault.message));
+      const message = fault.code === 'AUTH_REQUIRED' ? '' : fault.message;
+      return sendHtml(reply, loginPage(assets, options.site, message, nextPageOf(request)));
     }
     const { code, message, remedy } = fault;
     return reply.send({ code, message, remedy } satisfies ApiFault);
@@ -120,11 +137,14 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
 
   app.get('/health', async () => ({ status: 'ok' }));
-  app.get('/login', async (_request, reply) => sendHtml(reply, loginPage(assets, options.site, '')));
+  app.get('/login', async (request, reply) =>
+    sendHtml(reply, loginPage(assets, options.site, '', nextPageOf(request))),
+  );
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
     const username = await login.withPassword(request, form.username, form.password);
-    return reply.header('set-cookie', sessions.open(username, request.protocol === 'https')).redirect('/', 303);
+    const cookie = sessions.open(username, request.protocol === 'https');
+    return reply.header('set-cookie', cookie).redirect(nextPageOf(request), 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
   for (const route of PAGE_ROUTES) {
@@ -135,6 +155,8 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     if (!path.endsWith('.html')) app.get(path, async (request, reply) => sendAsset(request, reply, asset));
   }
 
+  app.get('/api/session', async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
+  void app.register(forwardRoutes(options.gateways));
   app.get('/api/mesh', async (request): Promise<MeshSnapshot> => {
     await options.poller.refresh();
     const now = instantOf(clock);
@@ -198,6 +220,11 @@ function pathOf(request: FastifyRequest): string {
   return request.url.split('?', 1)[0] as string;
 }
 
+/** The page that was asked for before the login. */
+function nextPageOf(request: FastifyRequest): string {
+  return pageUrlOf(pathOf(request) === '/login' ? (request.query as { next?: unknown }).next : request.url);
+}
+
 function sendHtml(reply: FastifyReply, html: string): FastifyReply {
   return reply.type('text/html; charset=utf-8').send(html);
 }
@@ -208,8 +235,9 @@ function sendAsset(request: FastifyRequest, reply: FastifyReply, asset: Asset): 
   return reply.type(asset.contentType).send(asset.body);
 }
 
-function loginPage(assets: ReadonlyMap<string, Asset>, site: string, message: string): string {
-  const html = (assets.get('/login.html') as Asset).body;
+function loginPage(assets: ReadonlyMap<string, Asset>, site: string, message: string, next: string): string {
+  const action = next === '/' ? '/login' : `/login?${new URLSearchParams({ next })}`;
+  const html = (assets.get('/login.html') as Asset).body.replace('action="/login"', `action="${action}"`);
   const filled: Record<string, string> = { SITE: site, MESSAGE: message };
   return html.replace(/\{\{(SITE|MESSAGE)\}\}/g, (_, key: string) => escapeHtml(filled[key] ?? ''));
 }

@@ -43,6 +43,10 @@ export class Sessions {
 
   /** Who sent this Cookie header; undefined when nobody that we know. */
   usernameOf(cookieHeader: string | undefined): string | undefined {
+    return this.#find(cookieHeader)?.username;
+  }
+
+  #find(cookieHeader: string | undefined): { username: string; mac: string } | undefined {
     for (const part of (cookieHeader ?? '').split(';')) {
       const [name, value] = part.trim().split('=', 2);
       if (name?.replace(SECURE_PREFIX, '') !== this.cookieName || value === undefined) continue;
@@ -50,9 +54,14 @@ export class Sessions {
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) continue;
       const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
       if (session.credential !== this.#credentialOf(session.username)) continue;
-      if (session.expiresMs > this.#clock.wallMs()) return session.username;
+      if (session.expiresMs > this.#clock.wallMs()) return { username: session.username, mac };
     }
     return undefined;
+  }
+
+  /** What a page sends with each change. It is tied to the user and, unless they use HTTP Basic, to the session. */
+  csrfToken(username: string, cookieHeader: string | undefined): string {
+    return this.#sign(`csrf ${this.#credentialOf(username)} ${this.#find(cookieHeader)?.mac ?? ''} ${username}`);
   }
 
   /** Ties a session to the user's password, so that changing it or removing the user ends the session. */

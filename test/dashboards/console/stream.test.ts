@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
+import type { User } from '../../../dashboards/console/http/login.ts';
 import { type ConsoleServerOptions, consoleServer } from '../../../dashboards/console/http/server.ts';
 import { STREAMS_MAX } from '../../../dashboards/console/http/stream.ts';
 import { MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
@@ -10,9 +11,9 @@ import { eventually } from '../../support/eventually.ts';
 
 it('keeps no place for pages that went before their stream began', async () => {
   // As long as it takes to check a password.
-  const checked = Promise.withResolvers<string>();
+  const checked = Promise.withResolvers<User>();
   let waiting = 0;
-  const usernameOf = (): Promise<string> => {
+  const userOf = (): Promise<User> => {
     waiting++;
     return checked.promise;
   };
@@ -20,7 +21,7 @@ it('keeps no place for pages that went before their stream began', async () => {
     poller: { refresh: async () => {} },
     ...{ site: 'home', names: [], clock: systemClock, log: pino({ level: 'silent' }) },
     model: new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' }),
-    login: { usernameOf },
+    login: { userOf },
   } as unknown as ConsoleServerOptions);
   onTestFinished(() => app.close());
   await app.listen({ host: '127.0.0.1', port: 0 });
@@ -33,7 +34,7 @@ it('keeps no place for pages that went before their stream began', async () => {
     const open = await new Promise((resolve) => app.server.getConnections((_error, count) => resolve(count)));
     expect(open).toBe(0);
   });
-  checked.resolve('ann');
+  checked.resolve({ username: 'ann', role: 'reader' });
 
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     get(url, { agent: false }, resolve).on('error', reject);

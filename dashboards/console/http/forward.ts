@@ -1,0 +1,79 @@
+import { Readable } from 'node:stream';
+import type { ReadableStream } from 'node:stream/web';
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { consoleRoute } from '../../../core/gateway-client/index.ts';
+import type { GatewayClient } from '../feed/gateways.ts';
+import type { ApiFault } from '../model/types.ts';
+import { delegationOf } from './login.ts';
+
+const PREFIX = '/api/gateway';
+const BODY_BYTES_MAX = 64 * 1024;
+/** Requests in flight; further ones are refused. */
+const IN_FLIGHT_MAX = 128;
+
+const gatewayFault = z.object({
+  code: z.string().optional(),
+  what: z.string().optional(),
+  detail: z.string().optional(),
+  message: z.string().optional(),
+});
+
+/** Forwards `/api/gateway/ROUTE` to a gateway as the logged-in user. The gateway checks the role and writes the audit entry. */
+export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPluginAsync {
+  return async (scope) => {
+    let inFlight = 0;
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
+    scope.route({
+      method: ['GET', 'POST', 'DELETE'],
+      url: `${PREFIX}/*`,
+      bodyLimit: BODY_BYTES_MAX,
+      async handler(request, reply) {
+        const { method } = request;
+        const target = new URL(request.url, 'http://console');
+        const path = target.pathname.slice(PREFIX.length);
+        if (!target.pathname.startsWith(PREFIX) || consoleRoute(method, path) === undefined) {
+          throw new LatticeError('REFUSED_FOR_SAFETY', 'This operation is not available through the console.');
+        }
+        if (reply.raw.destroyed) return reply.hijack();
+        if (inFlight >= IN_FLIGHT_MAX)
+          throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many requests are in flight.');
+        const closed = new AbortController();
+        inFlight++;
+        reply.raw.once('close', () => {
+          inFlight--;
+          closed.abort();
+        });
+        const gateway = target.searchParams.get('gateway') ?? undefined;
+        target.searchParams.delete('gateway');
+        try {
+          const response = await gateways.send({
+            ...{ user: delegationOf(request), method, url: path + target.search, gateway },
+            ...{ body: request.body as Buffer | undefined, signal: closed.signal },
+          });
+          // A 401 would tell the page that its own session has ended.
+          if (!response.ok)
+            return reply.code(response.status === 401 ? 502 : response.status).send(await faultOf(response));
+          reply.code(response.status).type(response.headers.get('content-type') ?? 'application/json');
+          return reply.send(response.body && Readable.fromWeb(response.body as ReadableStream));
+        } catch (error) {
+          if (!(error instanceof LatticeError) || error.code === 'USAGE') throw error;
+          return reply.code(502).send({ code: error.code, message: error.message, remedy: error.remedy });
+        }
+      },
+    });
+  };
+}
+
+/** A gateway's error in the form of the console's own. */
+async function faultOf(response: Response): Promise<ApiFault> {
+  const fault = gatewayFault.safeParse(await response.json().catch(() => undefined)).data ?? {};
+  const code = fault.code ?? (response.status === 404 ? 'NOT_FOUND' : 'UNREACHABLE');
+  return {
+    code,
+    message: fault.detail ?? fault.what ?? fault.message ?? `The gateway returned HTTP ${response.status}.`,
+    remedy: Object.hasOwn(ERROR_CODES, code) ? ERROR_CODES[code as ErrorCode].remedy : '',
+  };
+}
