@@ -15,6 +15,7 @@ import { alertRoutes } from './alerts.ts';
 import { artifactRoutes } from './artifacts.ts';
 import { coordinationRoutes } from './coordination/index.ts';
 import { type DeadLettersApi, deadLetterRoutes } from './dead-letters.ts';
+import { acceptDelegation } from './delegation.ts';
 import { type Fleet, fleetRoutes } from './fleet.ts';
 import { type GapsApi, gapRoutes } from './gaps.ts';
 import { type JobsApi, jobsRoutes } from './jobs.ts';
@@ -85,6 +86,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
 
   letReadersIn(app, options.authenticator, '/health');
+  if (options.keys !== undefined) acceptDelegation(app, { ...options, config: options.keys });
   limitBodyNesting(app);
   app.get('/health', (_request, reply) => {
     const { id, brokerUp, storeUp, problems } = options.health();
