@@ -8,8 +8,9 @@ import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
+import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
-import { isAboutDevices, type Report, type SiteView } from './core/index.ts';
+import { isAboutDevices, type Report, type Rule, type SiteView } from './core/index.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Evaluator } from './evaluator.ts';
 import { InboxWriter } from './inbox-writer.ts';
@@ -57,6 +58,7 @@ export class Engine {
   readonly #writer: InboxWriter;
   readonly #evaluator: Evaluator;
   readonly #dispatcher: Dispatcher;
+  readonly #outage: BrokerOutage;
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
@@ -79,6 +81,7 @@ export class Engine {
     this.reports = new Reports(agreement.transport, clock);
     this.quorum = new QuorumAlarm({ site, mirror, targets, clock });
     this.#evaluator = new Evaluator({ site, mirror, committer, stores: stores.length, nowMs: () => clock.wallMs() });
+    this.#outage = new BrokerOutage(options.keys);
     this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, random, log });
   }
 
@@ -187,7 +190,10 @@ export class Engine {
     }
     this.#seenMs = seenMs;
     const isWarm = clock.monotonicMs() - this.#startedMs >= WARM_UP_MS;
-    return { gateways: this.gateways, reports: this.reports.fresh(), seenMs, seenLagMs, isWarm };
+    const reports = this.reports.fresh();
+    if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
+    const isCovered = (rule: Rule): boolean => this.#outage.covers(rule, clock.wallMs());
+    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered };
   }
 
   async #checkQuorum(): Promise<void> {

@@ -30,6 +30,8 @@ export interface SiteView {
   seenLagMs: number;
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
+  /** Whether another rule reports the outage that silences this rule's devices. */
+  isCovered: (rule: Rule) => boolean;
 }
 
 type Reading = Pick<Observation, 'value' | 'detail'> & { level: Level | undefined };
@@ -87,7 +89,8 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
       longestMs = Math.max(longestMs, silentMs);
     }
   }
-  const isWaiting = !isSettled || (isImminent && longestMs < limitMs + gatherMs);
+  const isWaiting =
+    !isSettled || (due.length > 0 && site.isCovered(rule)) || (isImminent && longestMs < limitMs + gatherMs);
   return isWaiting ? recovered : [...recovered, ...due];
 }
 

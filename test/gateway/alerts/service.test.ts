@@ -255,6 +255,20 @@ describe('silent devices', () => {
     expect(site.sent.slice(1)).toMatchObject([{ state: 'resolved', device: 'site', count: size }]);
   });
 
+  it.each(['silent', 'node down'])('are one notification, by `%s`, when the broker is down', async (when) => {
+    await site.add({ when: 'silent', forMs: 60 * S });
+    if (when === 'node down') await site.add({ name: 'nodes', when });
+    await run(fleet(20), 20);
+    site.report = { brokers: [{ id: 'broker-1', isUp: false }], currentShards: [] };
+    await site.pass(200 * S);
+    site.report = {};
+    await run(fleet(20), 80);
+    expect(site.sent).toMatchObject([
+      { when, state: 'firing' },
+      { when, state: 'resolved' },
+    ]);
+  });
+
   it('do not hide a device that stays silent after an outage, or one that fails later', async () => {
     await site.add({ when: 'silent', forMs: 60 * S });
     await run(fleet(20), 20);
