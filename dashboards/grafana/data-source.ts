@@ -19,3 +19,5 @@ export function selectedDataSource(language: Language): { type: string; uid: str
   // biome-ignore lint/suspicious/noTemplateCurlyInString: Grafana's variable syntax
   return { type: DATA_SOURCES[language].type, uid: '${datasource}' };
 }
+
+export const FOLDER_TITLE = 'Lattice';

@@ -1,0 +1,146 @@
+import { randomBytes } from 'node:crypto';
+import { resolve } from 'node:path';
+import { generatePassword, hashPassword } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { oneLine } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/local-mesh/index.ts';
+import { HttpClient, type HttpRequest, quoteIdentifier, resultSchema, unreachableAt } from '../../../core/store-client/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { isContext } from '../../clients/contexts.ts';
+import type { Entered } from '../device/lock-out.ts';
+import type { StoreOptions } from './data-source.ts';
+
+export interface Login {
+  username: string;
+  password: string;
+}
+
+/**
+ * Where Grafana's login comes from. Each Grafana gets an account of its own, and only Grafana keeps the password, so setting up one
+ * never locks out another.
+ */
+export interface Accounts {
+  /** Whether Grafana may go on using this account. */
+  isSuitable(username: string): boolean;
+  /** A login to replace `previous`; undefined if the store needs none. Throws USAGE if the user has to supply it. */
+  next(previous: string | undefined): Login | undefined;
+  /** Makes the store accept the login. */
+  save(login: Login): Promise<void>;
+}
+
+type Result = { json: unknown; text: string };
+
+const TIMEOUT_MS = 10_000;
+
+/** Runs a command with the accounts of the site's store, and prints its result. */
+export async function withAccounts(
+  options: StoreOptions,
+  { endpoints, entered }: { endpoints: Endpoints; entered: Entered },
+  command: (accounts: Accounts) => Promise<Result>,
+): Promise<number> {
+  if (options.storeUsername === undefined && endpoints.store.driver === undefined)
+    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, entered)));
+  const accounts =
+    options.storeUsername === undefined ? await externalAccounts(endpoints, options.data) : givenAccount(options.storeUsername);
+  const { json, text } = await command(accounts);
+  process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
+  return EXIT.ok;
+}
+
+/** Only accounts with such a name ever get a new password from these commands. */
+function generatedLogin(previous: string | undefined, isAvailable: (username: string) => boolean): Login {
+  const isOwn = previous !== undefined && /^grafana-[0-9a-f]{8}$/.test(previous) && isAvailable(previous);
+  return { username: isOwn ? previous : `grafana-${randomBytes(4).toString('hex')}`, password: generatePassword() };
+}
+
+function siteAccounts(admin: AccountAdmin, data: string, entered: Entered): Accounts {
+  const isSuitable = (username: string): boolean => admin.directory.users.get(username)?.role === 'reader';
+  return {
+    isSuitable,
+    next: (previous) => generatedLogin(previous, isSuitable),
+    async save({ username, password }) {
+      const act = { act: isSuitable(username) ? 'user.passwd' : 'user.add', details: { username, role: 'reader' } };
+      const passwordHash = await hashPassword(password);
+      await entered(data, act, () => admin.write(username, { role: 'reader', passwordHash, isRemoved: false }));
+    },
+  };
+}
+
+function givenAccount(username: string): Accounts {
+  const password = process.env['GRAFANA_STORE_PASSWORD'];
+  if (!password) throw new LatticeError('USAGE', '--store-username needs its password in GRAFANA_STORE_PASSWORD.');
+  return { isSuitable: (name) => name === username, next: () => ({ username, password }), save: async () => {} };
+}
+
+/** The gateways' own credentials can write, so Grafana never gets them. */
+async function externalAccounts(endpoints: Endpoints, data: string): Promise<Accounts> {
+  const status = await queryStatus(endpoints, undefined);
+  const save = async (): Promise<void> => {};
+  if (status === 200) return { isSuitable: () => false, next: () => undefined, save };
+  const managed = status === undefined ? undefined : await influxAccounts(endpoints, resolve(data));
+  const next = (): undefined => {
+    // Only Grafana may be able to reach the store.
+    if (status !== 401 && status !== 403) return undefined;
+    throw new LatticeError(
+      'USAGE',
+      `${storeTitle(endpoints.store)} needs a login, and Lattice cannot create one from here. Create a read-only account, and pass it with --store-username and GRAFANA_STORE_PASSWORD.`,
+    );
+  };
+  return managed ?? { isSuitable: () => true, next, save };
+}
+
+/** Undefined unless this folder has the credentials of an InfluxDB 1.x administrator. */
+async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Accounts | undefined> {
+  if (store.driver !== 'influx' || store.bucket !== undefined || isContext(dataDir)) return undefined;
+  const target = siteEngines(loadSettings(dataDir)).store;
+  if (target === undefined) return undefined;
+  const execute = async (q: string) => {
+    // In the body, a password stays out of the access log.
+    const form = { contentType: 'application/x-www-form-urlencoded', body: String(new URLSearchParams({ q })) };
+    const { body } = await send(target, { method: 'POST', path: '/query', ...form });
+    const response = Object(tryParseJson(body));
+    return resultSchema.safeParse(response.results?.[0]).data ?? { error: String(response.error), series: [] };
+  };
+  const users = await execute('SHOW USERS');
+  if (users.error !== undefined) return undefined;
+  const isSuitable = (username: string): boolean =>
+    users.series[0]?.values.some(([name, isAdmin]) => name === username && isAdmin === false) === true;
+  return {
+    isSuitable,
+    next: (previous) => generatedLogin(previous, isSuitable),
+    async save({ username, password }) {
+      const user = quoteIdentifier(username);
+      for (const statement of [
+        isSuitable(username) ? `SET PASSWORD FOR ${user} = '${password}'` : `CREATE USER ${user} WITH PASSWORD '${password}'`,
+        `GRANT READ ON ${quoteIdentifier(store.db)} TO ${user}`,
+      ]) {
+        const { error } = await execute(statement);
+        if (error !== undefined)
+          throw new LatticeError('STORE_AUTH', `${storeTitle(store)} did not set up ${username}: ${oneLine(error)}.`);
+      }
+    },
+  };
+}
+
+/** The HTTP status of a trivial query; undefined if this machine cannot reach the store. */
+export async function queryStatus({ store }: Endpoints, login: Login | undefined): Promise<number | undefined> {
+  const request =
+    store.driver === 'victoriametrics'
+      ? { path: '/api/v1/query', parameters: { query: '1' } }
+      : { path: '/query', parameters: { db: store.db, q: 'SHOW MEASUREMENTS LIMIT 1' } };
+  const answer = send({ url: store.queryUrl ?? store.url, ...login }, { method: 'GET', ...request });
+  return (await answer.catch(() => undefined))?.status;
+}
+
+async function send(target: { url: string }, request: HttpRequest) {
+  const client = new HttpClient({ ...target, timeoutMs: TIMEOUT_MS }, { clock: systemClock });
+  try {
+    return await client.send(request);
+  } catch (cause) {
+    throw unreachableAt(new URL(target.url).origin, cause);
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,92 @@
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
+import { readPem } from '../../../core/tls/index.ts';
+import { DATA_SOURCES, INTERVAL_MIN, type Language } from '../../../dashboards/grafana/data-source.ts';
+import { baseUrl } from './api.ts';
+
+export interface StoreOptions {
+  data: string;
+  json: boolean;
+  storeUrl?: string | undefined;
+  storeCa?: string | undefined;
+  storeUsername?: string | undefined;
+}
+
+/** How Grafana connects to the store. */
+export interface StoreAccess {
+  url: string;
+  /** PEM. Grafana then trusts no other CA for this data source. */
+  ca: string | undefined;
+  /** The name to expect in the certificate, if not the URL's. */
+  serverName: string | undefined;
+}
+
+/** Throws USAGE for a store that the dashboards cannot query. */
+export function languageOf({ store }: Endpoints): Language {
+  if (store.driver === 'line-protocol')
+    throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
+  return store.driver === 'victoriametrics' ? 'metricsql' : 'influxql';
+}
+
+/** The generated JSON, since the SDK that builds it is not installed with Lattice. */
+export function dashboardsOf(language: Language): { uid: string; title: string }[] {
+  const folder = new URL(`../../../dashboards/grafana/${DATA_SOURCES[language].folder}/`, import.meta.url);
+  const names = readdirSync(folder).filter((name) => name.endsWith('.json'));
+  return names.sort().map((name) => JSON.parse(readFileSync(new URL(name, folder), 'utf8')));
+}
+
+/** The site's addresses for queries. The network's come first, since they also work from containers and other machines. */
+export function storeUrlsOf({ store, stores = [], deviceHosts = [] }: Endpoints): string[] {
+  const own = (store.queryUrl ?? store.url).replace(/\/+$/, '');
+  if (store.driver !== undefined) return [own];
+  const hosts = isLoopback(hostOf(own)) ? deviceHosts.filter((host) => !isLoopback(host)) : [];
+  return [...hosts.map((host) => withHost(own, host)), own, ...stores.map(({ url }) => url)].map((url) =>
+    url.replace(/\/+$/, ''),
+  );
+}
+
+export const givenStoreUrl = ({ storeUrl }: StoreOptions): string | undefined =>
+  storeUrl === undefined ? undefined : baseUrl('--store-url', storeUrl, 'http://192.168.1.10:8086');
+
+/** Throws CERTIFICATE_INVALID. */
+export function accessTo(endpoints: Endpoints, url: string, storeCa: string | undefined): StoreAccess {
+  if (!url.startsWith('https:') || storeCa === 'system') return { url, ca: undefined, serverName: undefined };
+  if (storeCa !== undefined) return { url, ca: certificatesIn(readPem(storeCa)).join(''), serverName: undefined };
+  const isEmbedded = endpoints.store.driver === undefined;
+  // The site's own CA comes first, and signs no external store.
+  const ca = certificatesIn(endpoints.ca ?? '').slice(isEmbedded ? 0 : 1).join('') || undefined;
+  // A name such as host.docker.internal is not in the site's certificates, but localhost always is.
+  const isAlias = isEmbedded && !storeUrlsOf(endpoints).some((known) => hostOf(known) === hostOf(url));
+  return { url, ca, serverName: isAlias && ca !== undefined ? 'localhost' : undefined };
+}
+
+/** Leaves out a private key in the same file. */
+const certificatesIn = (pem: string): string[] =>
+  (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((each) => `${each}\n`);
+
+export const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 8);
+
+/** The settings that the HTTP API and provisioning files share, without secrets. */
+export function settingsOf(endpoints: Endpoints, { url, ca, serverName }: StoreAccess, username: string | undefined) {
+  const language = languageOf(endpoints);
+  const query =
+    language === 'influxql'
+      ? { version: 'InfluxQL', dbName: endpoints.store.db, httpMode: 'GET' }
+      : // From this version on, Grafana asks for a label's values instead of listing all series.
+        { httpMethod: 'POST', prometheusType: 'Prometheus', prometheusVersion: '2.24.0' };
+  return {
+    type: DATA_SOURCES[language].type,
+    access: 'proxy',
+    url,
+    basicAuth: username !== undefined,
+    basicAuthUser: username ?? '',
+    jsonData: { ...query, timeInterval: INTERVAL_MIN, tlsAuthWithCACert: ca !== undefined, serverName: serverName ?? '' },
+  };
+}
+
+/** The path of the fleet dashboard, where people start. */
+export const homePath = (language: Language): string =>
+  `/d/${dashboardsOf(language).find(({ uid }) => uid.endsWith('-fleet'))?.uid}`;
