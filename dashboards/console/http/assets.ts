@@ -15,7 +15,16 @@ export interface Asset {
 const WEB_DIR = fileURLToPath(new URL('../web/', import.meta.url));
 
 /** The routes that serve index.html; web/app.tsx picks the page. */
-export const PAGE_ROUTES = ['/', '/devices', '/devices/*', '/explore', '/topics', '/alerts', '/cluster'] as const;
+export const PAGE_ROUTES = [
+  '/',
+  '/devices',
+  '/devices/*',
+  '/explore',
+  '/topics',
+  '/alerts',
+  '/cluster',
+  '/cluster/*',
+] as const;
 
 /** Reads everything but the script into memory, by URL path. No other path is served, so none can lead out of the folder. */
 export function loadAssets(): Map<string, Asset> {

@@ -62,8 +62,8 @@ export async function request(path: string, { method, body, signal }: RequestOpt
   });
   if (response.ok) return response;
   const fault: Partial<ApiFault> = await response.json().catch(() => ({}));
-  // A 401 from a gateway or the store does not mean that the session has ended.
-  if (fault.code === 'AUTH_REQUIRED' && !path.startsWith('/api/gateway/')) location.assign('/login');
+  // The session has ended. The server now shows the login form at this URL, and returns here afterwards.
+  if (response.status === 401) location.reload();
   const { code = 'INTERNAL', message = `The request failed with HTTP ${response.status}.`, remedy = '' } = fault;
   throw new ApiError({ code, message, remedy }, response.status);
 }
