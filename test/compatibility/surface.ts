@@ -28,8 +28,8 @@ export interface Modules {
 type JsonSchema = z.core.JSONSchema.JSONSchema;
 
 const PROBE = `--import=${new URL('probe.ts', import.meta.url)}`;
-/** The console's scripts and styles are internal to its page. */
-const CONSOLE_ASSET = /^console GET .*\.\w+$/;
+/** The console's scripts, styles and page URLs are internal to its page. */
+const CONSOLE_ASSET = /^console GET (.*\.\w+|\/(?!api\/|health$|login$).+)$/;
 
 export async function surfaceOf(entry: string, modules: Modules): Promise<Surface> {
   const { parts, storeConfigSchema, errors, sensorMetrics } = modules;

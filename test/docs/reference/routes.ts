@@ -1,7 +1,13 @@
 import { z } from 'zod';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
-import type { ApiFault, DeviceList, History, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
+import type {
+  ApiFault,
+  ClockOffsets,
+  DeviceList,
+  History,
+  MeshSnapshot,
+} from '../../../dashboards/console/model/types.ts';
 import type { Maintenance } from '../../../store/engine/types.ts';
 import * as group from '../../../store/group/requests.ts';
 import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from './api.ts';
@@ -122,12 +128,16 @@ const CONSOLE: Api = {
       response: outline<MeshSnapshot>({ atMs: 'number', overview: 'object', matched: 'number', rows: 'array' }),
     },
     'GET /api/devices': {
-      summary: 'Search devices.',
+      summary: 'Search, sort and page devices.',
       query: listQuery,
       response: outline<DeviceList>({ matched: 'number', rows: 'array' }),
     },
+    'GET /api/clock-offsets': {
+      summary: "Each gateway's offset from mesh time over the last hour.",
+      response: outline<ClockOffsets>({ atMs: 'number', gateways: 'array' }),
+    },
     'GET /api/history': {
-      summary: 'One metric over the last `sinceMs`, as pairs of Unix ms and mean.',
+      summary: 'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and mean.',
       query: historyQuery,
       response: outline<History>({ device: 'string', metric: 'string', bucketMs: 'number', points: 'array' }),
     },
