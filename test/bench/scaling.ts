@@ -118,6 +118,8 @@ async function measure(site: Site, { driver, hasEtcd }: Engines, size: number, f
       }),
     ]);
     await assertStored(site, sent);
+    // influxd compacts only while nothing is written, and a gateway keeps writing its health.
+    if (driver !== 'embedded') await site.mesh.interrupt();
     // etcd has no part in the history.
     const history = hasEtcd ? {} : await measureHistory(site, devices, sent);
     return { ...all, storeCpuPercent: store.cpuPercent, storePssMb: store.pssMb, ...history };
