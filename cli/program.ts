@@ -21,6 +21,7 @@ import { addFlashCommand } from './commands/flash.ts';
 import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
+import { addGrafanaCommands } from './commands/grafana/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKeyCommands } from './commands/key/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
@@ -94,6 +95,7 @@ export function createProgram(entry: string): Command {
   program.commandsGroup('Data:');
   addQueryCommand(program);
   addStoreCommands(program);
+  addGrafanaCommands(program, entered);
   addDeadLetterCommands(program);
   addGapCommands(program);
   addDetectCommand(program);

@@ -322,6 +322,24 @@ export const ERROR_CODES = {
     what: 'The time-series store is unreachable.',
     remedy: 'Start the store or check its address; gateways buffer readings in the meantime.',
   },
+  GRAFANA_UNREACHABLE: {
+    what: "Grafana's API did not respond at this address.",
+    remedy:
+      "Pass the address of Grafana's home page as --url, with any sub-path. For a private CA, set NODE_EXTRA_CA_CERTS.",
+  },
+  GRAFANA_AUTH: {
+    what: 'Grafana rejected the token, or the token lacks a permission.',
+    remedy: 'In Grafana, create a token for a service account with the role Admin (Administration > Users and access).',
+  },
+  GRAFANA_REJECTED: {
+    what: 'Grafana refused a data source, folder or dashboard.',
+    remedy: 'Resolve the conflict in Grafana, and push again.',
+  },
+  GRAFANA_NO_STORE: {
+    what: 'Grafana cannot query the store.',
+    remedy:
+      'Open the store to the network (`--listen 0.0.0.0` for the embedded one), or pass the address at which Grafana reaches it as --store-url.',
+  },
   STORE_MISCONFIGURED: {
     what: "The store's URL responds, but does not accept writes with these settings.",
     remedy:

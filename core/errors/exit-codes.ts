@@ -21,6 +21,9 @@ export function exitCodeOf(error: unknown): number {
     case 'UNREACHABLE':
     case 'RUNTIME_UNAVAILABLE':
     case 'STORE_UNREACHABLE':
+    case 'GRAFANA_UNREACHABLE':
+    case 'GRAFANA_AUTH':
+    case 'GRAFANA_NO_STORE':
     case 'STORE_MISCONFIGURED':
     case 'COORDINATION_UNAVAILABLE':
     case 'COORDINATION_TIMEOUT':

@@ -37,6 +37,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     const { brokers, store, username, password } = endpointsOf('two');
     return line
       .replace('$PUMP', PUMP)
+      .replace('$NOT_GRAFANA', store.url)
       .replace('$BROKER', `mqtt://127.0.0.1:${brokers[0]?.port}`)
       .replace('$STORE', store.url.replace('//', `//${username}:${password}@`));
   }

@@ -22,6 +22,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['user import passwd', /1 user/],
   ['user passwd operator --password a-new-password', /Changed.*gateway-1 did not save/s],
   ['user remove ada --yes', /Removed/],
+  ['grafana export grafana', /Account +grafana-/],
+  ['grafana push --url $NOT_GRAFANA --token none', /GRAFANA_(UNREACHABLE|AUTH)/, 3],
   ['user list', /operator.*reader/s],
   ['pub garden/mode eco --retain', /^$/],
   ['sub garden/mode --count 1', /eco/],
