@@ -5,7 +5,13 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/local-mesh/index.ts';
-import { HttpClient, type HttpRequest, quoteIdentifier, resultSchema, unreachableAt } from '../../../core/store-client/index.ts';
+import {
+  HttpClient,
+  type HttpRequest,
+  quoteIdentifier,
+  resultSchema,
+  unreachableAt,
+} from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { isContext } from '../../clients/contexts.ts';
@@ -43,7 +49,9 @@ export async function withAccounts(
   if (options.storeUsername === undefined && endpoints.store.driver === undefined)
     return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, entered)));
   const accounts =
-    options.storeUsername === undefined ? await externalAccounts(endpoints, options.data) : givenAccount(options.storeUsername);
+    options.storeUsername === undefined
+      ? await externalAccounts(endpoints, options.data)
+      : givenAccount(options.storeUsername);
   const { json, text } = await command(accounts);
   process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
   return EXIT.ok;
@@ -113,7 +121,9 @@ async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Ac
     async save({ username, password }) {
       const user = quoteIdentifier(username);
       for (const statement of [
-        isSuitable(username) ? `SET PASSWORD FOR ${user} = '${password}'` : `CREATE USER ${user} WITH PASSWORD '${password}'`,
+        isSuitable(username)
+          ? `SET PASSWORD FOR ${user} = '${password}'`
+          : `CREATE USER ${user} WITH PASSWORD '${password}'`,
         `GRANT READ ON ${quoteIdentifier(store.db)} TO ${user}`,
       ]) {
         const { error } = await execute(statement);

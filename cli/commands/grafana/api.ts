@@ -53,7 +53,11 @@ export class GrafanaApi {
   async #request(method: string, path: string, content?: object, expected: number[] = []) {
     const { status, headers, text } = await fetch(this.url + path, {
       method,
-      headers: { authorization: `Bearer ${this.#token}`, accept: 'application/json', 'content-type': 'application/json' },
+      headers: {
+        authorization: `Bearer ${this.#token}`,
+        accept: 'application/json',
+        'content-type': 'application/json',
+      },
       ...(content && { body: JSON.stringify(content) }),
       // A redirect would drop the token, or turn a POST into a GET.
       redirect: 'manual',
@@ -66,7 +70,8 @@ export class GrafanaApi {
     const body = tryParseJson(text);
     if (status >= 300 && status < 400) throw this.#notGrafana(`redirects to ${oneLine(headers.get('location') ?? '')}`);
     if (status === 401) throw new LatticeError('GRAFANA_AUTH', `${this.url} rejected the token: ${messageIn(body)}.`);
-    if (status === 403) throw new LatticeError('GRAFANA_AUTH', `The token may not ${method} ${path}: ${messageIn(body)}.`);
+    if (status === 403)
+      throw new LatticeError('GRAFANA_AUTH', `The token may not ${method} ${path}: ${messageIn(body)}.`);
     if (status >= 502) throw new LatticeError('GRAFANA_UNREACHABLE', `${this.url} returned HTTP ${status}.`);
     if (body === undefined || (status === 404 && method === 'GET' && !expected.includes(status)))
       throw this.#notGrafana(`answered ${path} with HTTP ${status}${body === undefined ? ' and no JSON' : ''}`);

@@ -28,7 +28,9 @@ Examples:
   $ GRAFANA_TOKEN=glsa_... lattice grafana push --url https://example.org/grafana
   $ lattice grafana push --url http://localhost:3000 --store-url http://host.docker.internal:8086`,
     )
-      .addOption(new Option('--url <url>', "Grafana's address, with any sub-path").env('GRAFANA_URL').makeOptionMandatory())
+      .addOption(
+        new Option('--url <url>', "Grafana's address, with any sub-path").env('GRAFANA_URL').makeOptionMandatory(),
+      )
       .addOption(new Option('--token <token>', 'service account token').env('GRAFANA_TOKEN').makeOptionMandatory())
       .option('--name <name>', 'use a separate data source with this name, as for a second site'),
   ).action(run(async (options) => (await import('./push.ts')).grafanaPush(options, entered)));

@@ -57,7 +57,10 @@ export function accessTo(endpoints: Endpoints, url: string, storeCa: string | un
   if (storeCa !== undefined) return { url, ca: certificatesIn(readPem(storeCa)).join(''), serverName: undefined };
   const isEmbedded = endpoints.store.driver === undefined;
   // The site's own CA comes first, and signs no external store.
-  const ca = certificatesIn(endpoints.ca ?? '').slice(isEmbedded ? 0 : 1).join('') || undefined;
+  const ca =
+    certificatesIn(endpoints.ca ?? '')
+      .slice(isEmbedded ? 0 : 1)
+      .join('') || undefined;
   // A name such as host.docker.internal is not in the site's certificates, but localhost always is.
   const isAlias = isEmbedded && !storeUrlsOf(endpoints).some((known) => hostOf(known) === hostOf(url));
   return { url, ca, serverName: isAlias && ca !== undefined ? 'localhost' : undefined };
@@ -83,7 +86,12 @@ export function settingsOf(endpoints: Endpoints, { url, ca, serverName }: StoreA
     url,
     basicAuth: username !== undefined,
     basicAuthUser: username ?? '',
-    jsonData: { ...query, timeInterval: INTERVAL_MIN, tlsAuthWithCACert: ca !== undefined, serverName: serverName ?? '' },
+    jsonData: {
+      ...query,
+      timeInterval: INTERVAL_MIN,
+      tlsAuthWithCACert: ca !== undefined,
+      serverName: serverName ?? '',
+    },
   };
 }
 

@@ -11,7 +11,17 @@ import { DATA_SOURCES, type Language } from '../../../dashboards/grafana/data-so
 import { providers } from '../../../dashboards/grafana/provision.ts';
 import type { Entered } from '../device/lock-out.ts';
 import { type Accounts, type Login, queryStatus, withAccounts } from './accounts.ts';
-import { accessTo, dashboardsOf, givenStoreUrl, homePath, languageOf, type StoreAccess, type StoreOptions, settingsOf, storeUrlsOf } from './data-source.ts';
+import {
+  accessTo,
+  dashboardsOf,
+  givenStoreUrl,
+  homePath,
+  languageOf,
+  type StoreAccess,
+  type StoreOptions,
+  settingsOf,
+  storeUrlsOf,
+} from './data-source.ts';
 
 const HEADER = '# Written by `lattice grafana export`, which replaces this file.\n';
 const ENV_FILE = 'grafana.env';
@@ -31,7 +41,10 @@ export async function grafanaExport(path: string, options: StoreOptions, entered
   const driver = endpoints.store.driver ?? 'embedded';
   const kept = last['LATTICE_EXPORT_DRIVER'] === driver ? last : {};
   const given = givenStoreUrl(options) ?? kept['LATTICE_EXPORT_STORE_URL'];
-  const storeCa = options.storeCa && options.storeCa !== 'system' ? resolve(options.storeCa) : (options.storeCa ?? kept['LATTICE_EXPORT_STORE_CA']);
+  const storeCa =
+    options.storeCa && options.storeCa !== 'system'
+      ? resolve(options.storeCa)
+      : (options.storeCa ?? kept['LATTICE_EXPORT_STORE_CA']);
   const access = accessTo(endpoints, given ?? (storeUrlsOf(endpoints)[0] as string), storeCa);
   return withAccounts(options, { endpoints, entered }, async (accounts) => {
     const { login, isNew } = await loginOf(endpoints, accounts, last);
@@ -53,12 +66,15 @@ export async function grafanaExport(path: string, options: StoreOptions, entered
       `Store    ${access.url}`,
       `Account  ${login?.username ?? 'none; the store does not ask for one'}`,
       ...(isLoopback(hostOf(access.url))
-        ? ["\nThe store is on loopback, so the container uses host networking. Docker Desktop needs that enabled."]
+        ? ['\nThe store is on loopback, so the container uses host networking. Docker Desktop needs that enabled.']
         : []),
       `\nRun \`docker compose up -d\` in that folder, and open ${link}`,
       `Log in as admin, with GF_SECURITY_ADMIN_PASSWORD from ${ENV_FILE}.`,
     ].join('\n');
-    return { json: { dir, files: [ENV_FILE, ...Object.keys(files)], link, storeUrl: access.url, username: login?.username }, text };
+    return {
+      json: { dir, files: [ENV_FILE, ...Object.keys(files)], link, storeUrl: access.url, username: login?.username },
+      text,
+    };
   });
 }
 
@@ -76,14 +92,18 @@ function publicFiles(endpoints: Endpoints, access: StoreAccess, login: Login | u
   const language = languageOf(endpoints);
   const { name, uid } = DATA_SOURCES[language];
   // Grafana expands $NAME in these files.
-  const settings = JSON.parse(JSON.stringify(settingsOf(endpoints, access, login?.username)).replace(/\$/g, () => '$$'));
+  const settings = JSON.parse(
+    JSON.stringify(settingsOf(endpoints, access, login?.username)).replace(/\$/g, () => '$$'),
+  );
   const secureJsonData = { basicAuthPassword: login && '$LATTICE_STORE_PASSWORD', tlsCACert: access.ca };
   const yaml = (content: object): string => HEADER + stringify(content);
   return {
     [COMPOSE_FILE]: yaml(compose(isLoopback(hostOf(access.url)))),
     [DATA_SOURCE_FILE]: yaml({ apiVersion: 1, datasources: [{ name, uid, ...settings, secureJsonData }] }),
     [PROVIDER_FILE]: yaml(providers()),
-    ...Object.fromEntries(dashboardsOf(language).map((each) => [`dashboards/${each.uid}.json`, `${JSON.stringify(each, null, 2)}\n`])),
+    ...Object.fromEntries(
+      dashboardsOf(language).map((each) => [`dashboards/${each.uid}.json`, `${JSON.stringify(each, null, 2)}\n`]),
+    ),
   };
 }
 
@@ -96,7 +116,10 @@ function compose(usesHostNetwork: boolean): object {
       ? { network_mode: 'host' }
       : { ports: ['127.0.0.1:3000:3000'], extra_hosts: ['host.docker.internal:host-gateway'] }),
     env_file: [ENV_FILE],
-    environment: { LATTICE_DASHBOARDS_DIR: MOUNTED_DASHBOARDS, ...(usesHostNetwork && { GF_SERVER_HTTP_ADDR: '127.0.0.1' }) },
+    environment: {
+      LATTICE_DASHBOARDS_DIR: MOUNTED_DASHBOARDS,
+      ...(usesHostNetwork && { GF_SERVER_HTTP_ADDR: '127.0.0.1' }),
+    },
     volumes: [
       ...['datasources', 'dashboards'].map((kind) => `./provisioning/${kind}:/etc/grafana/provisioning/${kind}:ro,z`),
       `./dashboards:${MOUNTED_DASHBOARDS}:ro,z`,
@@ -111,7 +134,10 @@ function environmentFile(variables: Record<string, string | undefined>): string 
   const lines = Object.entries(variables).flatMap(([name, value]) => {
     if (value === undefined) return [];
     if (/['\p{Cc}]|\\$/u.test(value))
-      throw new LatticeError('USAGE', `${ENV_FILE} cannot hold ${name}: it has a single quote, a control character or a final backslash.`);
+      throw new LatticeError(
+        'USAGE',
+        `${ENV_FILE} cannot hold ${name}: it has a single quote, a control character or a final backslash.`,
+      );
     return `${name}='${value}'\n`;
   });
   return HEADER + lines.join('');
@@ -125,7 +151,9 @@ function readLastExport(dir: string): Record<string, string> {
     if (text.startsWith(HEADER)) return text;
     throw new LatticeError('REFUSED_FOR_SAFETY', `${path} is not from an export. Move it, or choose another folder.`);
   });
-  return Object.fromEntries([...environment.matchAll(/^(\w+)=('?)(.*)\2$/gm)].map(([, name, , value]) => [name, value]));
+  return Object.fromEntries(
+    [...environment.matchAll(/^(\w+)=('?)(.*)\2$/gm)].map(([, name, , value]) => [name, value]),
+  );
 }
 
 async function writeFiles(dir: string, files: Record<string, string>, environment: string, language: Language) {

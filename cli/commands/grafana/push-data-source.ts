@@ -8,7 +8,15 @@ import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { DATA_SOURCES } from '../../../dashboards/grafana/data-source.ts';
 import type { Accounts } from './accounts.ts';
 import type { GrafanaApi } from './api.ts';
-import { accessTo, givenStoreUrl, languageOf, type StoreOptions, settingsOf, shortHash, storeUrlsOf } from './data-source.ts';
+import {
+  accessTo,
+  givenStoreUrl,
+  languageOf,
+  type StoreOptions,
+  settingsOf,
+  shortHash,
+  storeUrlsOf,
+} from './data-source.ts';
 
 export type Change = 'created' | 'updated' | 'unchanged' | 'provisioned';
 
@@ -73,7 +81,13 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     const login = keepsLogin ? undefined : accounts.next(previous);
     const username = keepsLogin ? previous : login?.username;
     const settings = settingsOf(endpoints, access, username);
-    const body = { ...current, ...settings, uid, name, jsonData: { ...current?.jsonData, ...settings.jsonData, ...remembered } };
+    const body = {
+      ...current,
+      ...settings,
+      uid,
+      name,
+      jsonData: { ...current?.jsonData, ...settings.jsonData, ...remembered },
+    };
     if (login === undefined && isDeepStrictEqual(body, current)) return { username, isChanged: false };
     const secureJsonData = { basicAuthPassword: login?.password, tlsCACert: access.ca };
     await grafana.send(current ? 'PUT' : 'POST', current ? path : '/api/datasources', { ...body, secureJsonData });
@@ -91,7 +105,8 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     return fault;
   };
 
-  const keepsLogin = previous !== undefined && found?.secureJsonFields?.['basicAuthPassword'] === true && accounts.isSuitable(previous);
+  const keepsLogin =
+    previous !== undefined && found?.secureJsonFields?.['basicAuthPassword'] === true && accounts.isSuitable(previous);
   let written = await write(found, keepsLogin);
   let fault = await check(!keepsLogin && written.username !== undefined);
   // Grafana does not reveal its password, so only the check shows that it is outdated.
@@ -107,7 +122,12 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
 /** The data source remembers `--store-url` and `--store-ca`, so that a push without them does not undo them. */
 function accessOf({ grafana, endpoints, options }: Push, found: DataSource | undefined) {
   const last = z
-    .object({ driver: z.string(), url: z.string().optional(), ca: z.string().optional(), caHash: z.string().optional() })
+    .object({
+      driver: z.string(),
+      url: z.string().optional(),
+      ca: z.string().optional(),
+      caHash: z.string().optional(),
+    })
     .safeParse(found?.jsonData?.['lattice']).data;
   const driver = endpoints.store.driver ?? 'embedded';
   const kept = last?.driver === driver ? last : undefined;

@@ -68,7 +68,8 @@ async function pushDashboards(grafana: GrafanaApi, dashboards: ReturnType<typeof
 async function ensureFolder(grafana: GrafanaApi): Promise<string> {
   const folders = await grafana.get('/api/folders', z.array(folderSchema));
   const found =
-    folders.find(({ title }) => title === FOLDER_TITLE) ?? (await grafana.find(`/api/folders/${FOLDER_UID}`, folderSchema));
+    folders.find(({ title }) => title === FOLDER_TITLE) ??
+    (await grafana.find(`/api/folders/${FOLDER_UID}`, folderSchema));
   if (found === undefined) await grafana.send('POST', '/api/folders', { uid: FOLDER_UID, title: FOLDER_TITLE });
   return found?.uid ?? FOLDER_UID;
 }
@@ -80,7 +81,10 @@ function noStore({ url, change }: PushedDataSource, fault: string): LatticeError
       : isNetworkFault(fault) && isLoopback(hostOf(url))
         ? ' In a container, that address is the container itself.'
         : '';
-  return new LatticeError('GRAFANA_NO_STORE', `The dashboards are in place, but Grafana cannot query ${oneLine(url)}: ${fault}.${hint}`);
+  return new LatticeError(
+    'GRAFANA_NO_STORE',
+    `The dashboards are in place, but Grafana cannot query ${oneLine(url)}: ${fault}.${hint}`,
+  );
 }
 
 function summary(source: PushedDataSource, dashboards: { change: Change }[], link: string): string {
