@@ -100,15 +100,18 @@ await runIn(options.data, 'bench-scaling', async (parent) => {
   if (options.json) process.stdout.write(`${JSON.stringify({ bench: 'scaling', figures })}\n`);
 });
 
-async function measure(site: Site, { driver, hasEtcd }: Engines, size: number, folder: string): Promise<Cost> {
+async function measure(site: Site, { title, driver, hasEtcd }: Engines, size: number, folder: string): Promise<Cost> {
   const { brokers, username, password } = site.mesh.endpoints;
   const devices = Array.from({ length: size }, (_, index) => `bench-${index}`);
   const warmUpMs = driver === 'victoriametrics' && !options.quick ? REPLAY_WARM_UP_MS : pace.warmUpMs;
   const load = { folder, warmUpMs, measureMs: pace.measureMs };
+  const say = (step: string): unknown => process.stderr.write(`${title}, ${size} devices: ${step}\n`);
   const generator = new Generator();
   try {
     const ports = brokers.map(({ port }) => port);
+    say('connecting');
     await generator.open({ ports, username, password, site: SITE, devices, connections: size });
+    say('publishing');
     const [all, store, { sent }] = await Promise.all([
       sample(site, load),
       sample({ pids: [site.store.pid] }, load),
@@ -117,9 +120,11 @@ async function measure(site: Site, { driver, hasEtcd }: Engines, size: number, f
         ...{ perSecond: (size * 1_000) / INTERVAL_MS, durationMs: warmUpMs + pace.measureMs },
       }),
     ]);
+    say('counting');
     await assertStored(site, sent);
     // influxd compacts only while nothing is written, and a gateway keeps writing its health.
     if (driver !== 'embedded') await site.mesh.interrupt();
+    if (!hasEtcd) say('writing the history');
     // etcd has no part in the history.
     const history = hasEtcd ? {} : await measureHistory(site, devices, sent);
     return { ...all, storeCpuPercent: store.cpuPercent, storePssMb: store.pssMb, ...history };

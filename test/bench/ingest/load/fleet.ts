@@ -21,7 +21,8 @@ interface Client {
 
 /** Devices that publish at a steady rate, however late the answers are. Several share a connection, as behind a radio's bridge. */
 export class Fleet {
-  readonly #clients: Client[];
+  readonly #clients: Client[] = [];
+  readonly #connect: (() => Client)[];
   readonly #topics: readonly Buffer[];
   readonly #clock: Clock;
   readonly #isTasmota: boolean;
@@ -34,7 +35,7 @@ export class Fleet {
       Buffer.from(spec.isTasmota ? `tele/${device}/SENSOR` : meshTopic(site, device, 'state')),
     );
     this.#isTasmota = spec.isTasmota ?? false;
-    this.#clients = Array.from({ length: connections }, (_, index) => {
+    this.#connect = Array.from({ length: connections }, (_, index) => () => {
       const port = ports[index % ports.length] as number;
       const puback = (): void => {
         client.inFlight--;
@@ -49,8 +50,13 @@ export class Fleet {
   }
 
   async open(): Promise<void> {
-    // One after the other: brokers hash a password at length once, and remember the outcome.
-    for (const { connection } of this.#clients) await connection.open();
+    // One after the other: brokers hash a password at length once, and remember the outcome. They also limit the
+    // connections that have not logged in.
+    for (const connect of this.#connect) {
+      const client = connect();
+      this.#clients.push(client);
+      await client.connection.open();
+    }
   }
 
   /** Resolves when everything is acknowledged, or nothing more is to be expected. */
