@@ -10,6 +10,8 @@ export const jobsConfigSchema = z.strictObject({
   'ledger-verify': schedule.default('0 3 * * *').describe('Verifies the whole audit log.'),
   retention: schedule.default('30 * * * *').describe('Deletes readings older than `retention.readingsDays`.'),
   repair: schedule.default('*/5 * * * *').describe('Repairs replicas: recent hours, all daily or after a restart.'),
-  rollups: schedule.default('* * * * *').describe('Computes minute and hour rollups in the embedded store.'),
+  rollups: schedule
+    .default('* * * * *')
+    .describe('Computes minute and hour rollups in the embedded store or InfluxDB 1.x.'),
   'store-usage': schedule.default('0 * * * *').describe('Records store usage in the measurement lattice_store.'),
 });
