@@ -34,9 +34,9 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const given = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
   const endpoints = loadEndpoints(resolve(options.data));
   const key = options.unencrypted ? undefined : (given ?? keyFor(options.data));
-  const missing = new Set(await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
-  const summary = new Summary();
   const external = endpoints.store.driver === undefined ? undefined : endpoints.store;
+  const missing = new Set(external ? [] : await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
+  const summary = new Summary();
   const write = async (store?: StoreRemote): Promise<void> => {
     async function* records(): AsyncGenerator<BackupRecord> {
       yield {
