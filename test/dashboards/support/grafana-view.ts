@@ -102,7 +102,7 @@ export class DashboardView {
   annotations(): Promise<unknown[][][]> {
     return Promise.all(
       (this.#dashboard.annotations?.list ?? []).map(async (annotation) => {
-        const target = annotation.target as Target & { titleColumn: string; textColumn: string };
+        const target = annotation.target as unknown as Target & { titleColumn: string; textColumn: string };
         const lines = await this.#run(target, this.#range);
         if (target.expr !== undefined) {
           const { titleFormat = '', textFormat = '' } = annotation as unknown as Record<string, string>;
@@ -225,7 +225,7 @@ const OPTIONS = new FieldConfigOptionsRegistry(() =>
 export function shown(panel: Panel, name: string, value: number): string {
   const [frame] = applyFieldOverrides({
     data: [frameOf({ name, tags: {}, times: [0], values: [value] })],
-    fieldConfig: { overrides: [], ...panel.fieldConfig } as FieldConfigSource,
+    fieldConfig: { overrides: [], ...panel.fieldConfig } as unknown as FieldConfigSource,
     fieldConfigRegistry: OPTIONS,
     replaceVariables: (text) => text,
     theme: createTheme(),

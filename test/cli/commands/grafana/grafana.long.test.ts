@@ -111,7 +111,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     onTestFinished(() => remote.destroy());
     writeFileSync(join(remote.folder, 'ca.pem'), ca);
     expect(
-      await remote.run(`login ${gateways[0]?.http} --ca ca.pem --password-stdin`, { input: `${password}\n` }),
+      await remote.run(`login ${gateways[0]?.http} --ca-file ca.pem --password-stdin`, { input: `${password}\n` }),
     ).toMatchObject({ code: 0 });
     const second = await startGrafana();
     const { link, dataSource } = await remote.json(
