@@ -26,7 +26,7 @@ import { delay, repeat, type Timer } from '../core/time/index.ts';
 import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
-import { adminRoutes, createApi, storeRoutes } from './api/index.ts';
+import { adminRoutes, createApi, decodeRoutes, deviceRoutes, storeRoutes } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
@@ -39,6 +39,7 @@ import { DeadLetterStore } from './pipeline/dead-letters/index.ts';
 import { FeedClient } from './pipeline/feed/index.ts';
 import { MeshClient } from './pipeline/ingest/index.ts';
 import { SiteInspector } from './pipeline/trace/index.ts';
+import { decodeOptionsOf } from './wiring/device-notes.ts';
 import {
   bufferDirectoryOf,
   checkGatewayFormats,
@@ -314,6 +315,13 @@ class Gateway {
     };
     void api.register(adminRoutes(admin), { prefix: '/v1/admin' });
     void api.register(storeRoutes(this.#config, this.#deps.clock), { prefix: '/v1/store' });
+    void api.register(
+      deviceRoutes({
+        ...admin,
+        liveDevice: (site, device) => this.#fleet.device(site, device, registry.get(site, device)),
+      }),
+    );
+    void api.register(decodeRoutes(this.#config.inputs, decodeOptionsOf(this.#config), this.#site.meshClock));
     secureApp(api, tls, this.#deps.log);
     try {
       const url = await api.listen(http);

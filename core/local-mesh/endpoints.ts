@@ -63,7 +63,9 @@ export function deviceBrokerUrls({
   brokers,
   deviceHosts,
   tlsRequired,
-}: Pick<Endpoints, 'brokers' | 'deviceHosts' | 'tlsRequired'>): string[] {
+}: Pick<Endpoints, 'deviceHosts' | 'tlsRequired'> & {
+  brokers: Omit<Endpoints['brokers'][number], 'pid'>[];
+}): string[] {
   const scheme = tlsRequired ? 'mqtts' : 'mqtt';
   return brokers.map(
     ({ host, port, isRemote }) => `${scheme}://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,

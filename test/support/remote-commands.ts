@@ -11,6 +11,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['doctor --timeout-s 1', /broker-1 .*FAILED/, 1],
   ['device add plug', /Password +\d+\./],
   ['device acl plug --publish tele/plug/#', /tele\/plug\/#/],
+  ['device set plug --label Plug', /Plug/],
   ['device rotate plug', /new password/],
   ['device lock-out plug', /locked out/],
   ['device show plug', /locked-out/],

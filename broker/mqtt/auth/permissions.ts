@@ -1,4 +1,4 @@
-import { type AccountDirectory, filtersOverlap, type Identity, NO_GRANTS } from '../../../core/auth/index.ts';
+import { type AccountDirectory, filtersOverlap, type Identity, NO_GRANTS, viewerOf } from '../../../core/auth/index.ts';
 import { filterCovers, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
@@ -18,12 +18,16 @@ export class Permissions {
   readonly #policy: AccessPolicy;
   readonly #identity: Identity;
   readonly #clientId: string;
+  /** The user whose ACL narrows that of a console's connection. */
+  readonly #viewer: Permissions | undefined;
   #built: { acl: Acl; version: number } | undefined;
 
   constructor(policy: AccessPolicy, identity: Identity, clientId: string) {
     this.#policy = policy;
     this.#identity = identity;
     this.#clientId = clientId;
+    const viewer = identity.role === 'console' ? viewerOf(clientId) : undefined;
+    this.#viewer = viewer && new Permissions(policy, viewer, '');
   }
 
   /** Changes whenever a cached decision may be stale. */
@@ -48,7 +52,7 @@ export class Permissions {
 
   /** Whether a message may be delivered, whichever subscription matched it. */
   mayRead(topic: string): boolean {
-    return allows(this.#acl().subscribe, topic);
+    return allows(this.#acl().subscribe, topic) && (this.#viewer?.mayRead(topic) ?? true);
   }
 
   /** A filter is granted if it can match a readable topic. */

@@ -64,6 +64,10 @@ export class DeviceTable {
     this.#max = max;
   }
 
+  get size(): number {
+    return this.#devices.size;
+  }
+
   get revision(): number {
     return this.#revision;
   }

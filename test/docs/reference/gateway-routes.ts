@@ -6,6 +6,8 @@ import * as alerts from '../../../core/protocol/alert-rules.ts';
 import {
   clockStatusSchema,
   deliveryGapSchema,
+  deviceLabelSchema,
+  deviceLabelsSchema,
   deviceRejectionsSchema,
   gatewayStatusSchema,
   shardsViewSchema,
@@ -22,6 +24,8 @@ import { historyQuerySchema } from '../../../gateway/api/alerts.ts';
 import { lackingSchema } from '../../../gateway/api/artifacts.ts';
 import * as requests from '../../../gateway/api/coordination/requests.ts';
 import { choiceSchema, pageSchema } from '../../../gateway/api/dead-letters.ts';
+import { decodeRequestSchema } from '../../../gateway/api/decode.ts';
+import { callRequestSchema, deviceKindSchema, labelsQuerySchema } from '../../../gateway/api/devices.ts';
 import { changesSchema } from '../../../gateway/api/fleet.ts';
 import { gapChoiceSchema } from '../../../gateway/api/gaps.ts';
 import { querySchema } from '../../../gateway/api/query.ts';
@@ -149,6 +153,26 @@ export const GATEWAY: Api = {
       body: choiceSchema,
       response: z.object({ discarded: z.int() }),
     },
+    'POST /devices/{site}/{device}': {
+      summary: "Add a device, and return its login and its firmware's settings.",
+      body: deviceKindSchema,
+    },
+    'DELETE /devices/{site}/{device}': { summary: "Revoke a device's access and clear its live state." },
+    'POST /devices/{site}/{device}/rotate': {
+      summary: 'Issue a new password and revoke the earlier ones.',
+      body: deviceKindSchema,
+    },
+    'POST /devices/{site}/{device}/call': { summary: 'Call a method and return its result.', body: callRequestSchema },
+    'POST /devices/{site}/{device}/label': {
+      summary: "Set a device's label or location. An empty text removes it.",
+      body: deviceLabelSchema,
+    },
+    'GET /device-labels': {
+      summary: 'Labels and locations of all devices.',
+      query: labelsQuerySchema,
+      response: deviceLabelsSchema,
+    },
+    'POST /decode': { summary: 'Show how a message would be decoded.', access: 'reader', body: decodeRequestSchema },
     'GET /devices/{site}/{device}/rejections': {
       summary: "List a device's recent refused logins and rejected messages, from all brokers and gateways.",
       response: deviceRejectionsSchema,

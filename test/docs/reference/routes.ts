@@ -14,6 +14,7 @@ import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from
 import { GATEWAY } from './gateway-routes.ts';
 
 const FORM = 'application/x-www-form-urlencoded';
+const forwardQuery = z.object({ gateway: z.string().optional().describe('Default: any reachable gateway.') });
 const html = { 'text/html': z.string() };
 const db = z.string().describe('Database.');
 const rp = z.string().optional().describe('Retention policy.');
@@ -117,6 +118,23 @@ const CONSOLE: Api = {
       summary: "The web console. The login link's `token` starts a session and redirects.",
       query: z.object({ token: z.string().optional() }),
       response: html,
+    },
+    'GET /api/session': {
+      summary: 'The logged-in user, and the token that every change sends as `x-csrf-token`.',
+      response: z.object({ username: z.string(), role: z.enum(['operator', 'reader']), csrfToken: z.string() }),
+    },
+    'GET /api/gateway/*': { summary: 'A gateway route, as the logged-in user.', query: forwardQuery },
+    'POST /api/gateway/*': { summary: 'The same for a change. Routes with secrets get 403.', query: forwardQuery },
+    'DELETE /api/gateway/*': { summary: 'The same for a removal.', query: forwardQuery },
+    'GET /api/topics': {
+      summary: "Topics within the user's ACL. Starts a subscription, which ends 10 s after the last request.",
+      query: topicsQuery,
+      response: z.object({
+        topics: z.array(z.object({})),
+        omitted: z.int(),
+        isSampled: z.boolean(),
+        isConnected: z.boolean(),
+      }),
     },
     'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
     'GET /login': { summary: 'The login page.', access: 'public', response: html },
