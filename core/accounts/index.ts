@@ -1,3 +1,5 @@
+export { addDevice, firstIssue, nextIssue, removeDevice, rotateDevice } from './devices.ts';
+export { AccountEditor, assertName, isReservedName } from './editor.ts';
 export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';

@@ -53,3 +53,4 @@ export {
   previousSiteKeysSchema,
   type SiteKeyRing,
 } from './site-keys.ts';
+export { viewerClientId, viewerOf } from './viewer.ts';

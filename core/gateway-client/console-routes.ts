@@ -4,7 +4,7 @@
  * `act` is the audit entry that the gateway writes first; the other changes write their own.
  */
 const CONSOLE_ROUTES: readonly { route: RegExp; act?: string }[] = [
-  { route: /^GET \/(status|time|shards|dead-letters|gaps|artifacts|rollouts|jobs|query)$/ },
+  { route: /^GET \/(status|time|shards|dead-letters|gaps|device-labels|artifacts|rollouts|jobs|query)$/ },
   { route: /^GET \/(devices|alerts|v1\/fleet)(\/.*)?$/ },
   { route: /^GET \/v1\/(admin\/site|coordination\/(status|range|ledger))$/ },
   { route: /^POST \/decode$/ },

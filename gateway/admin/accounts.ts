@@ -25,7 +25,7 @@ export const accountChangeSchema = z.strictObject({
   record: accountRecordSchema,
 });
 
-interface AccountSite {
+export interface AccountSite {
   site: string;
   siteKey: string;
   tls?: TlsConfig | undefined;
@@ -56,7 +56,7 @@ export function adminAccount(siteKey: string): { username: string; password: str
 }
 
 /** Works with every broker that is online. Rejects with UNREACHABLE if there is none, or one disconnects. */
-async function withBrokers<T>(
+export async function withBrokers<T>(
   { siteKey, brokers, tls }: AccountSite,
   work: (clients: MqttClient[]) => Promise<T>,
 ): Promise<T> {

@@ -12,10 +12,8 @@ import {
   updateKeys,
   withoutGrace,
 } from '../../core/local-mesh/index.ts';
-import { isLoopback } from '../../core/net/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import {
-  type AdminConfig,
   accountChangeSchema,
   certificateRequestSchema,
   changeAccount,
@@ -35,6 +33,7 @@ import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { Artifacts } from '../devices/artifacts/index.ts';
+import { adminAccess } from './admin-access.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 import { requireOperator } from './require-operator.ts';
 
@@ -62,21 +61,9 @@ const LARGE = { bodyLimit: 1024 * 1024 };
 /** Remote administration: the site's addresses, and the operations that need the site key. */
 export function adminRoutes(api: AdminApi): FastifyPluginAsync {
   const { config, authenticator, agreement, author, shared, artifacts, clock } = api;
-  const { id, siteKey } = config;
+  const { siteKey } = config;
   const keys = localSiteKeys(siteKey);
-  const required = <T>(value: T | undefined, key: string): T => {
-    if (value !== undefined) return value;
-    throw new LatticeError(
-      'CONFIG_INVALID',
-      `This needs \`${key}\` in the configuration of ${id}; see docs/remote.md.`,
-    );
-  };
-  const authorize = (request: FastifyRequest): AdminConfig => {
-    requireOperator(request);
-    const admin = required(config.admin, 'admin');
-    if (!admin.localOnly || isLoopback(request.ip) || request.ip === request.socket.localAddress) return admin;
-    throw new LatticeError('REFUSED_FOR_SAFETY', `${id} has admin.localOnly set; run this command on its machine.`);
-  };
+  const { required, authorize } = adminAccess(config);
   const accountSite = (request: FastifyRequest) => ({
     ...config,
     brokers: describeSite(config, authorize(request), false).brokers,

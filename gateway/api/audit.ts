@@ -11,18 +11,23 @@ export interface AuditParts {
   clock: Clock;
 }
 
+/** The details of an audit entry that name the user behind a request. */
+export function actorOf({ identity, delegation }: FastifyRequest): Record<string, string> {
+  return { by: identity?.username ?? '', ...(delegation && { via: 'console' }) };
+}
+
 /**
  * Enters an operation in the audit log, with the request's user as `by`, before it is carried out. Resolves with a function that
  * enters its failure. Rejects as the audit log does; a gateway without consensus has none.
  */
 export async function enterRequest(
   { config, agreement, author, clock }: AuditParts,
-  { identity, delegation }: FastifyRequest,
+  request: FastifyRequest,
   { act, details }: Act,
 ): Promise<(error: unknown) => Promise<void>> {
   if (agreement === undefined || author === undefined) return async () => {};
   const log = { group: agreement.coordinator, clock, author };
-  const who = { by: identity?.username ?? '', ...(delegation && { via: 'console' }) };
+  const who = actorOf(request);
   await enrolAuthor(log, config.siteKey, author);
   const entered = await auditedTransaction(log, { act, details: { ...details, ...who } });
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');

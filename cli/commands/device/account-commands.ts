@@ -54,6 +54,19 @@ Examples:
     "show a device's account and latest values",
     'Example:\n  $ lattice device show kitchen',
   ).action(run(async (options, name) => (await import('./list.ts')).deviceShow(name, options)));
+  define(
+    device,
+    'set <name>',
+    "set a device's label and location",
+    `They are shown in the console and by device list. An empty text removes one.
+
+Examples:
+  $ lattice device set kitchen --label 'Freezer 2' --location Cellar
+  $ lattice device set kitchen --location ''`,
+  )
+    .option('--label <text>', 'display name, up to 100 characters')
+    .option('--location <text>', 'where the device is, up to 100 characters')
+    .action(run(async (options, name) => (await import('./labels.ts')).deviceSet(name, options)));
   withCertificate(
     define(
       device,
@@ -67,7 +80,7 @@ Examples:
     'remove <name>',
     "revoke a device's access and clear its live state",
     `Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
-Its history and its shadow are kept.
+Its history, shadow, label and location are kept.
 
 Example:
   $ lattice device remove kitchen --yes`,

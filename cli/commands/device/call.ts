@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { CALLER_HEARS, DeviceCaller } from '../../../core/device/calls/index.ts';
+import { callDevice } from '../../../core/device/calls/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { isObject, type Json, meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { isObject, type Json } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 
@@ -28,7 +28,6 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
   const { device, method, json, timeoutS, id = randomUUID() } = options;
   const params = paramsIn(options.params);
   const site = options.site ?? loadEndpoints(resolve(options.data)).site;
-  const commandTopic = meshTopic(site, device, 'cmd');
   const client = await connectClient(options);
   try {
     let isAsked = false;
@@ -38,24 +37,19 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
       throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection before acknowledging the call.');
     });
     lost.catch(() => {});
-    const caller = new DeviceCaller({
-      clock: systemClock,
-      publish: async (payload) => {
-        isAsked = true;
-        await client.publishAsync(commandTopic, payload, { qos: 1 });
-        isAsked = false;
+    const called = callDevice(
+      {
+        clock: systemClock,
+        listen: (topics, hear) => subscribe(client.on('message', hear), topics, 1),
+        publish: async (topic, payload) => {
+          isAsked = true;
+          await client.publishAsync(topic, payload, { qos: 1 });
+          isAsked = false;
+        },
       },
-    });
-    client.on('message', (topic, payload) => {
-      const kind = parseMeshTopic(topic)?.kind;
-      if (kind !== undefined) caller.heard(kind, payload.toString());
-    });
-    await subscribe(
-      client,
-      CALLER_HEARS.map((kind) => meshTopic(site, device, kind)),
-      1,
+      { site, device, id, method, params, timeoutMs: timeoutS * 1_000 },
     );
-    const result = await Promise.race([caller.call({ id, method, params }, timeoutS * 1_000), lost]);
+    const result = await Promise.race([called, lost]);
     process.stdout.write(`${json ? JSON.stringify({ device, id, result }) : textOf(result)}\n`);
     return EXIT.ok;
   } catch (error) {

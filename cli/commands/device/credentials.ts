@@ -1,11 +1,9 @@
-import { tlsUrlOf } from '../../../core/device/tls/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
-import { deviceBrokerUrls, type Endpoints } from '../../../core/local-mesh/index.ts';
-import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import { meshTopic } from '../../../core/protocol/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
+import { deviceSettings } from '../../../gateway/admin/device-settings.ts';
 import type { DeviceCertificate } from './certificate.ts';
 import { certificateFileNames } from './certificate-files.ts';
-import { kindSetup } from './kinds.ts';
 
 export interface DeviceCredentials {
   device: string;
@@ -20,17 +18,12 @@ export function describeCredentials(
   headline: string,
   { device, password, certificate, kind }: DeviceCredentials,
 ): { json: unknown; text: string } {
-  const { site, ca, tlsRequired = false } = endpoints;
-  const urls = deviceBrokerUrls(endpoints);
-  const tlsUrls = urls.map(tlsUrlOf);
-  const url = urls[0] as string;
-  const [host, port] = [hostOf(url), Number(new URL(url).port)];
-  const topic = meshTopic(site, device, 'state');
-  const setup = kind && kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired });
+  const { ca, tlsRequired = false } = endpoints;
+  const { connection, setup, publishCommand } = deviceSettings(endpoints, { device, password, kind });
+  const { urls, tlsUrls = [], host, topic } = connection;
   const files = certificate && (certificate.files ?? certificateFileNames(device));
   const json = {
-    ...{ site, device, username: device, password, url, urls, host, port, topic },
-    ...(ca !== undefined && { tlsUrl: tlsUrls[0], tlsUrls, ca }),
+    ...connection,
     ...(certificate && { certificate: certificate.cert, key: certificate.key, expiresAt: certificate.expiresAt }),
     ...certificate?.files,
     ...(setup && { kind, settings: setup.settings }),
@@ -46,9 +39,8 @@ export function describeCredentials(
     'Client id': 'any',
     Topic: setup ? undefined : topic,
   };
-  const login = files
-    ? `--cafile ${quoted(files.caFile)} --cert ${quoted(files.certFile)} --key ${quoted(files.keyFile)}`
-    : `${tlsRequired ? '--cafile ca.crt ' : ''}-u ${device} -P ${password}`;
+  const login =
+    files && `--cafile ${quoted(files.caFile)} --cert ${quoted(files.certFile)} --key ${quoted(files.keyFile)}`;
   const paragraphs = [
     headline,
     Object.entries(rows)
@@ -61,8 +53,7 @@ export function describeCredentials(
           `Save as ${files.caFile}:\n${certificate.ca.trim()}`,
         ]
       : []),
-    setup?.text ??
-      `Publish a reading:\n\n  mosquitto_pub -h ${host} -p ${port} ${login} -q 1 -t ${topic} -m '{"temperature":21.5}'`,
+    setup?.text ?? `Publish a reading:\n\n  ${publishCommand(login)}`,
     ...(isLoopback(host)
       ? ['Only this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.']
       : []),

@@ -1,11 +1,12 @@
 import { duration, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, isProbe, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { withLabels } from './labels.ts';
 
-interface Device extends LiveDevice {
+interface Device extends LiveDevice, DeviceLabel {
   /** `derived`: flashed or simulated, with a password derived from the site key and no record. `none`: published by another account. */
   account: 'none' | 'registered' | 'derived' | 'locked-out';
   topic: string;
@@ -15,16 +16,23 @@ const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 
 export function deviceList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const devices = await devicesOf(admin);
+    const devices = await withLabels(admin.endpoints, devicesOf(admin));
+    const hasLabels = devices.some(({ label, location }) => label ?? location);
+    const rows = devices.map((each) => [
+      ...rowOf(each),
+      ...(hasLabels ? [each.label ?? '-', each.location ?? '-'] : []),
+    ]);
     const text =
-      devices.length === 0 ? 'No devices yet. Add one: lattice device add NAME' : table(HEADINGS, devices.map(rowOf));
+      devices.length === 0
+        ? 'No devices yet. Add one: lattice device add NAME'
+        : table([...HEADINGS, ...(hasLabels ? ['LABEL', 'LOCATION'] : [])], rows);
     return { json: devices, text };
   });
 }
 
 export function deviceShow(name: string, options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const device = named(await devicesOf(admin), name);
+    const device = named(await withLabels(admin.endpoints, devicesOf(admin)), name);
     const sections = [
       table(
         [...HEADINGS, 'TOPIC'],
@@ -41,13 +49,22 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
 /** By id, or else by label. Throws ACCOUNT_NOT_FOUND, USAGE. */
 function named(devices: Device[], name: string): Device {
   const exact = devices.filter(({ device }) => device === name);
-  const found = exact.length > 0 ? exact : devices.filter(({ meta }) => meta?.['name'] === name);
+  const found =
+    exact.length > 0 ? exact : devices.filter(({ meta, label }) => label === name || meta?.['name'] === name);
   if (found[0] === undefined) throw notFound(name);
   if (found.length === 1) return found[0];
   throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
 }
 
-function detailsOf({ metrics, units = {}, labels = {}, meta = {}, issues = [] }: Device): [string[], string[][]][] {
+function detailsOf({
+  metrics,
+  units = {},
+  labels = {},
+  meta = {},
+  issues = [],
+  label,
+  location,
+}: Device): [string[], string[][]][] {
   const values = Object.entries(metrics).map(([name, value]) => {
     const unit = Object.hasOwn(units, name) ? ` ${units[name]}` : '';
     return [name, JSON.stringify(value) + unit];
@@ -55,7 +72,13 @@ function detailsOf({ metrics, units = {}, labels = {}, meta = {}, issues = [] }:
   return [
     [['METRIC', 'VALUE'], values],
     [['METRIC', 'SENT AS'], Object.entries(labels)],
-    [['PROPERTY', 'VALUE'], Object.entries(meta).map(([key, value]) => [key, JSON.stringify(value)])],
+    [
+      ['PROPERTY', 'VALUE'],
+      Object.entries({ ...meta, ...(label && { label }), ...(location && { location }) }).map(([key, value]) => [
+        key,
+        JSON.stringify(value),
+      ]),
+    ],
     [
       ['FIELD', 'COUNT', 'LAST', 'ISSUE'],
       issues.map(({ field, count, lastMs, reason }) => [field, String(count), ago(lastMs), reason]),

@@ -1,4 +1,5 @@
 export { builtInMethods, type Machine } from './built-in.ts';
+export { callDevice } from './call-device.ts';
 export { CallServer, type CallServerOptions } from './call-server.ts';
 export { CALLER_HEARS, DeviceCaller, type DeviceCallerOptions } from './caller.ts';
 export { type Method, method } from './method.ts';

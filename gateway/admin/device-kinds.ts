@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Convention } from '../../../core/inputs/index.ts';
-import { hostPort } from '../../../core/net/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Convention } from '../../core/inputs/index.ts';
+import { hostPort } from '../../core/net/index.ts';
 
 export interface Login {
   host: string;
@@ -140,10 +140,18 @@ export function kindGrants(kind: Convention, device: string): Pick<Kind, 'publis
 }
 
 /** The firmware's settings, alone and with instructions. */
-export function kindSetup(kind: Convention, login: Login): { settings: string; text: string } {
+export function kindSetup(
+  kind: Convention,
+  login: Login,
+): { settings: string; text: string; place: string; notes: string[] } {
   const { place, settings, isHub } = KINDS[kind];
   const lines = settings({ ...login, address: hostPort(login.host, login.port) });
   const naming = isHub ? `\n\nIts devices appear as ${login.username}.NAME.` : '';
   const tls = login.isTls ? '\n\nThis mesh accepts only TLS: also turn it on in the firmware, and give it the CA.' : '';
-  return { settings: lines.join('\n'), text: `${place}:\n\n  ${lines.join('\n  ')}${naming}${tls}` };
+  return {
+    settings: lines.join('\n'),
+    text: `${place}:\n\n  ${lines.join('\n  ')}${naming}${tls}`,
+    place,
+    notes: [naming.trim(), tls.trim()].filter(Boolean),
+  };
 }

@@ -1,0 +1,85 @@
+import { LatticeError } from '../errors/index.ts';
+import {
+  type DecodeOptions,
+  type DeviceUpdate,
+  decodeMessage,
+  MESH_ROOT,
+  metricOf,
+  ReadingPoint,
+  storedMetrics,
+} from '../protocol/index.ts';
+import type { InputsConfig } from './config.ts';
+import { createInputRouter, type InputRouter } from './router.ts';
+
+export type DecodeFault = Pick<LatticeError, 'code' | 'message'>;
+
+export interface ExplainedDevice extends Pick<DeviceUpdate, 'site' | 'device' | 'availability' | 'meta'> {
+  time?: string;
+  fields?: Record<string, number | string>;
+  units?: Record<string, string>;
+  issues?: { field: string; reason: string }[];
+  error?: DecodeFault | undefined;
+}
+
+export interface Explanation {
+  outcome: 'accepted' | 'ignored' | 'rejected';
+  input: string | undefined;
+  reason?: string;
+  error?: DecodeFault;
+  devices: ExplainedDevice[];
+}
+
+/** The name of the decoder or rule that reads a topic. */
+export function inputNameOf(router: InputRouter, topic: string): string | undefined {
+  if (topic.startsWith(`${MESH_ROOT}/`)) return 'lattice';
+  const route = router(topic);
+  return route?.input === 'rule' ? `rule ${route.rule.topic}` : route?.input;
+}
+
+/** What gateways would make of a message. It changes nothing, and knows nothing that earlier messages declared. */
+export function explainMessage(
+  message: { topic: string; payload: Uint8Array; receivedMs: number; account: string },
+  decoding: DecodeOptions & { inputsConfig: InputsConfig },
+): Explanation {
+  const { topic, receivedMs } = message;
+  const input = inputNameOf(createInputRouter(decoding.inputsConfig), topic);
+  const ignored = (reason: string): Explanation => ({ outcome: 'ignored', input, reason, devices: [] });
+  if (input === undefined) {
+    return ignored('No decoder or rule reads this topic. To store it, add a rule to settings.yaml (docs/devices.md).');
+  }
+  try {
+    const updates = decodeMessage(message, decoding);
+    if (updates.length === 0) return ignored(`The input "${input}" finds no reading in this message.`);
+    const devices = updates.map((update) => deviceResult(update, receivedMs));
+    return { outcome: devices.some(({ error }) => error) ? 'rejected' : 'accepted', input, devices };
+  } catch (error) {
+    if (!(error instanceof LatticeError)) throw error;
+    return { outcome: 'rejected', input, error: faultOf(error), devices: [] };
+  }
+}
+
+function faultOf({ code, message }: LatticeError): DecodeFault {
+  return { code, message };
+}
+
+function deviceResult(
+  { site, device, reading, availability, meta, error }: DeviceUpdate,
+  receivedMs: number,
+): ExplainedDevice {
+  const state = { site, device, availability, meta, error: error && faultOf(error) };
+  if (reading === undefined) return state;
+  const { tsMs = receivedMs, issues = [] } = reading;
+  const point = new ReadingPoint({ ...reading, site, device, tsMs, metrics: storedMetrics(reading) });
+  const fields = Object.entries(point.fields).map(
+    ([name, value]) => [name, typeof value === 'string' ? value : Number(value)] as const,
+  );
+  const units = fields.map(([name]) => [name, metricOf(name)?.symbol]).filter(([, unit]) => unit);
+  return {
+    ...state,
+    // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock
+    time: new Date(tsMs).toISOString(),
+    fields: Object.fromEntries(fields),
+    units: { ...Object.fromEntries(units), ...reading.units },
+    issues,
+  };
+}

@@ -1,0 +1,20 @@
+import { z } from 'zod';
+
+const text = z
+  .string()
+  .trim()
+  .max(100, 'must be at most 100 characters')
+  .regex(/^[^\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]*$/u, 'must not contain control characters');
+
+/** What operators call a device, and where it is. In a change, an absent field is kept and an empty one is removed. */
+export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
+export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
+
+export const deviceLabelsSchema = z.object({
+  revision: z.int().describe('Of the latest change.'),
+  labels: z
+    .array(z.tuple([z.string(), deviceLabelSchema]))
+    .optional()
+    .describe('By device; absent if `revision` is the one asked with.'),
+});
+export type DeviceLabels = z.infer<typeof deviceLabelsSchema>;

@@ -1,0 +1,62 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { type DeviceLabel, type DeviceLabels, deviceLabelSchema } from '../../core/protocol/index.ts';
+import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+
+/** One key for each device of the site. */
+const PREFIX = 'lattice/labels/devices/';
+/** '0' follows '/'. */
+const END = 'lattice/labels/devices0';
+/** Written with each change, so that a poll reads one key. */
+const CHANGED_KEY = 'lattice/labels/changed';
+const PAGE_KEYS = 1_000;
+const ATTEMPTS_MAX = 5;
+
+/** All labels, unless nothing has changed since `knownRevision`. Rejects as the coordinator does. */
+export async function readLabels(
+  group: Pick<Coordinator, 'get' | 'range'>,
+  knownRevision?: number,
+): Promise<DeviceLabels> {
+  const revision = (await group.get(CHANGED_KEY))?.modRevision ?? 0;
+  if (revision === knownRevision) return { revision };
+  const labels: [string, DeviceLabel][] = [];
+  for (let from = PREFIX; ; ) {
+    const { keyValues, hasMore } = await group.range({ from, to: END }, { limit: PAGE_KEYS });
+    for (const { key, value } of keyValues) labels.push([key.slice(PREFIX.length), labelIn(value)]);
+    if (!hasMore) return { revision, labels };
+    from = `${keyValues.at(-1)?.key}\0`;
+  }
+}
+
+/** Merges a change into a device's label and location, in one transaction with its audit entry. */
+export async function changeLabel(
+  log: AuditLogOptions,
+  device: string,
+  change: DeviceLabel,
+  details: Act['details'],
+): Promise<DeviceLabel> {
+  const key = PREFIX + device;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const before = await log.group.get(key);
+    const { label, location } = { ...labelIn(before?.value), ...change };
+    const after = { ...(label && { label }), ...(location && { location }) };
+    const { succeeded } = await auditedTransaction(
+      log,
+      { act: 'device.set', details: { ...details, device, ...after } },
+      {
+        compare: [{ key, target: 'version', op: '=', value: before?.version ?? 0 }],
+        operations: [
+          label || location ? { op: 'put', key, value: JSON.stringify(after) } : { op: 'delete', range: { key } },
+          { op: 'put', key: CHANGED_KEY, value: device },
+        ],
+      },
+    );
+    if (succeeded) return after;
+  }
+  throw new LatticeError('COORDINATION_REJECTED', `Others are changing the label of ${device}; try again.`);
+}
+
+function labelIn(value = '{}'): DeviceLabel {
+  return tryParseJson(value, deviceLabelSchema) ?? {};
+}

@@ -1,0 +1,27 @@
+import { tlsUrlOf } from '../../core/device/tls/index.ts';
+import type { Convention } from '../../core/inputs/index.ts';
+import { deviceBrokerUrls, type SiteDescription } from '../../core/local-mesh/index.ts';
+import { hostOf } from '../../core/net/index.ts';
+import { meshTopic } from '../../core/protocol/index.ts';
+import { kindSetup } from './device-kinds.ts';
+
+/** What to enter in a device: how it connects, its firmware's settings, and a command that publishes as it. */
+export function deviceSettings(
+  endpoints: Pick<SiteDescription, 'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts'>,
+  { device, password, kind }: { device: string; password: string; kind?: Convention | undefined },
+) {
+  const { site, ca, tlsRequired = false } = endpoints;
+  const urls = deviceBrokerUrls(endpoints);
+  const url = urls[0] as string;
+  const [host, port] = [hostOf(url), Number(new URL(url).port)];
+  const topic = meshTopic(site, device, 'state');
+  return {
+    connection: {
+      ...{ site, device, username: device, password, url, urls, host, port, topic },
+      ...(ca !== undefined && { tlsUrl: tlsUrlOf(url), tlsUrls: urls.map(tlsUrlOf), ca }),
+    },
+    setup: kind && kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired }),
+    publishCommand: (login = `${tlsRequired ? '--cafile ca.crt ' : ''}-u ${device} -P ${password}`): string =>
+      `mosquitto_pub -h ${host} -p ${port} ${login} -q 1 -t ${topic} -m '{"temperature":21.5}'`,
+  };
+}
