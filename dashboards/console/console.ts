@@ -7,16 +7,19 @@ import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { secureApp, trustConfigured } from '../../core/tls/index.ts';
+import { brokerUrlFor, secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
 import { GatewayClient } from './feed/gateways.ts';
 import { Poller } from './feed/poller.ts';
+import { DeviceRoster } from './feed/roster.ts';
 import { StoreReader } from './feed/store.ts';
+import { TopicWatches } from './feed/topic-watches.ts';
 import { Login } from './http/login.ts';
 import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
+import { topicRoutes } from './http/topics.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
 /**
@@ -80,19 +83,30 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const secret = config.credentials?.sessionKey ?? config.siteKey ?? config.accessToken;
   const sessions = new Sessions({ secret, clock, users: directory.users });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
+  const gateways = new GatewayClient({ gateways: config.gateways, keys: config, password });
+  const roster = new DeviceRoster({
+    directory,
+    gateways,
+    devices: model.devices,
+    clock,
+    isWatched: (): boolean => !streams.isEmpty,
+  });
+  const topics = new TopicWatches({ brokers: brokers.map((url) => brokerUrlFor(tls, url)), password, gateways, clock });
+  directory.onChange((username) => topics.endFor(username));
   const { app, streams } = consoleServer({
     site,
     names: namesOf(listen),
     model,
     store,
     poller,
-    gateways: new GatewayClient({ gateways: config.gateways, keys: config, password }),
+    gateways,
     login,
     sessions,
     clock,
     log,
   });
   app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
+  void app.register(topicRoutes(topics));
   secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });
@@ -103,6 +117,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   accounts.start();
   feed.start();
   poller.start();
+  roster.start();
   const { port } = app.server.address() as AddressInfo;
   const url = `${tls?.required ? 'https' : 'http'}://${hostPort(listen.host, port)}`;
   log.info({ url }, 'console listening');
@@ -110,6 +125,8 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     detail: { url },
     async stop() {
       poller.stop();
+      roster.stop();
+      topics.stop();
       streams.stop();
       await Promise.all([feed.stop(), accounts.stop(), app.close()]);
     },

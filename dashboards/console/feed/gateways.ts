@@ -6,7 +6,7 @@ import {
   signDelegation,
 } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
+import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
 /** Longer than a method call and its audit entry may take. */
@@ -67,6 +67,12 @@ export class GatewayClient {
       'UNREACHABLE',
       `${request.gateway ?? 'No gateway'} ${request.gateway ? 'is offline' : 'is available'}.`,
     );
+  }
+
+  /** GETs JSON with the console's own read-only rights. Rejects as `send` does, and with the gateway's error. */
+  async read(url: string): Promise<unknown> {
+    const user = { username: 'console', role: 'reader', isLocal: false } as const;
+    return answerOf(await this.send({ user, method: 'GET', url }), false);
   }
 
   #sendTo(http: string, { user, method, url, body, signal }: UserRequest): Promise<Response> {

@@ -11,6 +11,7 @@ import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type History, type MeshSnapshot } from '../model/types.ts';
 import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
+import { checked } from './checked.ts';
 import { forwardRoutes } from './forward.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
@@ -192,13 +193,6 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
 
 function instantOf(clock: Clock): { wallMs: number; monotonicMs: number } {
   return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-}
-
-function checked<Schema extends z.ZodType>(schema: Schema, input: unknown): z.output<Schema> {
-  const result = schema.safeParse(input);
-  if (result.success) return result.data;
-  const faults = result.error.issues.map((issue) => `${issue.path.map(String).join('.')}: ${issue.message}`);
-  throw new LatticeError('USAGE', `${faults.join('; ')}.`);
 }
 
 function faultOf(error: unknown): ApiFault & { status: number } {

@@ -1,0 +1,78 @@
+import type { AccountDirectory } from '../../../core/auth/index.ts';
+import { type DeviceLabel, deviceLabelsSchema } from '../../../core/protocol/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { DEVICES_MAX, type DeviceTable } from '../model/devices.ts';
+import type { GatewayClient } from './gateways.ts';
+
+const POLL_MS = 1_000;
+/** While no page is open. */
+const IDLE_POLL_MS = 30_000;
+const NO_LABEL: DeviceLabel = {};
+
+export interface RosterOptions {
+  directory: AccountDirectory;
+  gateways: Pick<GatewayClient, 'read'>;
+  devices: DeviceTable;
+  clock: Clock;
+  isWatched: () => boolean;
+}
+
+/** Adds to the device list what no device publishes: the accounts that have not reported yet, and labels and locations. */
+export class DeviceRoster {
+  readonly #options: RosterOptions;
+  #labels = new Map<string, DeviceLabel>();
+  #revision = -1;
+  /** What each device of the list was last described with. */
+  readonly #applied = new Map<string, DeviceLabel>();
+  #timer: Timer | undefined;
+  #polledMs = Number.NEGATIVE_INFINITY;
+  #isPolling = false;
+
+  constructor(options: RosterOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { directory, devices, clock } = this.#options;
+    directory.onChange((name, isRemoved) => {
+      // The message on the device's `removed` topic is not retained, and may have been missed.
+      if (isRemoved && this.#applied.delete(name)) devices.remove(name);
+      else this.#describe(name);
+    });
+    for (const name of directory.records.keys()) this.#describe(name);
+    this.#timer = repeat(clock, POLL_MS, () => void this.#poll());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  async #poll(): Promise<void> {
+    const { gateways, clock, isWatched } = this.#options;
+    if (this.#isPolling || (!isWatched() && clock.monotonicMs() - this.#polledMs < IDLE_POLL_MS)) return;
+    this.#isPolling = true;
+    this.#polledMs = clock.monotonicMs();
+    // Without a quorum the known labels stay; the overview reports the cause.
+    const response = await gateways.read(`/device-labels?revision=${this.#revision}`).catch(() => undefined);
+    this.#isPolling = false;
+    const { revision, labels } = deviceLabelsSchema.safeParse(response).data ?? {};
+    const before = this.#labels;
+    if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];
+    for (const name of new Set([...before.keys(), ...this.#labels.keys()])) this.#describe(name);
+  }
+
+  #describe(name: string): void {
+    const { directory, devices, clock } = this.#options;
+    const record = directory.records.get(name);
+    const label = this.#labels.get(name) ?? NO_LABEL;
+    if (devices.revisionOf(name) > 0) {
+      if (this.#applied.get(name) === label) return;
+    } else {
+      this.#applied.delete(name);
+      // An account that never reported must not push a live device out of a full list.
+      if (record?.role !== 'device' || record.isRemoved || devices.size >= DEVICES_MAX) return;
+    }
+    this.#applied.set(name, label);
+    devices.describe(name, label, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+  }
+}

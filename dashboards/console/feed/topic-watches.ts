@@ -1,0 +1,168 @@
+import { randomUUID } from 'node:crypto';
+import { connect, type MqttClient } from 'mqtt';
+import { z } from 'zod';
+import { viewerClientId } from '../../../core/auth/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { createInputRouter, type InputRouter, inputNameOf, inputsSchema } from '../../../core/inputs/index.ts';
+import { parseMeshTopic } from '../../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { GatewayClient } from './gateways.ts';
+import { TopicLog, type TopicMessage, type TopicRow } from './topic-log.ts';
+
+type Viewer = Parameters<typeof viewerClientId>[0];
+
+export const WATCHES_MAX = 16;
+const WATCHES_PER_USER_MAX = 4;
+/** A watch ends this long after its last request. */
+const IDLE_MS = 10_000;
+/** A watch that exceeds either budget disconnects for the rest of the window. */
+const BUDGET = { windowMs: 5_000, messages: 5_000, bytes: 8 * 1024 * 1024 };
+const RECONNECT_MS = 1_000;
+const SETTINGS_MS = 30_000;
+
+const siteSchema = z.object({ settings: z.object({ inputs: inputsSchema }) });
+
+export interface TopicsView {
+  /** `input`: the decoder or rule that stores the topic; null if none does; absent if no gateway has said. */
+  topics: (TopicRow & { input?: string | null })[];
+  omitted: number;
+  /** Messages come faster than a watch takes them, so it samples. */
+  isSampled: boolean;
+  isConnected: boolean;
+  /** Why the broker refused the subscription. */
+  refusal?: string | undefined;
+  message?: TopicMessage | undefined;
+}
+
+export interface TopicWatchesOptions {
+  /** URLs. */
+  brokers: readonly string[];
+  /** Of the account `console`. */
+  password: string;
+  gateways: Pick<GatewayClient, 'read'>;
+  clock: Clock;
+}
+
+/** One subscription for each user and filter, for as long as a page asks for it. The broker applies the user's ACL. */
+export class TopicWatches {
+  readonly #options: TopicWatchesOptions;
+  readonly #watches = new Map<string, { watch: Watch; expiry: Timer; username: string }>();
+  #router: InputRouter | undefined;
+  #settingsMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: TopicWatchesOptions) {
+    this.#options = options;
+  }
+
+  /** Starts or renews a watch. `topic` adds that topic's payload. Throws CONNECTIONS_EXHAUSTED. */
+  view(viewer: Viewer, filter: string, topic?: string): TopicsView {
+    const { username, role } = viewer;
+    const key = JSON.stringify([username, role, filter]);
+    const known = this.#watches.get(key);
+    if (known === undefined) this.#makeRoom(username);
+    const watch = known?.watch ?? new Watch(this.#options, viewer, filter);
+    known?.expiry.cancel();
+    this.#watches.delete(key);
+    this.#watches.set(key, { watch, username, expiry: this.#options.clock.setTimer(IDLE_MS, () => this.#end(key)) });
+    void this.#loadSettings();
+    const { log, isSampled, isConnected, refusal } = watch;
+    const topics = log.rows().map((row) => ({ ...row, ...this.#storage(row.topic) }));
+    const message = topic === undefined ? undefined : log.message(topic);
+    return { topics, omitted: log.omitted, isSampled, isConnected, refusal, message };
+  }
+
+  /** Forgets what a user's watches have collected, since the user's ACL may have changed. */
+  endFor(username: string): void {
+    for (const [key, each] of this.#watches) if (each.username === username) this.#end(key);
+  }
+
+  stop(): void {
+    for (const key of this.#watches.keys()) this.#end(key);
+  }
+
+  #makeRoom(username: string): void {
+    const own = [...this.#watches].filter(([, each]) => each.username === username);
+    if (own[0] !== undefined && own.length >= WATCHES_PER_USER_MAX) this.#end(own[0][0]);
+    if (this.#watches.size >= WATCHES_MAX)
+      throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many Topics pages are open.');
+  }
+
+  #end(key: string): void {
+    this.#watches.get(key)?.expiry.cancel();
+    this.#watches.get(key)?.watch.stop();
+    this.#watches.delete(key);
+  }
+
+  #storage(topic: string): { input?: string | null } {
+    const input = this.#router && inputNameOf(this.#router, topic);
+    const kind = parseMeshTopic(topic)?.kind;
+    if (input === 'lattice') return { input: kind === 'state' || kind === 'backfill' ? input : null };
+    return this.#router === undefined ? {} : { input: input ?? null };
+  }
+
+  async #loadSettings(): Promise<void> {
+    const { gateways, clock } = this.#options;
+    if (clock.monotonicMs() - this.#settingsMs < (this.#router ? SETTINGS_MS : RECONNECT_MS)) return;
+    this.#settingsMs = clock.monotonicMs();
+    const site = siteSchema.safeParse(await gateways.read('/v1/admin/site').catch(() => undefined)).data;
+    if (site !== undefined) this.#router = createInputRouter(site.settings.inputs);
+  }
+}
+
+class Watch {
+  readonly log = new TopicLog();
+  isSampled = false;
+  isConnected = false;
+  refusal: string | undefined;
+  readonly #options: TopicWatchesOptions;
+  #client: MqttClient | undefined;
+  #retry: Timer | undefined;
+  #attempts = 0;
+
+  constructor(options: TopicWatchesOptions, viewer: Viewer, filter: string) {
+    this.#options = options;
+    this.#connect(viewer, filter);
+  }
+
+  stop(): void {
+    this.#retry?.cancel();
+    this.#client?.removeAllListeners('close').removeAllListeners('message').end(true);
+  }
+
+  #connect(viewer: Viewer, filter: string): void {
+    const { brokers, password, clock } = this.#options;
+    const client = connect(brokers[this.#attempts % brokers.length] as string, {
+      ...{ username: 'console', password, clientId: viewerClientId(viewer, randomUUID()) },
+      ...{ protocolVersion: 5, reconnectPeriod: 0, connectTimeout: 5_000, keepalive: 15 },
+    });
+    this.#client = client;
+    const resumeIn = (delayMs: number): void => {
+      this.stop();
+      this.#retry = clock.setTimer(delayMs, () => this.#connect(viewer, filter));
+    };
+    let used = { sinceMs: clock.monotonicMs(), messages: 0, bytes: 0 };
+    client.on('message', (topic, payload, { retain }) => {
+      const nowMs = clock.monotonicMs();
+      if (nowMs - used.sinceMs >= BUDGET.windowMs) used = { sinceMs: nowMs, messages: 0, bytes: 0 };
+      this.log.add(topic, payload, retain, clock.wallMs());
+      used.bytes += payload.length;
+      if (++used.messages < BUDGET.messages && used.bytes < BUDGET.bytes) return;
+      this.isSampled = true;
+      resumeIn(used.sinceMs + BUDGET.windowMs - nowMs);
+    });
+    client.on('connect', () => {
+      this.isConnected = true;
+      // The retained messages would use up the budget again.
+      client.subscribe(filter, { qos: 0, rh: this.isSampled ? 2 : 0 }, (error) => {
+        this.refusal = error && client.connected ? messageOf(error) : undefined;
+      });
+    });
+    // 'close' follows.
+    client.on('error', () => {});
+    client.on('close', () => {
+      this.isConnected = false;
+      this.#attempts++;
+      resumeIn(RECONNECT_MS);
+    });
+  }
+}
