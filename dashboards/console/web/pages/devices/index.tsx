@@ -1,47 +1,26 @@
-import { MetricChart } from '../../chart/index.ts';
-import { Ago, Card, Empty, Page, Table, Value } from '../../components/index.ts';
-import { useDevices } from '../../live.ts';
+import { Card, Empty, Page } from '../../components/index.ts';
+import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
+import { AddDevice } from './add.tsx';
+import { DevicePage } from './device.tsx';
+import { DeviceList } from './list.tsx';
+import { ADD_DEVICE_URL } from './urls.ts';
+import './devices.css';
 
 export function DevicesPage() {
-  const name = useUrl().pathname.split('/')[2];
-  const { rows, device } = useDevices({ limit: 50, ...(name && { device: name }) });
-  if (name) {
-    return (
-      <Page title={device?.name ?? name}>
-        <Card title="History">
-          <div class="card-body">
-            {Object.keys(device?.values ?? {}).map((metric) => (
-              <MetricChart key={metric} device={name} metric={metric} spanMs={900_000} />
-            ))}
-          </div>
-        </Card>
-      </Page>
-    );
-  }
+  const { pathname } = useUrl();
+  const site = useOverview()?.site;
+  const name = pathname.slice('/devices/'.length);
+  if (name === '') return <DeviceList />;
+  if (site === undefined) return <Empty title="Loading…" />;
+  if (pathname === ADD_DEVICE_URL) return <AddDevice site={site} />;
+  if (/^[\w.-]{1,64}$/.test(name)) return <DevicePage key={name} site={site} name={name} />;
   return (
-    <Page title="Devices">
+    <Page title="Device not found">
       <Card>
-        <Table
-          label="Devices"
-          rows={rows}
-          rowKey={({ id }) => id}
-          empty={<Empty title="No devices." />}
-          columns={[
-            { label: 'Device', cell: ({ id, name }) => <a href={`/devices/${id}`}>{name}</a> },
-            {
-              label: 'Latest values',
-              cell: ({ values, units }) => (
-                <div class="values">
-                  {Object.entries(values).map(([metric, value]) => (
-                    <Value key={metric} metric={metric} value={value} unit={units?.[metric]} />
-                  ))}
-                </div>
-              ),
-            },
-            { label: 'Last seen', class: 'num', cell: ({ lastSeenMs }) => <Ago atMs={lastSeenMs} /> },
-          ]}
-        />
+        <Empty title="This is not a valid device name.">
+          <a href="/devices">All devices</a>
+        </Empty>
       </Card>
     </Page>
   );

@@ -1,0 +1,104 @@
+import { useState } from 'preact/hooks';
+import type { DeviceRow } from '../../../model/types.ts';
+import { gateway } from '../../api.ts';
+import { Dialog, FormDialog, TextField } from '../../components/index.ts';
+import { navigate } from '../../router.ts';
+import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
+
+interface ActionProps {
+  route: string;
+  name: string;
+  row: DeviceRow | undefined;
+  kind: Kind;
+}
+
+/** An operator's buttons on a device's page, and their dialogs. */
+export function DeviceActions(props: ActionProps) {
+  const { route, name } = props;
+  const [open, setOpen] = useState<'label' | 'rotate' | 'remove'>();
+  const [rotated, setRotated] = useState<Credentials>();
+  const close = (): void => setOpen(undefined);
+  const remove = async (): Promise<void> => {
+    await gateway(route, { method: 'DELETE' });
+    navigate('/devices');
+  };
+  return (
+    <>
+      <button type="button" class="quiet" onClick={() => setOpen('label')}>
+        Label and location
+      </button>
+      <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
+        Rotate password
+      </button>
+      <button type="button" class="quiet" onClick={() => setOpen('remove')}>
+        Remove
+      </button>
+      {open === 'label' && <LabelDialog {...props} onClose={close} />}
+      {open === 'rotate' && <RotateDialog {...props} onRotated={setRotated} onClose={close} />}
+      {open === 'remove' && (
+        <FormDialog title={`Remove ${name}?`} submitLabel="Remove device" isDanger onSubmit={remove} onClose={close}>
+          <p>
+            Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.
+          </p>
+        </FormDialog>
+      )}
+      {rotated && open === undefined && (
+        <Dialog title={`New password for ${name}`} onClose={() => setRotated(undefined)}>
+          <CredentialsView credentials={rotated} />
+          <div class="actions">
+            <button type="button" class="primary" onClick={() => setRotated(undefined)}>
+              Done
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function LabelDialog({ route, name, row, onClose }: ActionProps & { onClose: () => void }) {
+  // Only edited fields are sent, so that the other one keeps a change that this page has not seen yet.
+  const [edits, setEdits] = useState<{ label?: string; location?: string }>({});
+  const bind = (key: keyof typeof edits) => ({
+    maxLength: 100,
+    value: edits[key] ?? row?.[key] ?? '',
+    onInput: (value: string) => setEdits((old) => ({ ...old, [key]: value })),
+  });
+  return (
+    <FormDialog
+      title="Label and location"
+      submitLabel="Save"
+      onSubmit={() => gateway(`${route}/label`, { body: edits })}
+      onClose={onClose}
+    >
+      <TextField
+        label="Label"
+        hint={`Shown in place of ${name}. Topics and stored data keep that name.`}
+        {...bind('label')}
+      />
+      <TextField label="Location" {...bind('location')} />
+    </FormDialog>
+  );
+}
+
+function RotateDialog(props: ActionProps & { onRotated: (credentials: Credentials) => void; onClose: () => void }) {
+  const [kind, setKind] = useState(props.kind);
+  const rotate = async (): Promise<void> =>
+    props.onRotated(await gateway(`${props.route}/rotate`, { body: { kind: kind || undefined } }));
+  return (
+    <FormDialog
+      title={`Rotate the password of ${props.name}?`}
+      submitLabel="Rotate"
+      isDanger
+      onSubmit={rotate}
+      onClose={props.onClose}
+    >
+      <p>Its passwords and certificates are revoked. It stays disconnected until you enter the new password.</p>
+      <KindField
+        value={kind}
+        onChange={setKind}
+        hint="Selects the settings to copy. The device's topics do not change."
+      />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,119 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { gateway } from '../../api.ts';
+import { Badge, Card, Empty, ErrorMessage, Page, TextField } from '../../components/index.ts';
+import { useAction } from '../../hooks.ts';
+import { useDevices } from '../../live.ts';
+import { useSession } from '../../session.ts';
+import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { Rejections } from './rejections.tsx';
+import { Values } from './row-parts.tsx';
+import { deviceRoute } from './urls.ts';
+
+const NAME_RULE = 'Up to 64 letters, digits, dots, dashes and underscores. It is also the MQTT username.';
+
+export function AddDevice({ site }: { site: string }) {
+  const [added, setAdded] = useState<Credentials>();
+  const isReader = useSession()?.role === 'reader';
+  return (
+    <Page title="Add a device">
+      {isReader && (
+        <Card>
+          <Empty title="Only operators can add devices." />
+        </Card>
+      )}
+      {!isReader &&
+        (added === undefined ? <AddForm site={site} onAdded={setAdded} /> : <Added site={site} credentials={added} />)}
+    </Page>
+  );
+}
+
+function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Credentials) => void }) {
+  const [name, setName] = useState('');
+  const [kind, setKind] = useState<Kind>('');
+  const action = useAction();
+  const isValid = /^(?!\.+$)[\w.-]*$/.test(name.trim());
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (!isValid || name.trim() === '') return;
+    action.run(async () =>
+      onAdded(await gateway(deviceRoute(site, name.trim()), { body: { kind: kind || undefined } })),
+    );
+  };
+  return (
+    <Card>
+      <form class="card-body form device-form" onSubmit={submit}>
+        <TextField
+          label="Name"
+          placeholder="kitchen"
+          required
+          maxLength={64}
+          value={name}
+          onInput={setName}
+          hint={NAME_RULE}
+          error={isValid ? undefined : NAME_RULE}
+        />
+        <KindField
+          value={kind}
+          onChange={setKind}
+          hint="The device may use only the topics of this firmware, and its own."
+        />
+        <ErrorMessage error={action.error} />
+        <div class="actions">
+          <button type="submit" class="primary" aria-disabled={action.isBusy}>
+            Add device
+          </button>
+          <a class="quiet" href="/devices">
+            Cancel
+          </a>
+        </div>
+      </form>
+    </Card>
+  );
+}
+
+function Added({ site, credentials }: { site: string; credentials: Credentials }) {
+  const { device: name } = credentials;
+  // A hub's readings arrive under NAME.CHILD.
+  const { device, rows } = useDevices({ device: name, query: `${name}.`.slice(0, 100), show: 'online', limit: 20 });
+  const heard = [device ?? [], rows.filter(({ id }) => id.startsWith(`${name}.`))]
+    .flat()
+    .filter(({ readings }) => readings > 0);
+  const settings = useRef<HTMLDivElement>(null);
+  // The form that had the focus is gone.
+  useEffect(() => settings.current?.focus(), []);
+  return (
+    <>
+      <div class="columns">
+        <Card title={`Settings for ${name}`}>
+          <div class="card-body device-settings" ref={settings} tabIndex={-1}>
+            <CredentialsView credentials={credentials} />
+          </div>
+        </Card>
+        <Card title="First reading">
+          <div class="card-body">
+            <p role="status">
+              {heard.length === 0 ? (
+                <Badge>Waiting for the first reading…</Badge>
+              ) : (
+                <Badge tone="ok">The first reading has arrived</Badge>
+              )}
+            </p>
+            {heard.map(({ id, values, units }) => (
+              <div key={id}>
+                <a href={`/devices/${id}`}>Open {id}</a>
+                <Values values={values} units={units} max={12} />
+              </div>
+            ))}
+            {heard.length === 0 && (
+              <p class="hint">
+                It appears here as soon as the device publishes. If its login or a message is rejected, the reason
+                appears below.
+              </p>
+            )}
+          </div>
+        </Card>
+      </div>
+      <Rejections route={deviceRoute(site, name)} refreshMs={3_000} />
+    </>
+  );
+}

@@ -1,0 +1,89 @@
+import type { Convention } from '../../../../../core/inputs/conventions.ts';
+import { CodeBlock, CopyButton, SelectField } from '../../components/index.ts';
+
+export type Kind = Convention | '';
+
+/** A gateway's response to adding or rotating a device. */
+export interface Credentials {
+  device: string;
+  username: string;
+  password: string;
+  urls: string[];
+  topic: string;
+  ca?: string;
+  kind?: Convention;
+  /** Where the settings are entered. */
+  place: string;
+  settings: string;
+  notes: string[];
+  isLoopback: boolean;
+}
+
+const KINDS: Record<Kind, string> = {
+  '': 'Any MQTT client (Lattice topics)',
+  tasmota: 'Tasmota',
+  esphome: 'ESPHome',
+  'shelly-gen2': 'Shelly Gen2 and later',
+  'shelly-gen1': 'Shelly Gen1',
+  zigbee2mqtt: 'Zigbee2MQTT',
+  rtl_433: 'rtl_433',
+  openmqttgateway: 'OpenMQTTGateway',
+  ttn: 'The Things Stack',
+  chirpstack: 'ChirpStack',
+  homie: 'Homie',
+  sparkplug: 'Sparkplug B',
+};
+
+/** The firmware that a decoder's name stands for. */
+export function kindOf(input = ''): Kind {
+  return Object.hasOwn(KINDS, input) ? (input as Kind) : '';
+}
+
+export function KindField(props: { value: Kind; hint: string; onChange: (kind: Kind) => void }) {
+  return <SelectField label="Firmware" options={Object.entries(KINDS) as [Kind, string][]} {...props} />;
+}
+
+export function CredentialsView({ credentials }: { credentials: Credentials }) {
+  const { username, password, urls, topic, ca, kind, place, settings, notes, isLoopback } = credentials;
+  const rows = {
+    Broker: urls.join(' '),
+    Username: username,
+    Password: password,
+    ...(kind === undefined && { Topic: topic }),
+  };
+  return (
+    <>
+      <p class="hint warning">Copy the password now. It is not shown again.</p>
+      <dl class="device-login">
+        {Object.entries(rows).map(([label, value]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>
+              <code>{value}</code>
+              <CopyButton text={value} label={label} />
+            </dd>
+          </div>
+        ))}
+      </dl>
+      <p>{place}:</p>
+      <CodeBlock text={settings} label="the settings" />
+      {notes.map((note) => (
+        <p key={note} class="hint">
+          {note}
+        </p>
+      ))}
+      {isLoopback && (
+        <p class="hint">
+          Only the mesh's own machine can connect. For devices on the LAN, restart the mesh with{' '}
+          <code>--listen 0.0.0.0</code>.
+        </p>
+      )}
+      {ca !== undefined && (
+        <details>
+          <summary>CA certificate for TLS (ca.crt)</summary>
+          <CodeBlock text={ca} label="the CA certificate" />
+        </details>
+      )}
+    </>
+  );
+}

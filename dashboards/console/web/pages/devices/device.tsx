@@ -1,0 +1,139 @@
+import { useState } from 'preact/hooks';
+import type { DeviceRow } from '../../../model/types.ts';
+import { MetricChart } from '../../chart/index.ts';
+import { Ago, Card, Empty, Facts, Page, Segmented } from '../../components/index.ts';
+import { duration } from '../../format.ts';
+import { useApi } from '../../hooks.ts';
+import { useDevices } from '../../live.ts';
+import { useIsOperator } from '../../session.ts';
+import { DeviceActions } from './actions.tsx';
+import { CallCard } from './call.tsx';
+import { kindOf } from './credentials.tsx';
+import { Rejections } from './rejections.tsx';
+import { StateBadge, unitOf, Values } from './row-parts.tsx';
+import { ShadowCard } from './shadow.tsx';
+import { deviceRoute } from './urls.ts';
+
+/** What the gateways remember, which outlasts a restart of the console. */
+interface Entry extends Pick<DeviceRow, 'units'> {
+  metrics: DeviceRow['values'];
+  lastSeenMs?: number;
+  input?: string;
+}
+
+const HOUR_MS = 3_600_000;
+const SPANS = [
+  [HOUR_MS / 4, '15 min'],
+  [HOUR_MS, '1 h'],
+  [24 * HOUR_MS, '24 h'],
+  [7 * 24 * HOUR_MS, '7 d'],
+  [30 * 24 * HOUR_MS, '30 d'],
+] as const;
+const CHARTS_AT_FIRST = 8;
+
+export function DevicePage({ site, name }: { site: string; name: string }) {
+  const route = deviceRoute(site, name);
+  const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
+  const { data: entry, error } = useApi<Entry>(`/api/gateway${route}`);
+  const isOperator = useIsOperator();
+  if (row === undefined && entry === undefined) {
+    return (
+      <Page title={name}>
+        <Card>
+          {isLoading || error === undefined ? (
+            <Empty title="Loading…" />
+          ) : (
+            <Empty title={`There is no device named ${name}.`}>
+              <a href="/devices">All devices</a>
+            </Empty>
+          )}
+        </Card>
+        <Rejections route={route} refreshMs={10_000} />
+      </Page>
+    );
+  }
+  const values = { ...entry?.metrics, ...row?.values };
+  const units = { ...entry?.units, ...row?.units };
+  return (
+    <Page
+      title={row?.name ?? name}
+      hint={row && <StateBadge row={{ ...row, readings: Object.keys(values).length }} />}
+      actions={isOperator && <DeviceActions route={route} name={name} row={row} kind={kindOf(entry?.input)} />}
+    >
+      <Card>
+        <div class="card-body device-facts">
+          <Facts
+            items={[
+              ['Name', name],
+              ['Location', row?.area ?? '–'],
+              ['Model', row?.model ?? entry?.input ?? '–'],
+              ['Last reading', <Ago key="ago" atMs={row?.lastSeenMs ?? entry?.lastSeenMs ?? null} />],
+              ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
+            ]}
+          />
+          {Object.keys(values).length > 0 && <Values values={values} units={units} />}
+        </div>
+      </Card>
+      <History name={name} row={row} values={values} units={units} />
+      <Rejections route={route} refreshMs={10_000} />
+      <div class="columns">
+        <ShadowCard route={route} />
+        {isOperator && <CallCard route={route} />}
+      </div>
+    </Page>
+  );
+}
+
+function History({
+  name,
+  row,
+  values,
+  units,
+}: { name: string; row: DeviceRow | undefined } & Pick<DeviceRow, 'values' | 'units'>) {
+  const [spanMs, setSpanMs] = useState<number>(SPANS[0][0]);
+  const [isAll, setIsAll] = useState(false);
+  const metrics = Object.keys(values).filter((metric) => typeof values[metric] !== 'string');
+  if (metrics.length === 0)
+    return (
+      <Card title="History">
+        <Empty title="No numeric readings yet." />
+      </Card>
+    );
+  const latestOf = (metric: string): [number, number] | undefined => {
+    const [atMs, value] = [row?.tsMs ?? row?.lastSeenMs, row?.values[metric]];
+    return atMs && (typeof value === 'number' || typeof value === 'boolean') ? [atMs, Number(value)] : undefined;
+  };
+  const actions = (
+    <>
+      <Segmented label="Time range" value={spanMs} options={SPANS} onChange={setSpanMs} />
+      <a class="quiet" href={`/explore?device=${name}`}>
+        Open in Explore
+      </a>
+    </>
+  );
+  return (
+    <Card title="History" id="history" actions={actions}>
+      <div class="card-body">
+        <div class="columns">
+          {metrics.slice(0, isAll ? undefined : CHARTS_AT_FIRST).map((metric) => (
+            <MetricChart
+              key={metric}
+              device={name}
+              metric={metric}
+              spanMs={spanMs}
+              unit={unitOf(units, metric)}
+              latest={latestOf(metric)}
+            />
+          ))}
+        </div>
+        {metrics.length > CHARTS_AT_FIRST && (
+          <div class="actions">
+            <button type="button" class="quiet" onClick={() => setIsAll(!isAll)}>
+              {isAll ? 'Show fewer charts' : `Show all ${metrics.length} charts`}
+            </button>
+          </div>
+        )}
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,111 @@
+import { DEVICE_SORTS } from '../../../model/types.ts';
+import { Ago, Card, Empty, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useDebounced } from '../../hooks.ts';
+import { useDevices, useOverview } from '../../live.ts';
+import { setParams, useUrl } from '../../router.ts';
+import { useIsOperator } from '../../session.ts';
+import { StateBadge, Values } from './row-parts.tsx';
+import { ADD_DEVICE_URL } from './urls.ts';
+
+const PAGE_ROWS = 50;
+const VALUES_MAX = 5;
+const QUERY_CHARS_MAX = 100;
+const SHOWS = [
+  ['all', 'All'],
+  ['online', 'Online'],
+  ['silent', 'Silent'],
+  ['offline', 'Offline'],
+] as const;
+
+export function DeviceList() {
+  const params = useUrl().searchParams;
+  const isOperator = useIsOperator();
+  const counts = useOverview()?.devices;
+  const typed = (params.get('query') ?? '').slice(0, QUERY_CHARS_MAX);
+  const query = useDebounced(typed);
+  const show = SHOWS.find(([value]) => value === params.get('show'))?.[0] ?? 'all';
+  const sort = DEVICE_SORTS.find((key) => key === params.get('sort')) ?? 'name';
+  const order = params.get('order') === 'desc' ? 'desc' : 'asc';
+  const offset = /^\d{1,9}$/.test(params.get('offset') ?? '') ? Number(params.get('offset')) : 0;
+  const { rows, matched, isLoading } = useDevices({ query, show, sort, order, offset, limit: PAGE_ROWS });
+  const change = (changes: Parameters<typeof setParams>[0]): void =>
+    setParams({ offset: undefined, ...changes }, { replace: true });
+  const addLink = isOperator && (
+    <a class="primary" href={ADD_DEVICE_URL}>
+      Add a device
+    </a>
+  );
+  const empty =
+    counts?.total === 0 ? (
+      <Empty title="No devices yet.">
+        <p>{isOperator ? 'Add one to get its login and the settings for its firmware.' : 'An operator can add one.'}</p>
+      </Empty>
+    ) : (
+      <Empty title={isLoading ? 'Loading…' : 'No device matches.'} />
+    );
+  return (
+    <Page title="Devices" actions={addLink}>
+      <Card id="devices">
+        <div class="card-head device-search">
+          <input
+            type="search"
+            aria-label="Search devices"
+            placeholder="Search by name, location or model"
+            maxLength={QUERY_CHARS_MAX}
+            value={typed}
+            onInput={(event) => change({ query: event.currentTarget.value })}
+          />
+          <Segmented
+            label="State"
+            value={show}
+            options={SHOWS.map(([value, label]) => [
+              value,
+              counts ? `${label} ${count(counts[value === 'all' ? 'total' : value])}` : label,
+            ])}
+            onChange={(value) => change({ show: value === 'all' ? undefined : value })}
+          />
+        </div>
+        <Table
+          label="Devices"
+          rows={rows}
+          rowKey={({ id }) => id}
+          sort={{ key: sort, isDescending: order === 'desc' }}
+          onSort={({ key, isDescending }) => change({ sort: key, order: isDescending ? 'desc' : undefined })}
+          empty={empty}
+          columns={[
+            {
+              label: 'Device',
+              sortKey: 'name',
+              cell: ({ id, name }) => (
+                <>
+                  <a href={`/devices/${id}`}>{name}</a> {name !== id && <span class="hint">{id}</span>}
+                </>
+              ),
+            },
+            { label: 'State', sortKey: 'state', cell: (row) => <StateBadge row={row} /> },
+            { label: 'Location', sortKey: 'location', class: 'device-location', cell: ({ area }) => area },
+            {
+              label: 'Latest values',
+              class: 'wide',
+              cell: ({ values, units }) => <Values values={values} units={units} max={VALUES_MAX} />,
+            },
+            { label: 'Trend', class: 'no-phone', cell: ({ spark }) => spark && <Spark values={spark.values} /> },
+            {
+              label: 'Last seen',
+              sortKey: 'lastSeen',
+              class: 'num',
+              cell: ({ lastSeenMs }) => lastSeenMs && <Ago atMs={lastSeenMs} />,
+            },
+          ]}
+        />
+        <Pager
+          offset={offset}
+          limit={PAGE_ROWS}
+          total={matched}
+          onChange={(to) => change({ offset: to || undefined })}
+        />
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,29 @@
+import type { DeviceRow } from '../../../model/types.ts';
+import { Badge, Value } from '../../components/index.ts';
+
+const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
+
+export function StateBadge({ row: { state, readings } }: { row: DeviceRow }) {
+  const [tone, text] = state === 'silent' && readings === 0 ? (['idle', 'No reading yet'] as const) : STATES[state];
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+export function Values({
+  values,
+  units,
+  max = Number.POSITIVE_INFINITY,
+}: Pick<DeviceRow, 'values'> & { units: DeviceRow['units'] | undefined; max?: number }) {
+  const entries = Object.entries(values);
+  return (
+    <div class="values">
+      {entries.slice(0, max).map(([metric, value]) => (
+        <Value key={metric} metric={metric} value={value} unit={unitOf(units, metric)} />
+      ))}
+      {entries.length > max && <span class="hint">+{entries.length - max} more</span>}
+    </div>
+  );
+}
+
+export function unitOf(units: DeviceRow['units'] | undefined, metric: string): string | undefined {
+  return units !== undefined && Object.hasOwn(units, metric) ? units[metric] : undefined;
+}

@@ -1,0 +1,86 @@
+import { useState } from 'preact/hooks';
+import type { ShadowDocument } from '../../../../../core/protocol/shadow/document.ts';
+import { ApiError, gateway } from '../../api.ts';
+import { Badge, Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
+import { useResource } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { jsonObjectOf, patchBetween } from './json-object.ts';
+
+type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts'>;
+
+const REFRESH_MS = 5_000;
+
+export function ShadowCard({ route }: { route: string }) {
+  const load = (signal: AbortSignal): Promise<Shadow> =>
+    gateway<Shadow>(`${route}/shadow`, { signal }).catch((error: unknown) => {
+      if (error instanceof ApiError && error.code === 'SHADOW_UNKNOWN') return { state: {}, version: 0 };
+      throw error;
+    });
+  const shadow = useResource(route, load, REFRESH_MS);
+  const [editing, setEditing] = useState<Shadow>();
+  const edit = useIsOperator() && shadow.data && (
+    <button type="button" class="quiet" onClick={() => setEditing(shadow.data)}>
+      Edit shadow
+    </button>
+  );
+  return (
+    <Card title="Shadow" id="shadow" actions={edit}>
+      <Loaded resource={shadow}>{(data) => <Settings shadow={data} />}</Loaded>
+      {editing && (
+        <EditDialog route={route} shadow={editing} onSaved={shadow.reload} onClose={() => setEditing(undefined)} />
+      )}
+    </Card>
+  );
+}
+
+function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow: Shadow }) {
+  const { desired = {}, reported = {}, delta = {} } = state;
+  const valueIn = (settings: Record<string, unknown>) => (name: string) =>
+    Object.hasOwn(settings, name) && <code>{JSON.stringify(settings[name])}</code>;
+  const status = (name: string) => {
+    if (Object.hasOwn(conflicts, name)) return <Badge tone="bad">Conflict</Badge>;
+    if (waiting.includes(name)) return <Badge tone="warn">Provisional</Badge>;
+    if (Object.hasOwn(delta, name)) return <Badge tone="warn">Not applied yet</Badge>;
+    return Object.hasOwn(desired, name) && <Badge tone="ok">Applied</Badge>;
+  };
+  return (
+    <Table
+      label="Shadow"
+      rows={Object.keys({ ...desired, ...reported, ...conflicts }).sort()}
+      rowKey={(name) => name}
+      empty={<Empty title="No settings are desired or reported." />}
+      columns={[
+        { label: 'Setting', cell: (name) => name },
+        { label: 'Desired', cell: valueIn(desired) },
+        { label: 'Reported', cell: valueIn(reported) },
+        { label: 'Status', cell: status },
+      ]}
+    />
+  );
+}
+
+function EditDialog(props: { route: string; shadow: Shadow; onSaved: () => void; onClose: () => void }) {
+  const {
+    state: { desired: before = {} },
+    version,
+  } = props.shadow;
+  const [text, setText] = useState(JSON.stringify(before, null, 2));
+  const save = async (): Promise<void> => {
+    const desired = patchBetween(before, jsonObjectOf('The desired state', text));
+    // With the version, a change that somebody made meanwhile is not overwritten.
+    if (Object.keys(desired).length > 0)
+      await gateway(`${props.route}/shadow`, { body: { state: { desired }, version } });
+    props.onSaved();
+  };
+  return (
+    <FormDialog title="Edit the shadow" submitLabel="Save" onSubmit={save} onClose={props.onClose}>
+      <TextField
+        label="Desired state"
+        hint="A JSON object. An offline device gets the change when it reconnects."
+        rows={10}
+        value={text}
+        onInput={setText}
+      />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,32 @@
+export interface Branch<Row> {
+  /** The topic up to this level. */
+  path: string;
+  /** One level, or several where nothing branches off between them. */
+  name: string;
+  /** The topic that ends here. */
+  row?: Row;
+  /** The topics at and below this level. */
+  rows: Row[];
+  children: Branch<Row>[];
+}
+
+const COLLATOR = new Intl.Collator('en', { numeric: true });
+
+export function treeOf<Row extends { topic: string }>(rows: readonly Row[], depth = 0): Branch<Row>[] {
+  const groups = Map.groupBy(rows, ({ topic }) => topic.split('/')[depth] as string);
+  return [...groups]
+    .sort(([one], [other]) => COLLATOR.compare(one, other))
+    .map(([, group]) => {
+      const split = group.map(({ topic }) => topic.split('/'));
+      const first = split[0] as string[];
+      let end = depth + 1;
+      while (end < first.length && split.every((levels) => levels[end] === first[end])) end++;
+      const path = first.slice(0, end).join('/');
+      const row = group.find(({ topic }) => topic === path);
+      const children = treeOf(
+        group.filter((each) => each !== row),
+        end,
+      );
+      return { path, name: first.slice(depth, end).join('/'), ...(row && { row }), rows: group, children };
+    });
+}
