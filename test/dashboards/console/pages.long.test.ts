@@ -53,6 +53,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     target.evaluate((element) => element === document.activeElement);
 
   async function tabTo(target: Locator): Promise<void> {
+    await target.waitFor();
     for (let presses = 0; !(await hasFocus(target)); presses++) {
       expect(presses, `Tab does not reach ${target}`).toBeLessThan(80);
       await page.keyboard.press('Tab');
@@ -125,13 +126,19 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   it('leads from an empty site to adding a device', async () => {
     await press(page.getByRole('link', { name: 'Add your first device' }));
     await page.getByRole('heading', { name: /^Add (a )?device/ }).waitFor();
+  });
+
+  it('lists the first devices as they report', async () => {
+    await visit('/');
     await publish('freezer', 'meta', JSON.stringify({ name: NAME, area: LONG_WORD }));
     feeding = setInterval(() => void publish('freezer', 'state', '{"temperature":-12.5}'), 500);
     await publish('sloppy', 'state', `<img src=x> ${LONG_WORD}`);
+    await page.getByText('sloppy: 1 rejected').waitFor();
+    await page.getByText('No devices yet').waitFor({ state: 'detached' });
   });
 
   it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
-    for (const name of ['Overview', 'Devices', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
+    for (const name of ['Devices', 'Overview', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
       const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
       await press(link);
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
