@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { auditLogLines } from '../../../gateway/cluster/audit-log/index.ts';
+import { entryAt } from '../../../gateway/cluster/audit-log/index.ts';
 import { Site } from './site.ts';
 
 const S = 1_000;
@@ -346,7 +346,7 @@ describe('rules', () => {
       code: 'ALERT_RULE_UNKNOWN',
     });
     expect(JSON.stringify(await site.settle(site.group.range({ prefix: 'l' })))).not.toContain('s3cr3t');
-    const entries = await site.settle(Array.fromAsync(auditLogLines(site.group), (line) => JSON.parse(line)));
-    expect(entries.slice(1)).toMatchObject([{ act: 'alert.add', details: { name: 'rule', by: 'ada' } }]);
+    const entry = await site.settle(entryAt(site.group, 2));
+    expect(entry).toMatchObject({ act: 'alert.add', details: { name: 'rule', by: 'ada' } });
   });
 });

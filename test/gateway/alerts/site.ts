@@ -17,7 +17,7 @@ import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
-import type { FrameListener } from '../../../gateway/cluster/transport/index.ts';
+import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
@@ -28,7 +28,7 @@ interface Gateway {
   service: AlertService;
   detector: Detector;
   lead: (token: number | undefined) => void;
-  onFrame?: FrameListener;
+  onFrame?: Parameters<Transport['onFrame']>[1];
 }
 
 /** Two gateways' alerting over an in-memory KV store, in virtual time. The first that runs leads and owns every device. */
