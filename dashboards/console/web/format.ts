@@ -84,7 +84,8 @@ export function shown(metric: string, value: number | boolean | string | null, u
   const text = new Intl.NumberFormat('en', { minimumFractionDigits: decimals, maximumFractionDigits: decimals }).format(
     value,
   );
-  return { label, text, symbol: row?.symbol ?? unit };
+  // A metric named `constructor` finds a function in a record of units.
+  return { label, text, symbol: row?.symbol ?? (typeof unit === 'string' ? unit : '') };
 }
 
 /** "21.5 °C" */

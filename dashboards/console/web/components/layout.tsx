@@ -68,10 +68,12 @@ export function ErrorMessage({ error }: { error: Error | undefined }) {
   if (error === undefined) return null;
   return (
     <p class="fault" role="alert">
-      <b>{error.message}</b>
+      <b class={error.message.includes('\n') ? 'lines' : undefined}>{error.message}</b>
       {error instanceof ApiError && (
         <>
-          {` ${error.remedy} `}
+          {` ${error.remedy} `
+            .split('`')
+            .map((text, index) => (index % 2 === 1 ? <code key={index}>{text}</code> : text))}
           <code>{error.code}</code>
         </>
       )}

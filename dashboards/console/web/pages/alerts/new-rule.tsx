@@ -8,7 +8,7 @@ type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
 /** Only the protocol's type is imported, which keeps its schemas out of the page. */
 const KINDS: Record<Example, [label: string, hint: string]> = {
-  'temperature > -15': ['A value crosses a threshold', 'A metric, one of > >= < <= == !=, and a value.'],
+  'temperature > -15': ['A threshold is crossed', 'A metric, a comparison (>, >=, <, <=, ==, !=) and a value.'],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
   'node down': ['A node is down', 'A broker or gateway stops reporting.'],

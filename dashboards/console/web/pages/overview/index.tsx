@@ -4,6 +4,7 @@ import { Ago, Badge, Card, Empty, Page } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useOverview } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
+import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
 import { Tiles } from './tiles.tsx';
@@ -31,7 +32,7 @@ function FirstDevice() {
         {useIsOperator() ? (
           <>
             <p>Add a device to get its connection settings, then watch its first reading arrive.</p>
-            <a class="primary" href="/add-device">
+            <a class="primary" href={ADD_DEVICE_URL}>
               Add your first device
             </a>
           </>

@@ -24,7 +24,13 @@ export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, st
         href="/alerts"
         label="Alerts firing"
         value={alerts === undefined ? '–' : count(firing)}
-        note={rules === undefined ? '' : `${count(rules)} ${rules === 1 ? 'rule' : 'rules'}`}
+        note={
+          rules === undefined
+            ? ''
+            : rules === 0
+              ? 'no rules yet'
+              : `from ${count(rules)} ${rules === 1 ? 'rule' : 'rules'}`
+        }
         tone={firing > 0 ? 'bad' : 'idle'}
       />
       <Tile
