@@ -5,7 +5,6 @@ import { AddDevice } from './add.tsx';
 import { DevicePage } from './device.tsx';
 import { DeviceList } from './list.tsx';
 import { ADD_DEVICE_URL } from './urls.ts';
-import './devices.css';
 
 export function DevicesPage() {
   const { pathname } = useUrl();

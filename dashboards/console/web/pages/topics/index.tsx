@@ -8,7 +8,6 @@ import { setParams, useUrl } from '../../router.ts';
 import { Branches } from './branches.tsx';
 import { Message } from './message.tsx';
 import { treeOf } from './tree.ts';
-import './topics.css';
 
 const REFRESH_MS = 1_000;
 
