@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
 import type {
   ApiFault,
   ClockOffsets,
