@@ -14,7 +14,11 @@ export const credentialsSchema = z.strictObject({
     .min(1)
     .describe('Keys that decrypt and verify account records, the current one first.'),
   verifiers: z.array(z.string()).default([]).describe('Hashes of the machine logins that it accepts.'),
-  sessionKey: z.string().min(16).optional().describe("Signs the console's session cookies."),
+  sessionKey: z
+    .string()
+    .min(16)
+    .optional()
+    .describe("Signs the console's session cookies, and its requests for users."),
 });
 export type Credentials = z.output<typeof credentialsSchema>;
 

@@ -21,7 +21,10 @@ const fieldsSchema = z.strictObject({
     .describe('HTTP listener.'),
   ...keySourceShape,
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
-  accessToken: z.string().min(16).describe('Token in the login link that `lattice up` prints.'),
+  accessToken: z
+    .string()
+    .min(16)
+    .describe('Token in the login link that `lattice up` prints. It grants the operator role.'),
   brokers: z
     .array(
       z.strictObject({

@@ -81,7 +81,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const brokers = config.brokers.map(({ host, port }) => `mqtt://${host.includes(':') ? `[${host}]` : host}:${port}`);
   const accounts = followAccounts({ ...config, dataDir: config.dataDir, directory, brokers, clock, log });
   const secret = config.credentials?.sessionKey ?? config.siteKey ?? config.accessToken;
-  const sessions = new Sessions({ secret, clock, users: directory.users });
+  const sessions = new Sessions({ secret, clock, users: directory.users, accessToken: config.accessToken });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const gateways = new GatewayClient({ gateways: config.gateways, keys: config, password });
   const roster = new DeviceRoster({

@@ -6,7 +6,7 @@ import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;
 /** While no page is open. */
-const IDLE_POLL_MS = 30_000;
+const IDLE_POLL_MS = 10_000;
 const NO_LABEL: DeviceLabel = {};
 
 export interface RosterOptions {

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
-import { type Account, derivedPassword, equalSecrets } from '../../../core/auth/index.ts';
+import { type Account, derivedPassword, equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
 const SESSION_MS = 12 * 3_600_000;
@@ -18,8 +18,10 @@ export class Sessions {
   readonly #key: string;
   readonly #clock: Clock;
   readonly #users: ReadonlyMap<string, Account>;
+  readonly #accessToken: string | undefined;
 
-  constructor(options: { secret: string; clock: Clock; users: ReadonlyMap<string, Account> }) {
+  constructor(options: { secret: string; clock: Clock; users: ReadonlyMap<string, Account>; accessToken?: string }) {
+    this.#accessToken = options.accessToken;
     this.#users = options.users;
     this.#key = derivedPassword(options.secret, 'console', 'session-key');
     // Cookies know no ports: two meshes on one machine must not overwrite each other's.
@@ -64,9 +66,10 @@ export class Sessions {
     return this.#sign(`csrf ${this.#credentialOf(username)} ${this.#find(cookieHeader)?.mac ?? ''} ${username}`);
   }
 
-  /** Ties a session to the user's password, so that changing it or removing the user ends the session. */
+  /** Ties a session to the user's password or the login link, so that changing it or removing the user ends the session. */
   #credentialOf(username: string): string {
-    return this.#sign(`credential ${this.#users.get(username)?.passwordHash ?? ''}`);
+    const token = username === LOGIN_LINK_USER ? this.#accessToken : undefined;
+    return this.#sign(`credential ${this.#users.get(username)?.passwordHash ?? token ?? ''}`);
   }
 
   #sign(body: string): string {
