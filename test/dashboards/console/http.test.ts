@@ -84,6 +84,34 @@ describe('the console over HTTP', () => {
     const second = await startTestConsole({ brokers: [broker], storeUrl: NOWHERE });
     expect((await fetch(`${second.url}/api/mesh`, { headers: { cookie } })).status).toBe(200);
     await second.stop();
+    const replaced = await startTestConsole(
+      { brokers: [broker], storeUrl: NOWHERE },
+      { accessToken: `${ACCESS_TOKEN}1` },
+    );
+    expect((await fetch(`${replaced.url}/api/mesh`, { headers: { cookie } })).status).toBe(401);
+    await replaced.stop();
+  });
+
+  it('returns to the page that was asked for after a login, and never to another site', async () => {
+    const wanted = '/explore?device=a&metric=b';
+    const action = /action="([^"]*)"/.exec(await (await get(wanted, { accept: 'text/html' })).text())?.[1] as string;
+    expect((await post(action, OPERATOR)).headers.get('location')).toBe(wanted);
+    expect((await get(`/devices/a?token=${ACCESS_TOKEN}`)).headers.get('location')).toBe('/devices/a');
+    for (const next of [
+      '//other.example/',
+      '/\\other.example',
+      'https://other.example/',
+      '/.//other.example',
+      '/api/mesh',
+    ]) {
+      const response = await post(`/login?${new URLSearchParams({ next })}`, OPERATOR);
+      expect([next, response.headers.get('location')]).toEqual([next, '/']);
+    }
+  });
+
+  it('says that no gateway is available', async () => {
+    const response = await get('/api/gateway/status', { authorization });
+    expect([response.status, (await response.json()).code]).toEqual([502, 'UNREACHABLE']);
   });
 
   it('takes the passwords of people and of the console, and of no device', async () => {

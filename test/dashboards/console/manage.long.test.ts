@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import mqtt, { type MqttClient } from 'mqtt';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
   consoleCredentials,
   DELEGATION_HEADER,
@@ -8,6 +9,7 @@ import {
 } from '../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
+import type { TopicsView } from '../../../dashboards/console/feed/topic-watches.ts';
 import type { AuditEntry } from '../../../gateway/cluster/audit-log/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -42,9 +44,21 @@ async function audited(act: string): Promise<AuditEntry['details'][]> {
   return entries.filter((entry) => entry.act === act).map(({ details }) => details);
 }
 
+async function connect({ username, password }: { username: string; password: string }): Promise<MqttClient> {
+  const { host, port } = mesh.broker(0);
+  const client = await mqtt.connectAsync({ host, port, username, password, reconnectPeriod: 0 });
+  onTestFinished(() => client.endAsync(true));
+  return client;
+}
+
+async function listed(id: string) {
+  return (await bob.send('GET', `/api/devices?ids=${id}`)).body.rows[0];
+}
+
 beforeAll(async () => {
   mesh = await TestMesh.prepare();
   mesh.command = 'serve';
+  mesh.configure({ broker: { acl: [{ users: ['bob'], access: 'subscribe', deny: 'private/#' }] } });
   await mesh.up();
   link = await logIn(mesh);
   ada = await addUser('ada', 'operator');
@@ -117,6 +131,124 @@ describe('the console acts as its user', () => {
     expect(await direct(url, operator, { credentials: { ...credentials, sessionKey: credentials.password } })).toBe(
       403,
     );
+  });
+});
+
+describe('devices', () => {
+  it('adds one with the topics and settings of its firmware, and lists it before it reports', async () => {
+    const { body } = await ada.send('POST', `${DEVICES}/plug`, { kind: 'tasmota' });
+    expect(body.settings).toContain(`MqttUser plug; MqttPassword ${body.password}; Topic plug`);
+    await expect.poll(() => listed('plug'), POLL).toMatchObject({ readings: 0 });
+    await (await connect(body)).publishAsync('tele/plug/SENSOR', '{"AM2301":{"Temperature":21.5}}', { qos: 1 });
+    await expect.poll(async () => (await listed('plug')).values, POLL).toEqual({ temperature: 21.5 });
+    expect(await audited('device.add')).toEqual([
+      { site: 'home', device: 'plug', kind: 'tasmota', by: 'ada', via: 'console' },
+    ]);
+  });
+
+  it('refuses taken, reserved and invalid names, unknown devices and readers', async () => {
+    for (const [session, path, body, code] of [
+      [ada, 'plug', {}, 'ACCOUNT_EXISTS'],
+      [ada, 'bob', {}, 'ACCOUNT_EXISTS'],
+      [ada, 'console', {}, 'USAGE'],
+      [ada, 'a%2Fb', {}, 'USAGE'],
+      [ada, 'mesh', { kind: 'esphome' }, 'USAGE'],
+      [ada, 'plug.child', {}, 'USAGE'],
+      [ada, 'bob/rotate', {}, 'ACCOUNT_NOT_FOUND'],
+      [ada, 'nobody/label', { label: 'x' }, 'ACCOUNT_NOT_FOUND'],
+      [ada, 'plug/label', { label: '\u001b[2J' }, 'COORDINATION_REJECTED'],
+      ...['other', 'plug/rotate', 'plug/label', 'plug/call'].map(
+        (path) => [bob, path, {}, 'OPERATOR_REQUIRED'] as const,
+      ),
+    ] as const) {
+      expect([path, (await session.send('POST', `${DEVICES}/${path}`, body)).body.code]).toEqual([path, code]);
+    }
+    expect((await bob.send('DELETE', `${DEVICES}/plug`)).body.code).toBe('OPERATOR_REQUIRED');
+    expect((await ada.send('DELETE', `${DEVICES}/bob`)).body.code).toBe('ACCOUNT_NOT_FOUND');
+  });
+
+  it('shares labels and locations with the CLI and with backups', async () => {
+    await ada.send('POST', `${DEVICES}/plug/label`, { label: 'Kühlschrank <2>', location: 'Hall' });
+    await cli('device', 'set', 'plug', '--location', 'Cellar');
+    const expected = { label: 'Kühlschrank <2>', location: 'Cellar' };
+    expect(await cli('device', 'list')).toContainEqual(expect.objectContaining({ device: 'plug', ...expected }));
+    await expect.poll(() => listed('plug'), POLL).toMatchObject(expected);
+    const snapshot = await gatewayRequest(`${mesh.endpoints.gateways[0]?.http}/v1/admin/snapshot`, {
+      account: mesh.endpoints,
+      body: {},
+    });
+    expect(await snapshot.text()).toContain(JSON.stringify(JSON.stringify(expected)));
+    expect((await ada.send('POST', `${DEVICES}/plug/label`, { label: '' })).body).toEqual({
+      site: 'home',
+      device: 'plug',
+      location: 'Cellar',
+    });
+  });
+
+  it('calls a method, rotates the password and removes the device', async () => {
+    const first = (await ada.send('POST', `${DEVICES}/fan`, {})).body;
+    const fan = await connect(first);
+    fan.on('message', (_topic, payload) => {
+      const { id, params } = JSON.parse(payload.toString());
+      fan.publish('mesh/v1/home/fan/reply', JSON.stringify({ id, result: params }));
+    });
+    await fan.subscribeAsync('mesh/v1/home/fan/cmd');
+    await fan.publishAsync('mesh/v1/home/fan/availability', 'online', { qos: 1, retain: true });
+    const call = { method: 'echo', params: { pin: 1234 }, id: 'c1' };
+    expect((await ada.send('POST', `${DEVICES}/fan/call`, call)).body.result).toEqual({ pin: 1234 });
+    expect(await audited('device.call')).toEqual([
+      { site: 'home', device: 'fan', method: 'echo', id: 'c1', by: 'ada', via: 'console' },
+    ]);
+
+    const second = (await ada.send('POST', `${DEVICES}/fan/rotate`, {})).body;
+    await expect(connect(first)).rejects.toThrow(/refused/);
+    await connect(second);
+    expect((await ada.send('DELETE', `${DEVICES}/fan`)).status).toBe(200);
+    await expect(connect(second)).rejects.toThrow(/refused/);
+    await expect.poll(() => listed('fan'), POLL).toBeUndefined();
+    expect([...(await audited('device.rotate')), ...(await audited('device.remove'))]).toMatchObject([
+      { by: 'ada' },
+      { by: 'ada' },
+    ]);
+  });
+});
+
+describe('topics', () => {
+  const topicsOf = async (session: ConsoleSession, filter = '#'): Promise<Record<string, string | null>> => {
+    const { topics } = (await session.send('GET', `/api/topics?${new URLSearchParams({ filter })}`)).body as TopicsView;
+    return Object.fromEntries(topics.map(({ topic, input }) => [topic, input as string | null]));
+  };
+
+  it("shows only what the user's ACL allows, and which topics are stored", async () => {
+    await cli('user', 'acl', 'bob', '--deny', 'hidden/#');
+    const client = await connect(mesh.endpoints);
+    const publishAll = async (retain: boolean, last: string): Promise<void> => {
+      for (const topic of ['private/a', 'hidden/a', 'tele/lamp/LWT', last])
+        await client.publishAsync(topic, 'Online', { qos: 1, retain });
+    };
+    await publishAll(true, 'notes/retained');
+    const common = { 'tele/lamp/LWT': 'tasmota', 'notes/retained': null };
+    await expect.poll(() => topicsOf(ada), POLL).toMatchObject({ ...common, 'private/a': null, 'hidden/a': null });
+    await expect.poll(() => topicsOf(bob), POLL).toMatchObject(common);
+    await publishAll(false, 'notes/live');
+    await expect.poll(() => topicsOf(bob), POLL).toHaveProperty(['notes/live']);
+    expect(Object.keys(await topicsOf(bob)).filter((topic) => /^(private|hidden|lattice\/v1)/.test(topic))).toEqual([]);
+  });
+
+  it("keeps the account records from operators too, though the console's own account reads them", async () => {
+    const client = await connect(mesh.endpoints);
+    await client.publishAsync('lattice/other', 'x', { qos: 1, retain: true });
+    await expect.poll(() => topicsOf(ada, 'lattice/#'), POLL).toHaveProperty(['lattice/other']);
+    expect(Object.keys(await topicsOf(ada, 'lattice/#'))).toEqual(['lattice/other']);
+    expect((await ada.send('GET', '/api/topics?filter=$share/g/a')).status).toBe(400);
+  });
+
+  it('decodes a message for a reader', async () => {
+    const request = { topic: 'tele/lamp/SENSOR', payloadBase64: btoa('{"AM2301":{"Humidity":40}}') };
+    expect((await bob.send('POST', '/api/gateway/decode', request)).body).toMatchObject({
+      ...{ outcome: 'accepted', input: 'tasmota' },
+      devices: [{ device: 'lamp', fields: { humidity: 40 } }],
+    });
   });
 });
 

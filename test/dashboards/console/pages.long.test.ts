@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
-import axe from 'axe-core';
 import { parse } from 'csv-parse/sync';
 import mqtt, { type MqttClient } from 'mqtt';
 import type { Locator, Page } from 'playwright-core';
@@ -13,8 +12,8 @@ import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { auditPage } from '../support/page-audit.ts';
 
-const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 const EXPLORE = '/explore?device=freezer&metric=temperature&range=15m';
 const NAME = '=HYPERLINK("x") <b>Freezer</b>';
 const LONG_WORD = 'x'.repeat(120);
@@ -70,35 +69,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.keyboard.insertText(text);
   }
 
-  /** Checks what is on the screen: light on a desktop, then dark on a phone. */
-  async function audit(name: string): Promise<void> {
-    await page.evaluate(axe.source);
-    for (const [colorScheme, width] of [
-      ['dark', 360],
-      ['light', 1280],
-    ] as const) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize({ width, height: 800 });
-      const overflow = (): Promise<number[]> =>
-        page.evaluate(() =>
-          [...document.querySelectorAll('html, dialog')]
-            .map((box) => box.scrollWidth - box.clientWidth)
-            .filter(Boolean),
-        );
-      await expect.poll(overflow, { message: `${name} overflows at ${width} px` }).toEqual([]);
-      const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'] })");
-      const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-      expect
-        .soft(
-          serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
-          `${name}, ${colorScheme}`,
-        )
-        .toEqual([]);
-      await page.screenshot({
-        path: `${ARTIFACTS}console-${name.split('?')[0]!.replace(/\W+/g, '-')}-${colorScheme}.png`,
-      });
-    }
-  }
+  const audit = (name: string): Promise<void> => auditPage(page, name);
 
   beforeAll(async () => {
     await once(webhook.listen(0, '127.0.0.1'), 'listening');

@@ -1,0 +1,165 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import type { Locator, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import type { AlertNotification, AlertsView } from '../../../core/protocol/alert-rules.ts';
+import { type ShardsView, shardOf } from '../../../core/protocol/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { run, TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { type Browser, launchBrowser } from '../support/browser.ts';
+import { auditPage } from '../support/page-audit.ts';
+import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
+
+const POLL = { timeout: 60_000, interval: 200 };
+
+describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto_pub'], () => {
+  let mesh: TestMesh;
+  let browser: Browser;
+  let page: Page;
+  let api: ConsoleSession;
+  /** The arguments of the mosquitto_pub command that the page shows, without the message. */
+  let login: string[];
+  const pageErrors: string[] = [];
+  const notifications: AlertNotification[] = [];
+  const webhook = createServer(async (request, response) => {
+    notifications.push((await json(request)) as AlertNotification);
+    response.end();
+  });
+
+  const named = (role: 'button' | 'link' | 'textbox', name: string): Locator =>
+    page.getByRole(role, { name, exact: true });
+  const publish = async (message: string, args = login) => (await run('mosquitto_pub', [...args, '-m', message])).code;
+  const audit = (name: string): Promise<void> => auditPage(page, name);
+
+  async function tabTo(target: Locator): Promise<void> {
+    for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
+      expect(presses, `Tab does not reach ${target}`).toBeLessThan(80);
+      await page.keyboard.press('Tab');
+    }
+  }
+
+  async function press(target: Locator): Promise<void> {
+    await tabTo(target);
+    await page.keyboard.press('Enter');
+  }
+
+  async function type(label: string, text: string): Promise<void> {
+    await tabTo(named('textbox', label));
+    await page.keyboard.press('Control+A');
+    await page.keyboard.insertText(text);
+  }
+
+  async function shownLogin(): Promise<string[]> {
+    return (await page.locator('pre', { hasText: 'mosquitto_pub' }).innerText()).split(' ').slice(1, -2);
+  }
+
+  beforeAll(async () => {
+    await once(webhook.listen(0, '127.0.0.1'), 'listening');
+    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '3');
+    api = await logIn(mesh);
+    await eventually(
+      async () => expect((await api.send('GET', '/api/gateway/device-labels')).status).toBe(200),
+      60_000,
+    );
+    browser = await launchBrowser();
+    page = await browser.context.newPage();
+    page.on('pageerror', (error) => pageErrors.push(String(error)));
+  }, 180_000);
+
+  afterAll(async () => {
+    await browser?.close();
+    await mesh?.destroy();
+    webhook.close();
+  });
+
+  it('adds a device by keyboard, and charts what mosquitto_pub sends as it', async () => {
+    await page.goto(`${consoleUrlOf(mesh)}/devices`);
+    await page.getByLabel('Username').fill(mesh.endpoints.username);
+    await page.getByLabel('Password').fill(mesh.endpoints.password);
+    await page.keyboard.press('Enter');
+    await press(named('link', 'Add a device'));
+    await type('Name', 'freezer');
+    await page.keyboard.press('Enter');
+    login = await shownLogin();
+    expect(await publish('{}', login.with(login.indexOf('-P') + 1, 'wrong'))).not.toBe(0);
+    await page.locator('#rejections tbody', { hasText: 'Login at' }).waitFor();
+    expect(await publish('{"temperature":-20.5,"humidity":61}')).toBe(0);
+    await page.getByText('The first reading has arrived').waitFor();
+    await audit('device added');
+    await press(named('link', 'Open freezer'));
+    await page.locator('.chart[data-metric=temperature]', { hasText: '-20.5 °C' }).locator('canvas').waitFor();
+    const history = async () => (await api.send('GET', '/api/history?device=freezer&metric=temperature')).body.points;
+    await expect.poll(history, POLL).toEqual([[expect.any(Number), -20.5]]);
+  }, 120_000);
+
+  it('labels the device, edits its shadow and shows how its topic is decoded', async () => {
+    await press(named('button', 'Label and location'));
+    await type('Label', '<b>Freezer</b> 2');
+    await type('Location', 'Cellar');
+    await page.keyboard.press('Enter');
+    await page.getByRole('heading', { name: '<b>Freezer</b> 2' }).waitFor();
+    await press(named('button', 'Edit shadow'));
+    await type('Desired state', '{"target": -18}');
+    await press(named('button', 'Save'));
+    await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
+    await press(named('button', 'Call'));
+    await page.locator('#call', { hasText: 'DEVICE_UNKNOWN' }).waitFor();
+    await audit('device');
+
+    await press(named('link', 'Topics'));
+    const stored = page.locator('#topic-tree button:not([aria-expanded])', { hasText: /state\s*Stored/ });
+    await expect.poll(async () => [await publish('{"temperature":-20}'), await stored.count()], POLL).toEqual([0, 1]);
+    await press(stored);
+    await page.locator('#topic-message', { hasText: 'temperature-20 °C' }).waitFor();
+    await audit('topic');
+  }, 120_000);
+
+  it('fires and recovers once, though the owning gateway is killed while the alert is pending', async () => {
+    await press(named('link', 'Alerts'));
+    await page.getByRole('button', { name: 'New rule' }).first().click();
+    await type('Name', 'warm');
+    await type('Condition', 'temperature > -15');
+    await type('Duration', '10s');
+    await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/hook`);
+    await page.keyboard.press('Enter');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+
+    const { shards }: ShardsView = (await api.send('GET', '/api/gateway/shards')).body;
+    const owner = shards.find(({ shard }) => shard === shardOf(mesh.endpoints.site, 'freezer'))?.owner;
+    const alerts = async () =>
+      ((await api.send('GET', '/api/gateway/alerts')).body as AlertsView).active?.map(({ state }) => state);
+    await expect
+      .poll(async () => [await publish('{"temperature":-5}'), await alerts()], POLL)
+      .toEqual([0, ['pending']]);
+    process.kill(loadEndpoints(mesh.dataDir).gateways.find(({ id }) => id === owner)?.pid as number, 'SIGKILL');
+    expect(notifications).toEqual([]);
+
+    const states = (): string[] => notifications.map(({ state }) => state);
+    await expect.poll(states, POLL).toEqual(['firing']);
+    expect(await publish('{"temperature":-20}')).toBe(0);
+    await expect.poll(states, POLL).toEqual(['firing', 'resolved']);
+    await page.locator('table[aria-label="Alert history"]', { hasText: /resolved/i }).waitFor();
+    const queued = async () => ((await api.send('GET', '/api/gateway/alerts')).body as AlertsView).deliveries?.queued;
+    await expect.poll(queued, POLL).toBe(0);
+    expect(states()).toEqual(['firing', 'resolved']);
+  }, 180_000);
+
+  it('rotates the password and removes the device', async () => {
+    await press(named('link', 'Devices'));
+    await press(named('link', '<b>Freezer</b> 2'));
+    await press(named('button', 'Rotate password'));
+    await press(named('button', 'Rotate'));
+    const rotated = await shownLogin();
+    expect(await publish('{"temperature":-20}')).not.toBe(0);
+    expect(await publish('{"temperature":-20}', rotated)).toBe(0);
+    await press(named('button', 'Done'));
+    await press(named('button', 'Remove'));
+    await press(named('button', 'Remove device'));
+    await page.getByText('No devices yet.').waitFor();
+    expect(pageErrors).toEqual([]);
+  }, 120_000);
+});
