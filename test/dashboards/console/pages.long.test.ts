@@ -206,8 +206,10 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.locator('td[data-label=Weight]', { hasText: '2' }).waitFor();
 
     await press(page.getByRole('link', { name: 'Audit log' }));
+    // The leader adds entries of its own, such as the new shard map.
+    const operations = page.locator('tr:has(td[data-label=By]:text("login link")) td[data-label=Operation]');
     await eventually(async () =>
-      expect((await page.locator('td[data-label=Operation]').allTextContents()).slice(0, 4)).toEqual([
+      expect((await operations.allTextContents()).slice(0, 4)).toEqual([
         ...['fleet.shards.weight', 'dead-letter.discard', 'dead-letter.replay', 'alert.remove'],
       ]),
     );
