@@ -165,7 +165,9 @@ function sizeOf(folder: string): number {
   if (!existsSync(folder)) return 0;
   let bytes = 0;
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
-    if (entry.isFile()) bytes += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.size ?? 0;
+    const stats = entry.isFile() ? statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false }) : undefined;
+    // influxd's series files are sparse, 32 MB from the start.
+    if (stats !== undefined) bytes += Math.min(stats.size, stats.blocks * 512);
   }
   return bytes;
 }
