@@ -5,12 +5,13 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { type Destination, type MigrationTarget, migrationTarget, msOf } from './migration-target.ts';
 
+const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 const PAGE_ROWS = 5_000;
 const EXPIRY_MARGIN_MS = 120_000;
 const REASONS_MAX = 5;
@@ -71,8 +72,11 @@ class Migration {
   readonly notes = new Set<string>();
   textsOmitted = 0;
   readonly #target: MigrationTarget;
-  #readings = { fromMs: Number.POSITIVE_INFINITY, toMs: 0 };
-  #rolledUpToMs = 0;
+  /** The starts of the hours that have raw readings, and of those that have hour rollups. */
+  readonly #hours: Map<string, Set<number>> = new Map([
+    ['raw', new Set()],
+    ['1h', new Set()],
+  ]);
   #seen = 0;
   #shownMs = clock.monotonicMs();
 
@@ -83,9 +87,11 @@ class Migration {
   async run(folders: readonly string[]): Promise<void> {
     try {
       for (const folder of folders) await this.#copyStore(folder);
-      // The embedded store stopped before it rolled up its last hour, which the new store has the rest of.
-      const fromMs = Math.max(this.#readings.fromMs, this.#rolledUpToMs);
-      if (fromMs <= this.#readings.toMs) await this.#target.rollUp(fromMs, this.#readings.toMs + 1);
+      // At least the last hour, of which the new store has the rest.
+      for (const hourMs of [...this.#hours.get('raw')!].filter((each) => !this.#hours.get('1h')?.has(each))) {
+        await this.#target.rollUp(hourMs, hourMs + HOUR_MS);
+        this.#showProgress(`rolling up ${new Date(hourMs).toISOString().slice(0, 10)}`, 0);
+      }
     } finally {
       await this.#target.close();
     }
@@ -118,9 +124,11 @@ class Migration {
     this.policies[label] ??= { copied: 0, present: 0, expired: 0, rejected: 0 };
     for (const measurement of policy.measurements()) {
       for await (const page of pagesOf(measurement)) {
-        if (measurement.name === MEASUREMENTS.reading) this.#noteSpan(label, page);
+        if (measurement.name === MEASUREMENTS.reading) {
+          for (const point of page) this.#hours.get(label)?.add(bucketStart(msOf(point), HOUR_MS));
+        }
         await this.#copyPage(page, destination, this.policies[label]);
-        this.#showProgress(`${label} ${measurement.name}`, page.length);
+        this.#showProgress(`copying ${label} ${measurement.name}`, page.length);
       }
     }
   }
@@ -138,19 +146,10 @@ class Migration {
     if (rejected[0] && this.notes.size < REASONS_MAX) this.notes.add(`Rejected: ${rejected[0].reason}.`);
   }
 
-  #noteSpan(label: string, page: Point[]): void {
-    const [fromMs, toMs] = [msOf(page[0]!), msOf(page.at(-1)!)];
-    if (label === '1h') this.#rolledUpToMs = Math.max(this.#rolledUpToMs, toMs + ROLLUP_BUCKET_MS['1h']);
-    if (label !== 'raw') return;
-    // A device with a wrong clock must not stretch the span over decades.
-    const untilMs = Math.min(toMs, Math.round(clock.wallMs()));
-    this.#readings = { fromMs: Math.min(this.#readings.fromMs, fromMs), toMs: Math.max(this.#readings.toMs, untilMs) };
-  }
-
   /** One line on a terminal, and a line every 10 s elsewhere. */
   #showProgress(what: string, points: number): void {
     this.#seen += points;
-    const line = `${count(this.#seen)} points read; copying ${what} …`;
+    const line = `${count(this.#seen)} points read; ${what} …`;
     if (process.stderr.isTTY) replaceLine(process.stderr, line);
     else if (clock.monotonicMs() - this.#shownMs >= 10_000) {
       this.#shownMs = clock.monotonicMs();
