@@ -92,12 +92,13 @@ export async function startEmbeddedProcess(overrides: Record<string, unknown> = 
 }
 
 /** Debian's influxd with an administrator, its files in a folder of its own. */
-export async function startInfluxd(): Promise<TestServer> {
+export async function startInfluxd(): Promise<TestServer & { kill(): Promise<void>; start(): Promise<void> }> {
   const folder = tempFolder();
   const [httpPort, rpcPort] = [await freePort(), await freePort()];
   const configFile = join(folder.path, 'influxdb.toml');
   writeFileSync(configFile, influxdConfig(folder.path, httpPort, rpcPort));
-  const child = spawn('influxd', ['-config', configFile], { stdio: 'ignore' });
+  const launch = (): ChildProcess => spawn('influxd', ['-config', configFile], { stdio: 'ignore' });
+  let child = launch();
   const url = `http://127.0.0.1:${httpPort}`;
   try {
     await eventually(async () => {
@@ -115,6 +116,11 @@ export async function startInfluxd(): Promise<TestServer> {
   }
   return {
     url,
+    kill: () => endProcess(child),
+    async start() {
+      child = launch();
+      await eventually(() => fetch(`${url}/ping`));
+    },
     async stop() {
       await endProcess(child);
       folder.remove();

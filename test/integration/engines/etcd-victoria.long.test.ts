@@ -1,0 +1,102 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type EtcdServer, startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
+import { type CrashableVictoria, startCrashableVictoria } from '../../gateway/outputs/victoria/server.ts';
+import { eventually } from '../../support/eventually.ts';
+import { freePorts } from '../../support/free-port.ts';
+import type { TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { command, consoleApi, newNode, Readings } from './site.ts';
+
+async function startEtcdCluster(): Promise<EtcdServer[]> {
+  const peers = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
+  const cluster = peers.map((url, at) => `m${at}=${url}`).join();
+  return Promise.all(
+    peers.map((url, at) =>
+      startEtcd(() => [
+        ...['--name', `m${at}`, '--initial-cluster', cluster, '--election-timeout', '1000'],
+        ...['--listen-peer-urls', url, '--initial-advertise-peer-urls', url],
+      ]),
+    ),
+  );
+}
+
+describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-metrics'], () => {
+  const readings = new Readings();
+  let etcd: EtcdServer[] = [];
+  let victoria: CrashableVictoria;
+  let nodes: TestMesh[] = [];
+  let first: TestMesh;
+  let second: TestMesh;
+  let third: TestMesh;
+  let restored: TestMesh;
+
+  beforeAll(async () => {
+    // Without deduplication, so that resent readings are there twice.
+    [etcd, victoria] = await Promise.all([startEtcdCluster(), startCrashableVictoria('-dedup.minScrapeInterval=0s')]);
+    [first, second, third, restored] = [await newNode(), await newNode(), await newNode(), await newNode()];
+    nodes = [first, second, third, restored];
+    await first.up('--store', victoria.url, '--etcd', etcd.map(({ url }) => url).join());
+    for (const node of [second, third])
+      await node.up('--join', JSON.parse(await command(first, 'token create --json')).token);
+  });
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.destroy()));
+    await Promise.all([...etcd, victoria].map((server) => server?.stop()));
+  });
+
+  it('gives joining nodes the engines, starts no embedded store, and shares the shards', async () => {
+    for (const { endpoints, dataDir } of [first, second, third]) {
+      const store = { driver: 'victoriametrics', url: victoria.url };
+      expect(endpoints).toMatchObject({ store, stores: [], etcd: etcd.map(({ url }) => url) });
+      for (const name of ['store', 'store-2', 'store-3']) expect(existsSync(join(dataDir, name))).toBe(false);
+    }
+    await readings.publish(first, 10);
+    await expect
+      .poll(() => command(second, 'shards show'), { interval: 1_000 })
+      .toMatch(/gateway-1 .*\b2[12]\b.*gateway-2 .*\b2[12]\b.*gateway-3 .*\b2[12]\b/s);
+    await command(first, 'kv put plan summer');
+  });
+
+  it('has every reading after an etcd member and the store are killed', async () => {
+    await etcd[0]?.kill();
+    await readings.publish(second, 20);
+    // Acknowledged by the store, and not yet flushed.
+    await eventually(async () => expect(await victoria.values('reading_level')).toContain(29));
+    await readings.publish(first, 10);
+    await Promise.all([victoria.crash(), readings.publish(third, 20)]);
+    await readings.balanced(first);
+    await readings.charted(second);
+    expect((await consoleApi(third, '/api/mesh')).overview.store.state).toBe('up');
+    expect(await command(second, 'status')).toContain(`Store    720 readings in VictoriaMetrics at ${victoria.url}\n`);
+    const { paths } = JSON.parse(await eventually(() => command(third, 'doctor --json')));
+    expect(paths).toHaveLength(9);
+  });
+
+  it('keeps the KV store, locks and accounts working on the two other members', async () => {
+    expect(await command(third, 'kv get plan')).toContain('summer');
+    expect(await command(second, 'lock job -- printenv LATTICE_FENCING_TOKEN')).toMatch(/^\d+\n/);
+    await command(second, 'user add ada');
+    expect(await command(third, 'user list')).toContain('ada');
+  });
+
+  it("names the engine's tool for what Lattice does not do", async () => {
+    expect(await command(first, `store backup ${first.dataDir}/copy`, 1)).toMatch(/STORE_EXTERNAL.*vmbackup/s);
+    expect(await command(first, 'jobs run retention', 1)).toContain('-retentionPeriod');
+  });
+
+  it('removes a node, and restores a backup beside the original in etcd', async () => {
+    await third.interrupt();
+    expect(await command(first, 'node remove node-3')).toContain('Removed node-3');
+    const file = join(first.dataDir, 'site.backup');
+    expect(await command(second, `backup ${file}`)).toMatch(/It has no readings.*vmbackup/);
+    await command(first, 'kv put plan winter');
+    await Promise.all([first.interrupt(), second.interrupt()]);
+    expect(await command(restored, `restore ${file}`)).toContain('its readings are in VictoriaMetrics');
+    await restored.up();
+    expect(await command(restored, 'kv get plan')).toContain('summer');
+    expect(await command(restored, 'audit verify')).toMatch(/Verified \d+ entries/);
+    await readings.charted(restored);
+  });
+});
