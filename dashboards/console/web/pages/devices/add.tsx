@@ -80,7 +80,7 @@ function Added({ site, credentials }: { site: string; credentials: Credentials }
     .filter(({ readings }) => readings > 0);
   const settings = useRef<HTMLDivElement>(null);
   // The form that had the focus is gone.
-  useEffect(() => settings.current?.focus(), []);
+  useEffect(() => settings.current?.focus({ preventScroll: true }), []);
   return (
     <>
       <div class="columns">

@@ -23,7 +23,7 @@ export function Message({ row, message }: { row: Topic; message: TopicMessage })
       <code>{topic}</code>
       <Facts
         items={[
-          ['Stored', input === undefined ? 'Unknown' : input === null ? 'No' : `Yes, by ${input}`],
+          ['Stored as readings', input === undefined ? 'Unknown' : input === null ? 'No' : `Yes, by ${input}`],
           ['Messages', count(row.count)],
           ['Latest', row.isRetained ? 'Retained' : <Ago key="ago" atMs={row.atMs} />],
           ['Size', bytes(row.bytes)],
