@@ -129,7 +129,7 @@ export class DeviceTable {
       (device) =>
         (chosen?.has(device.id) ?? true) &&
         words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || stateOf(device, now) === show),
+        (show === 'all' || (wasHeard(device) && stateOf(device, now) === show)),
     );
     return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }
@@ -142,7 +142,7 @@ export class DeviceTable {
 
   counts(now: Instant): { total: number; online: number; silent: number; offline: number; forgotten: number } {
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
-    for (const device of this.#devices.values()) counts[stateOf(device, now)]++;
+    for (const device of this.#devices.values()) if (wasHeard(device)) counts[stateOf(device, now)]++;
     return counts;
   }
 
@@ -258,6 +258,11 @@ function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDe
   return [id, label, location, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source]
     .join('\n')
     .toLowerCase();
+}
+
+/** An account that never published, such as a hub's, is listed but has not gone silent. */
+function wasHeard({ seen, meta, availability }: Device): boolean {
+  return (seen ?? meta ?? availability) !== undefined;
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {

@@ -139,6 +139,7 @@ describe('devices', () => {
     const { body } = await ada.send('POST', `${DEVICES}/plug`, { kind: 'tasmota' });
     expect(body.settings).toContain(`MqttUser plug; MqttPassword ${body.password}; Topic plug`);
     await expect.poll(() => listed('plug'), POLL).toMatchObject({ readings: 0 });
+    expect((await bob.send('GET', '/api/mesh')).body.overview.devices).toMatchObject({ total: 1, silent: 0 });
     await (await connect(body)).publishAsync('tele/plug/SENSOR', '{"AM2301":{"Temperature":21.5}}', { qos: 1 });
     await expect.poll(async () => (await listed('plug')).values, POLL).toEqual({ temperature: 21.5 });
     expect(await audited('device.add')).toEqual([
