@@ -1,5 +1,5 @@
-import { release } from '../../../core/bytes/index.ts';
 import type { Socket } from 'node:net';
+import { release } from '../../../core/bytes/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { BUSY } from '../body-room.ts';

@@ -31,7 +31,9 @@ export async function startCrashableVictoria(...flags: string[]): Promise<Crasha
       child = await start();
     },
     async values(metric) {
-      const text = await (await fetch(`${url}/api/v1/export?end=4000000000&match[]=${encodeURIComponent(metric)}`)).text();
+      const text = await (
+        await fetch(`${url}/api/v1/export?end=4000000000&match[]=${encodeURIComponent(metric)}`)
+      ).text();
       const lines = text.split('\n').filter((line) => line !== '');
       return lines.flatMap((line): number[] => JSON.parse(line).values).sort((a, b) => a - b);
     },
