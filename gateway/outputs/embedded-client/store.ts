@@ -2,6 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import { HttpClient, quoteIdentifier, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
@@ -23,7 +24,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   /** `member`: its name in a group, when not the group is meant but this store alone. */
   constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
-    this.name = `embedded ${member ?? config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.name = `embedded ${member ?? addressOf(config.url)}/${config.database}`;
     this.#own = member === undefined ? {} : { own: 'true' };
     this.database = config.database;
     this.#http = new HttpClient(config, deps);

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import { addressOf } from '../address.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { querySeries, unexpected, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
@@ -12,7 +13,7 @@ export class InfluxBucket implements TimeSeriesStore {
   readonly #http: HttpClient;
 
   constructor(config: StoreConfig, bucket: string, deps: StoreDeps) {
-    this.name = `influx ${config.url.replace(/\/+$/, '')}/${bucket}`;
+    this.name = `influx ${addressOf(config.url)}/${bucket}`;
     this.#target = { ...(config.org !== undefined && { org: config.org }), bucket };
     this.#http = new HttpClient(config, deps);
   }

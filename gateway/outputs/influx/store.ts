@@ -1,6 +1,7 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
+import { addressOf } from '../address.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
 import { querySeries, writeVerdict } from '../responses.ts';
@@ -16,7 +17,7 @@ export class InfluxStore implements TimeSeriesStore {
   readonly #closed = new AbortController();
 
   constructor(config: StoreConfig, deps: StoreDeps) {
-    this.name = `influx ${config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.name = `influx ${addressOf(config.url)}/${config.database}`;
     this.#config = config;
     this.#deps = deps;
   }

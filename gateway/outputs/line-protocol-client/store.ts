@@ -3,6 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
+import { addressOf } from '../address.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
 import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
@@ -26,7 +27,7 @@ export class LineProtocolStore implements TimeSeriesStore {
   readonly #clock: Clock;
 
   constructor(config: StoreConfig, deps: StoreDeps) {
-    this.name = `${config.driver} ${config.url.replace(/\/+$/, '')}/${config.database}`;
+    this.name = `${config.driver} ${addressOf(config.url)}/${config.database}`;
     this.#driver = config.driver;
     this.#database = config.database;
     this.#http = new HttpClient(config, deps);
