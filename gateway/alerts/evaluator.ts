@@ -121,8 +121,11 @@ export class Evaluator {
       ...(isSilenced ? [] : targetsOf(rule)),
       ...Array.from({ length: isReminder ? 0 : stores }, (_, at): Target => `store/${at}`),
     ];
-    const notification = notificationOf(rule, transition, { id: `${rule.id}-${sequence}`, site, reason });
-    const record: EventRecord = { sequence, queuedMs: nowMs(), notification, isSilenced, isReminder, targets };
+    const queuedMs = nowMs();
+    // A restore sets the sequence back, and a receiver would discard a new alert under an old id.
+    const id = `${rule.id}-${sequence}-${Math.floor(queuedMs).toString(36)}`;
+    const notification = notificationOf(rule, transition, { id, site, reason });
+    const record: EventRecord = { sequence, queuedMs, notification, isSilenced, isReminder, targets };
     return put(eventKey(sequence), record);
   }
 

@@ -178,6 +178,29 @@ describe('failures', () => {
     expect((await view()).deliveries).toMatchObject({ queued: 0, delivered: 2 });
   });
 
+  it('do not reuse an idempotency key after a restore has set the sequence back', async () => {
+    await site.add({ when: WARM });
+    await report(0);
+    const prefix = 'lattice/alerts/v1/';
+    await site.settle(
+      site.group.transaction({
+        compare: [],
+        success: [
+          { op: 'delete', range: { prefix: `${prefix}events/` } },
+          {
+            op: 'put',
+            key: `${prefix}head`,
+            value: JSON.stringify({ sequence: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 }),
+          },
+        ],
+        failure: [],
+      }),
+    );
+    await report(-20);
+    expect(site.states).toEqual(['firing', 'resolved']);
+    expect(site.sent[1]?.id).not.toBe(site.sent[0]?.id);
+  });
+
   it('of the quorum are notified at once, and delay the other alerts', async () => {
     await site.add({ when: WARM });
     await site.add({ name: 'nodes', when: 'node down' });
