@@ -37,6 +37,8 @@ interface Held {
   metrics: Metrics;
   atMs: number;
   heldMs: number;
+  /** How old the reading was on arrival, as of `heldMs`. */
+  lagMs: number;
   shard: number;
 }
 
@@ -84,10 +86,13 @@ export class Watcher {
     watched.newestMs = takenMs;
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const merged = held === undefined ? metrics : { ...held.metrics, ...metrics };
-    if (!isLoaded || receivedMs === undefined || this.#nowMs - takenMs > LATE.afterMs) {
+    const lagMs = atMs - takenMs;
+    const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
+    if (!isLoaded || receivedMs === undefined || isLate) {
       if (this.#held.size >= DEVICES_MAX) this.#held.clear();
-      const heldMs = held?.heldMs ?? this.#nowMs;
-      this.#held.set(device, { metrics: merged, atMs, heldMs, shard: shardOfReading(reading) });
+      // A device that is sending its buffer gains on the present, which extends the wait. A slow clock does not.
+      const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: shardOfReading(reading) });
       return;
     }
     if (held !== undefined) this.#held.delete(device);

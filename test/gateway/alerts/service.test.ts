@@ -105,6 +105,25 @@ describe('old readings', () => {
     expect((await view()).rules[0]?.warnings).toEqual([expect.stringContaining('Readings of replay arrive')]);
   });
 
+  it.each([0, 250])('raise nothing while a device sends its buffer, one message each %i ms', async (gapMs) => {
+    await site.add({ when: WARM });
+    for (let ageMs = 280 * S; ageMs > 0; ageMs -= 10 * S) {
+      site.send('freezer', { temperature: 0 }, { ageMs });
+      await site.pass(gapMs);
+    }
+    await report(-20, 10 * S);
+    expect(site.sent).toEqual([]);
+  });
+
+  it('fire for a device whose clock is slow, although it keeps reporting', async () => {
+    await site.add({ when: WARM });
+    for (let sent = 0; sent < 8; sent++) {
+      site.send('freezer', { temperature: 0 }, { ageMs: 120 * S });
+      await site.pass(500);
+    }
+    expect(site.states).toEqual(['firing']);
+  });
+
   it('fire if the newest of a backlog breaches', async () => {
     await site.add({ when: WARM });
     site.send('freezer', { temperature: 0 }, { waitedMs: 600 * S });
