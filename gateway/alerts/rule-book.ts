@@ -5,7 +5,7 @@ import { ALERT_RULES_MAX, type AlertSilenceRequest, type alertRuleRequestSchema 
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
-import { describeDestination, encryptDestinations } from './channels/index.ts';
+import { describeDestinations, encryptDestinations } from './channels/index.ts';
 import { type RuleRecord, settingsOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { put, ruleKey } from './records.ts';
@@ -36,7 +36,7 @@ export class RuleBook {
     const { mirror, keys, clock, newId } = this.#options;
     const { name } = request;
     const settings = settingsOf(request);
-    const destinations = request.destinations.map(describeDestination);
+    const destinations = describeDestinations(request.destinations);
     return this.#change(name, { act: 'alert.add', details: { ...settings, destinations, by } }, (known) => {
       if (known !== undefined && !request.replace)
         throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);

@@ -26,13 +26,15 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   if (names.length === 0)
     return [pattern === '*' ? 'No device has reported yet.' : `No device that has reported matches ${pattern}.`];
   if (!('metric' in condition)) return [];
-  const lagging = reports.flatMap((report) => report.lagging).filter((name) => matches(pattern, name));
+  const { metric } = condition;
+  const metricsOf = (name: string): DeviceEntry['metrics'] => devices.get(name)?.metrics ?? {};
+  const lagging = reports
+    .flatMap((report) => report.lagging)
+    .filter((name) => matches(pattern, name) && (metric === undefined || Object.hasOwn(metricsOf(name), metric)));
   const warnings =
     lagging.length === 0
       ? []
       : [`Readings of ${listed(lagging)} arrive over 5 min old and are not evaluated; check their clocks.`];
-  const { metric } = condition;
-  const metricsOf = (name: string): DeviceEntry['metrics'] => devices.get(name)?.metrics ?? {};
   const reported = (): string[] => [...new Set(names.flatMap((name) => Object.keys(metricsOf(name))))].sort();
   if (metric !== undefined && !names.some((name) => Object.hasOwn(metricsOf(name), metric))) {
     const start = metric.slice(0, 3).toLowerCase();

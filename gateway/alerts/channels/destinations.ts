@@ -22,8 +22,17 @@ export function sendTo(
     : sendEmail(destination, notification);
 }
 
+/** Equal labels are numbered, so that a failure names one destination. */
+export function describeDestinations(destinations: readonly AlertDestination[]): AlertRule['destinations'] {
+  const described = destinations.map(describeDestination);
+  return described.map((each, at) => {
+    const earlier = described.slice(0, at).filter(({ label }) => label === each.label).length;
+    return earlier === 0 ? each : { ...each, label: `${each.label} (${earlier + 1})` };
+  });
+}
+
 /** What readers may see. Some services put their token in a subdomain, so only the domain is shown. */
-export function describeDestination(destination: AlertDestination): AlertRule['destinations'][number] {
+function describeDestination(destination: AlertDestination): AlertRule['destinations'][number] {
   if (destination.channel === 'email') return { channel: 'email', label: destination.to.join(', ') };
   const host = hostOf(destination.url);
   return {

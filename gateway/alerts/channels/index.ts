@@ -1,2 +1,2 @@
-export { decryptDestinations, describeDestination, encryptDestinations, sendTo } from './destinations.ts';
+export { decryptDestinations, describeDestinations, encryptDestinations, sendTo } from './destinations.ts';
 export { DeliveryError } from './message.ts';

@@ -379,6 +379,24 @@ describe('rules', () => {
     expect((await site.add(rule)).warnings).toEqual(warning === undefined ? [] : [warning]);
   });
 
+  it('tell destinations on one host apart', async () => {
+    const urls = ['https://a.example/1', 'https://b.example/', 'https://a.example/2'];
+    const rule = await site.add({ when: WARM, destinations: urls.map((url) => ({ channel: 'webhook', url })) });
+    expect(rule.destinations.map(({ label }) => label)).toEqual([
+      'json a.example',
+      'json b.example',
+      'json a.example (2)',
+    ]);
+  });
+
+  it('warn about a slow clock only if that device reports the metric', async () => {
+    await site.add({ when: WARM });
+    site.send('freezer', { temperature: -20 });
+    site.send('meter', { power: 1 }, { ageMs: 3_600 * S });
+    await site.pass(5 * S);
+    expect((await view()).rules[0]?.warnings).toEqual([]);
+  });
+
   it('are audited under the user, and keep their secrets out of the KV store', async () => {
     const url = 'https://user:s3cr3t@s3cr3t.hooks.example/s3cr3t';
     const rule = await site.add({ when: WARM, destinations: [{ channel: 'webhook', url }] });
