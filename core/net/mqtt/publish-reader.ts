@@ -7,7 +7,7 @@ export interface PublishReaderOptions {
    * Takes a message. The promise resolves when it may be acknowledged, and rejects when it has to be delivered again; undefined: at once.
    * Messages in a row that are given the same promise are acknowledged together, which costs a fraction.
    */
-  take: (topic: string, payload: Buffer) => Promise<void> | undefined;
+  take: (topic: string, payload: Buffer, isRetained: boolean) => Promise<void> | undefined;
   /** Told of what `take` throws, or rejects with. The connection is then cut, so that the broker delivers again what was not acknowledged. */
   onFault: (error: unknown) => void;
   /** Messages taken and not yet acknowledged; at the bound nothing more is read from the connection. */
@@ -48,7 +48,9 @@ interface Group {
 class Connection {
   readonly #stream: Stream;
   readonly #options: PublishReaderOptions;
-  readonly #scanner = new PublishScanner((topic, payload, packetId) => this.#take(topic, payload, packetId));
+  readonly #scanner = new PublishScanner((topic, payload, packetId, isRetained) =>
+    this.#take(topic, payload, packetId, isRetained),
+  );
   #newest: Group | undefined;
   #inFlight = 0;
   /** Packet ids that go out with the next write. */
@@ -66,11 +68,11 @@ class Connection {
     return others;
   }
 
-  #take(topic: string, payload: Buffer, packetId: number): void {
+  #take(topic: string, payload: Buffer, packetId: number, isRetained: boolean): void {
     if (this.#stream.destroyed) return;
     let isDurable: Promise<void> | undefined;
     try {
-      isDurable = this.#options.take(topic, payload);
+      isDurable = this.#options.take(topic, payload, isRetained);
     } catch (error) {
       this.#fail(error);
       return;

@@ -1,10 +1,11 @@
 import { type ByteEntry, ByteTable } from '../../bytes/index.ts';
 
-/** PUBLISH of MQTT 3.1.1, section 3.3: the type, and the bits of the QoS. DUP and RETAIN change nothing here. */
+/** PUBLISH of MQTT 3.1.1, section 3.3: the type, and the bits of the QoS. DUP changes nothing here. */
 const PUBLISH = 0x30;
 const TYPE_BITS = 0xf0;
 const QOS_BITS = 0x06;
 const QOS_2 = 0x04;
+const RETAIN = 0x01;
 /** Section 2.2.3. */
 const LENGTH_BYTES_MAX = 4;
 const TOPICS_MAX = 16_384;
@@ -14,7 +15,7 @@ interface Topic extends ByteEntry<Topic> {
 }
 
 /** `packetId`: 0 for QoS 0. The payload is a view of what was read. */
-export type OnPublish = (topic: string, payload: Buffer, packetId: number) => void;
+export type OnPublish = (topic: string, payload: Buffer, packetId: number, isRetained: boolean) => void;
 
 /**
  * Cuts what a client reads from its broker into packets, and picks out PUBLISH of QoS 0 and 1. The same text is given for the same topic each time,
@@ -91,7 +92,7 @@ export class PublishScanner {
     const packetId = qos === 0 ? 0 : ((bytes[topicEnd] as number) << 8) | (bytes[topicEnd + 1] as number);
     if (qos > 0 && packetId === 0) return false;
     const topic = this.#topics.find(bytes, topicAt, topicEnd)?.text ?? this.#newTopic(bytes, topicAt, topicEnd);
-    this.#onPublish(topic, bytes.subarray(payloadAt, end), packetId);
+    this.#onPublish(topic, bytes.subarray(payloadAt, end), packetId, (first & RETAIN) !== 0);
     return true;
   }
 
