@@ -69,7 +69,9 @@ export class BrokerFeed {
       });
       const line: Line = { id, client, up: undefined };
       readPublishes(client, {
-        take: (topic, payload) => {
+        take: (topic, payload, isRetained) => {
+          // A retained reading may be of any age; the gateways know when it arrived.
+          if (isRetained && topic.endsWith('/state')) return undefined;
           if (line === this.#active) this.#options.events.message(topic, payload);
           return undefined;
         },

@@ -30,6 +30,11 @@ export interface DeviceDetails {
   location?: string | undefined;
 }
 
+/** What the gateways remember of a device. */
+export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta'> {
+  lastSeenMs: number;
+}
+
 interface Device {
   id: string;
   details: DeviceDetails;
@@ -59,6 +64,7 @@ export class DeviceTable {
   readonly #sorted = new Map<string, Device[]>();
   #revision = 0;
   #forgotten = 0;
+  #removals = 0;
 
   constructor(max = DEVICES_MAX) {
     this.#max = max;
@@ -72,6 +78,10 @@ export class DeviceTable {
     return this.#revision;
   }
 
+  get removals(): number {
+    return this.#removals;
+  }
+
   reading(id: string, reading: Reading, now: Instant, count = 1): void {
     this.decoded(id, { readings: count, ts: reading.tsMs, values: valuesOf(reading) }, now);
   }
@@ -82,7 +92,8 @@ export class DeviceTable {
     if (readings === 0) return;
     const device = this.#device(id, now);
     this.#rate.add(now.monotonicMs, readings);
-    if (device.seen !== undefined) {
+    // The time since a restored reading may span readings that the console missed.
+    if (device.seen !== undefined && device.readings > 0) {
       const intervalMs = now.monotonicMs - device.seen.monotonicMs;
       device.intervalMs =
         device.intervalMs === undefined
@@ -96,6 +107,20 @@ export class DeviceTable {
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
     const sparkValue = device.sparkMetric === undefined ? undefined : values[device.sparkMetric];
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
+  }
+
+  /** Adds what the console has not seen itself; live messages take precedence. */
+  restore(id: string, { lastSeenMs, values, units, availability, meta }: LastReading, now: Instant): void {
+    if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
+    const device = this.#device(id, now);
+    if (device.meta === undefined && meta !== undefined) this.meta(id, meta, now);
+    device.availability ??= availability;
+    const isNewer = device.readings === 0 && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
+    if (isNewer)
+      device.seen = { wallMs: lastSeenMs, monotonicMs: now.monotonicMs - Math.max(0, now.wallMs - lastSeenMs) };
+    const added = Object.entries(values).filter(([name]) => isNewer || !Object.hasOwn(device.values, name));
+    mergeValues(device, Object.fromEntries(added), units);
+    device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
   meta(id: string, meta: DeviceMeta, now: Instant): void {
@@ -117,6 +142,7 @@ export class DeviceTable {
 
   remove(id: string): void {
     this.#devices.delete(id);
+    this.#removals++;
     this.#sorted.clear();
     this.#revision++;
   }

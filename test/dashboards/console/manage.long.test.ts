@@ -265,3 +265,20 @@ describe('a session follows its account', () => {
     await expect.poll(async () => (await ada.send('GET', '/api/gateway/status')).status, POLL).toBe(401);
   });
 });
+
+describe('after a restart', () => {
+  it('lists the latest values with their original time, even those of a retained reading', async () => {
+    const client = await connect((await link.send('POST', `${DEVICES}/cellar`, {})).body);
+    const topic = 'mesh/v1/home/cellar/state';
+    await client.publishAsync(topic, '{"humidity":70}', { qos: 1 });
+    await client.publishAsync(topic, '{"temperature":9}', { qos: 1, retain: true });
+    const values = { humidity: 70, temperature: 9 };
+    await expect.poll(async () => (await link.send('GET', `${DEVICES}/cellar`)).body.metrics, POLL).toEqual(values);
+    await mesh.interrupt();
+    const stoppedMs = Date.now();
+    await mesh.up();
+    await expect.poll(() => listed('cellar'), POLL).toMatchObject({ values, state: 'online' });
+    expect((await listed('cellar')).lastSeenMs).toBeLessThan(stoppedMs);
+    expect(await listed('fan')).toBeUndefined();
+  }, 120_000);
+});

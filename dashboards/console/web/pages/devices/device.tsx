@@ -53,11 +53,12 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
     );
   }
   const values = { ...entry?.metrics, ...row?.values };
+  const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   const units = { ...entry?.units, ...row?.units };
   return (
     <Page
       title={row?.name ?? name}
-      hint={row && <StateBadge row={{ ...row, readings: Object.keys(values).length }} />}
+      hint={row && <StateBadge row={{ ...row, lastSeenMs }} />}
       actions={isOperator && <DeviceActions route={route} name={name} row={row} kind={kindOf(entry?.input)} />}
     >
       <Card>
@@ -67,7 +68,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Name', name],
               ['Location', row?.area ?? '–'],
               ['Model', row?.model ?? entry?.input ?? '–'],
-              ['Last reading', <Ago key="ago" atMs={row?.lastSeenMs ?? entry?.lastSeenMs ?? null} />],
+              ['Last reading', <Ago key="ago" atMs={lastSeenMs} />],
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />

@@ -3,8 +3,9 @@ import { Badge, Value } from '../../components/index.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
-export function StateBadge({ row: { state, readings } }: { row: DeviceRow }) {
-  const [tone, text] = state === 'silent' && readings === 0 ? (['idle', 'No reading yet'] as const) : STATES[state];
+export function StateBadge({ row: { state, lastSeenMs } }: { row: DeviceRow }) {
+  const [tone, text] =
+    state === 'silent' && lastSeenMs === null ? (['idle', 'No reading yet'] as const) : STATES[state];
   return <Badge tone={tone}>{text}</Badge>;
 }
 

@@ -1,0 +1,74 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { VirtualClock } from '../../../core/time/index.ts';
+import { followLastReadings } from '../../../dashboards/console/feed/last-readings.ts';
+import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
+
+function started(max?: number) {
+  const clock = new VirtualClock();
+  const devices = new DeviceTable(max);
+  const read = vi.fn<(url: string) => Promise<unknown>>();
+  const timer = followLastReadings({
+    site: 'home',
+    directory: { records: new Map() },
+    gateways: { read },
+    devices,
+    clock,
+  });
+  onTestFinished(() => timer.cancel());
+  const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1_000);
+      await new Promise(setImmediate);
+    }
+  };
+  const entry = (device: string, ageMs = 0) => ({
+    site: 'home',
+    device,
+    lastSeenMs: clock.wallMs() - ageMs,
+    metrics: { t: 1, h: 2 },
+  });
+  return { devices, read, now, pass, entry };
+}
+
+it('lists what the gateways remember once one responds, and counts no reading for it', async () => {
+  const { devices, read, now, pass, entry } = started();
+  const dead = entry('dead', 3_600_000);
+  read.mockRejectedValueOnce(new Error('offline'));
+  read.mockResolvedValue([{ ...entry('hub.a'), units: { t: 'rpm' } }, dead, { ...entry('far'), site: 'other' }, {}]);
+  await pass(2);
+  expect(devices.counts(now())).toMatchObject({ total: 2, online: 1, silent: 1 });
+  expect(devices.row('hub.a', now())).toMatchObject({ values: { t: 1, h: 2 }, units: { t: 'rpm' }, readings: 0 });
+  expect(devices.row('dead', now())).toMatchObject({ state: 'silent', lastSeenMs: dead.lastSeenMs });
+  expect(devices.readingsPerS(now())).toBe(0);
+  devices.decoded('dead', { readings: 1, values: { t: 5 } }, now());
+  expect(devices.row('dead', now())).toMatchObject({ state: 'online', intervalMs: null, values: { t: 5, h: 2 } });
+});
+
+it('keeps live values, and never displaces a device from a full list', async () => {
+  const { devices, read, now, pass, entry } = started(1);
+  const { wallMs } = now();
+  devices.decoded('live', { readings: 1, values: { t: 5 } }, now());
+  read.mockResolvedValue([entry('live', 9_000), entry('other')]);
+  await pass(1);
+  expect(devices.row('live', now())).toMatchObject({ values: { t: 5, h: 2 }, lastSeenMs: wallMs });
+  expect(devices.size).toBe(1);
+});
+
+it('does not bring back a device that was removed during the request', async () => {
+  const { devices, read, pass, entry } = started();
+  read.mockImplementationOnce(async () => {
+    devices.remove('gone');
+    return [entry('gone')];
+  });
+  await pass(1);
+  expect(devices.size).toBe(0);
+});
+
+it('follows a gateway that catches up, and asks ever less often', async () => {
+  const { devices, read, now, pass, entry } = started();
+  read.mockResolvedValueOnce([entry('a', 9_000)]).mockResolvedValue([{ ...entry('a'), metrics: { t: 7 } }]);
+  await pass(60);
+  expect(devices.row('a', now())?.values).toEqual({ t: 7, h: 2 });
+  expect(read).toHaveBeenCalledTimes(4);
+});
