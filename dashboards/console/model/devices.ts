@@ -47,6 +47,8 @@ interface Device {
   intervalMs: number | undefined;
   readings: number;
   values: Record<string, MetricValue | null>;
+  /** The values of the last reading alone. */
+  lastValues: Decoded['values'];
   units?: Record<string, string>;
   sparkMetric: string | undefined;
   spark: Spark;
@@ -102,6 +104,7 @@ export class DeviceTable {
     }
     device.seen = now;
     device.tsMs = ts;
+    device.lastValues = values;
     device.readings += readings;
     mergeValues(device, values, units);
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
@@ -196,6 +199,7 @@ export class DeviceTable {
         intervalMs: undefined,
         readings: 0,
         values: {},
+        lastValues: {},
         sparkMetric: undefined,
         spark: new Spark(),
         text: searchText(id),
@@ -299,6 +303,7 @@ function stateOf(device: Device, now: Instant): DeviceState {
 
 function rowOf(device: Device, now: Instant): DeviceRow {
   const spark = device.spark.values();
+  const older = Object.keys(device.values).filter((name) => !Object.hasOwn(device.lastValues, name));
   return {
     id: device.id,
     name: nameOf(device),
@@ -313,6 +318,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     intervalMs: device.intervalMs ?? null,
     readings: device.readings,
     values: device.values,
+    ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },
   };

@@ -186,6 +186,8 @@ export interface DeviceRow {
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;
+  /** The metrics whose value is not known to be from the last reading. */
+  older?: string[];
   /** Of metrics outside the metric table. */
   units?: Readonly<Record<string, string>>;
   /** The course of one metric over the last minutes, oldest first. */

@@ -80,6 +80,7 @@ describe('devices', () => {
     say('d1', 'state', { temperature: 20, humidity: 40 });
     say('d1', 'state', { temperature: 21 });
     expect(list(ALL).rows[0]).toMatchObject({ id: 'd1', values: { temperature: 21, humidity: 40 }, readings: 2 });
+    expect(list(ALL).rows[0]?.older).toEqual(['humidity']);
   });
 
   it('show a sensor that is unavailable as that, and not its last value', () => {

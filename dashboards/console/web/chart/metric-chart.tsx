@@ -10,23 +10,26 @@ interface MetricChartProps {
   spanMs: number;
   /** For a metric outside the metric table. */
   unit?: string | undefined;
-  /** The newest live value, drawn before the store has it. */
-  latest?: Point | undefined;
+  /** The newest value. */
+  value?: number | undefined;
+  /** Its timestamp, if known; it is then drawn before the store has it. */
+  atMs?: number | undefined;
 }
 
 /** One metric of one device over the last `spanMs`, kept current. */
-export function MetricChart({ device, metric, spanMs, unit, latest }: MetricChartProps) {
+export function MetricChart({ device, metric, spanMs, unit, value, atMs }: MetricChartProps) {
   const { data, error } = useHistories([{ device, metric }], { spanMs }, 300);
   const { label } = shown(metric, 0);
-  const format = (value: number): string => withUnit(metric, value, unit);
+  const format = (each: number): string => withUnit(metric, each, unit);
   const stored = data?.histories[0]?.points ?? [];
   const { fromMs = 0, toMs = 0, bucketMs = 0 } = data ?? {};
+  const latest: Point | undefined = value === undefined || atMs === undefined ? undefined : [atMs, value];
   const isNew = data && latest && latest[0] >= (stored.at(-1)?.[0] ?? fromMs) + bucketMs;
   return (
     <section class="chart" data-metric={metric}>
       <header>
         <h3>{label}</h3>
-        {latest && <b>{format(latest[1])}</b>}
+        {value !== undefined && <b>{format(value)}</b>}
       </header>
       <ErrorMessage error={error} />
       <Chart

@@ -100,10 +100,10 @@ function History({
         <Empty title="No numeric readings yet." />
       </Card>
     );
-  const latestOf = (metric: string): [number, number] | undefined => {
-    const [atMs, value] = [row?.tsMs ?? row?.lastSeenMs, row?.values[metric]];
-    return atMs && (typeof value === 'number' || typeof value === 'boolean') ? [atMs, Number(value)] : undefined;
-  };
+  const timeOf = (metric: string): number | undefined =>
+    row?.values[metric] === undefined || row.older?.includes(metric)
+      ? undefined
+      : (row.tsMs ?? row.lastSeenMs ?? undefined);
   const actions = (
     <>
       <Segmented label="Time range" value={spanMs} options={SPANS} onChange={setSpanMs} />
@@ -123,7 +123,8 @@ function History({
               metric={metric}
               spanMs={spanMs}
               unit={unitOf(units, metric)}
-              latest={latestOf(metric)}
+              value={values[metric] === null ? undefined : Number(values[metric])}
+              atMs={timeOf(metric)}
             />
           ))}
         </div>
