@@ -16,6 +16,8 @@ export const DEVICES_MAX = 20_000;
 /** A device counts as silent after five of its own intervals, but not before this. */
 const SILENT_MS_MIN = 60_000;
 const SILENT_INTERVALS = 5;
+/** Until the interval is known: twice Tasmota's default of five minutes. */
+const SILENT_MS_UNKNOWN = 600_000;
 /** The weight of the newest interval in the mean. */
 const INTERVAL_WEIGHT = 0.2;
 
@@ -298,7 +300,9 @@ function wasHeard({ seen, meta, availability }: Device): boolean {
 function stateOf(device: Device, now: Instant): DeviceState {
   if (device.availability === 'offline') return 'offline';
   const ageMs = now.monotonicMs - (device.seen?.monotonicMs ?? Number.NEGATIVE_INFINITY);
-  return ageMs > Math.max(SILENT_MS_MIN, SILENT_INTERVALS * (device.intervalMs ?? 0)) ? 'silent' : 'online';
+  const { intervalMs } = device;
+  const limitMs = intervalMs === undefined ? SILENT_MS_UNKNOWN : Math.max(SILENT_MS_MIN, SILENT_INTERVALS * intervalMs);
+  return ageMs > limitMs ? 'silent' : 'online';
 }
 
 function rowOf(device: Device, now: Instant): DeviceRow {

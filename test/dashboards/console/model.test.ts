@@ -104,6 +104,15 @@ describe('devices', () => {
     expect(list({ ...ALL, show: 'offline' }).rows.map(({ id }) => id)).toEqual(['slow']);
   });
 
+  it('are silent after ten minutes while their interval is unknown', () => {
+    const { clock, say, list } = modelWithClock();
+    say('plug', 'state', { power: 1 });
+    clock.advance(599_000);
+    expect(list(ALL).rows[0]?.state).toBe('online');
+    clock.advance(2_000);
+    expect(list(ALL).rows[0]?.state).toBe('silent');
+  });
+
   it('are found by every word of a search, in their order by number, and counted beyond the limit', () => {
     const { say, list } = modelWithClock();
     for (const index of [10, 2, 1]) say(`d${index}`, 'state', { temperature: 1 });
