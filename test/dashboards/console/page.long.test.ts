@@ -281,7 +281,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const chart = page.locator('[data-metric=temperature]');
     await eventually(async () =>
       expect(await chart.locator('.legend li').allTextContents()).toEqual([
-        expect.stringMatching(/^Kitchen 1 min .*°C · mean .* · max/),
+        expect.stringMatching(/^Kitchen 1 min .*°C · mean .* · max .* \(of 2 s means\)$/),
         expect.stringMatching(/^Cellar 1 min/),
       ]),
     );

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { dateAndTime } from '../format.ts';
+import { dateAndTime, duration } from '../format.ts';
 import { useWidth } from '../hooks.ts';
 import { Store, useStore } from '../store.ts';
 import { type Point, withGaps } from './gaps.ts';
@@ -22,6 +22,8 @@ interface ChartProps {
   toMs: number;
   /** The time that one point stands for. */
   bucketMs: number;
+  /** Each point is the mean of its bucket, so the legend's extremes are not those of the readings. */
+  isMeans?: boolean;
   /** A value with its unit. */
   format: (value: number) => string;
   height?: number;
@@ -89,6 +91,7 @@ export function Chart(props: ChartProps) {
             <li key={label}>
               {(lines.length > 1 || label !== props.label) && <b data-color={colors[index]}>{label} </b>}
               {summary(points, cursorMs, format)}
+              {props.isMeans && points.length > 0 && cursorMs === undefined && ` (of ${duration(bucketMs)} means)`}
             </li>
           ))}
         </ul>

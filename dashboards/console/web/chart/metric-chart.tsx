@@ -38,6 +38,7 @@ export function MetricChart({ device, metric, spanMs, unit, value, atMs }: Metri
         fromMs={fromMs}
         toMs={isNew ? Math.max(toMs, latest[0]) : toMs}
         bucketMs={bucketMs}
+        isMeans
         format={format}
         note={data === undefined ? (error ? 'No history.' : 'Loading…') : undefined}
       />

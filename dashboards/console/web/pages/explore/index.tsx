@@ -87,6 +87,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
           fromMs={data?.fromMs ?? 0}
           toMs={data?.toMs ?? 0}
           bucketMs={data?.bucketMs ?? 0}
+          isMeans
           height={view.metrics.length === 1 ? 340 : 220}
           format={(value) => withUnit(metric, value, unit)}
           note={data === undefined ? (error ? 'No history.' : 'Loading…') : undefined}
