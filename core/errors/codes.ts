@@ -639,7 +639,8 @@ export const ERROR_CODES = {
   },
   DEVICE_UNKNOWN: {
     what: 'No device with that name has published its status; the call was not sent.',
-    remedy: 'Check the site and device names; `lattice sub` shows which devices are publishing.',
+    remedy:
+      'Check the site and device names. To accept calls, a device must publish a retained `online` to its `availability` topic.',
   },
   DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
   DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
