@@ -36,6 +36,8 @@ export interface TimeSeriesStore {
   ensureDatabase(): Promise<void>;
 
   close(): Promise<void>;
+  /** Whether a point that was rejected for this reason must not be written again, although `write` might accept it. */
+  stillRejects?(reason: string): Promise<boolean>;
 }
 
 /** Tells when acknowledged writes are safe. Both requests reject as write() does. */

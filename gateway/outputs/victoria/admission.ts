@@ -60,7 +60,7 @@ export class Admission {
     const admitted = { measurement, tags, fields, timeNs };
     const { dedupMs = 0 } = limits;
     if (dedupMs > 0 && !this.#claim(admitted, values, Math.ceil(timeMs / dedupMs))) {
-      return `VictoriaMetrics keeps one sample of a series per ${dedupMs} ms (-dedup.minScrapeInterval), and has another for this time`;
+      return collision(dedupMs);
     }
     return { point: admitted, texts };
   }
@@ -79,6 +79,11 @@ export class Admission {
     for (const name of fields) holders.set(name, timeNs);
     return true;
   }
+}
+
+/** The reason for a point whose deduplication interval is taken. Dead letters are recognized by this text. */
+export function collision(dedupMs: number): string {
+  return `VictoriaMetrics keeps one sample of a series per ${dedupMs} ms (-dedup.minScrapeInterval), and has another for this time`;
 }
 
 function timeFault(timeMs: number, { retentionMs, futureMs }: Limits, nowMs: number): string | undefined {

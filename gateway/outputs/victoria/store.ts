@@ -2,7 +2,7 @@ import type { Point } from '../../../core/protocol/index.ts';
 import type { StoreConfig, StoreDeps } from '../../../core/store-client/index.ts';
 import { LineProtocolStore } from '../line-protocol-client/index.ts';
 import type { RejectedPoint, Rewrites, WriteResult } from '../types.ts';
-import { Admission } from './admission.ts';
+import { Admission, collision } from './admission.ts';
 import { Monitor } from './monitor.ts';
 
 /** VictoriaMetrics answers 204 before it has flushed a write, and also for samples that it drops. */
@@ -35,6 +35,12 @@ export class VictoriaStore extends LineProtocolStore {
     for (const { index, reason } of result.rejected) rejected.push({ index: sent[index]?.index as number, reason });
     const textsOmitted = sent.reduce((sum, { texts }) => sum + texts, 0);
     return { rejected: rejected.sort((a, b) => a.index - b.index), ...(textsOmitted > 0 && { textsOmitted }) };
+  }
+
+  /** The admission has forgotten the sample that holds the interval, and a second write would replace it. */
+  async stillRejects(reason: string): Promise<boolean> {
+    await this.volatility.current();
+    return reason === collision(this.volatility.limits.dedupMs ?? 0);
   }
 
   /** From its flags if it shows them: a trial write can take ten seconds to become searchable. */

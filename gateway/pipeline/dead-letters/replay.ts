@@ -35,11 +35,16 @@ export async function replay(options: ReplayOptions, choice: Choice): Promise<Re
       result,
     );
     const records = page.filter((letter) => 'record' in letter);
-    for (const [name, own] of Map.groupBy(records, ({ store }) => store)) {
+    for (const [name, all] of Map.groupBy(records, ({ store }) => store)) {
       const store = stores.find((one) => one.name === name);
       if (store === undefined) {
-        result.withoutStore += own.length;
+        result.withoutStore += all.length;
         continue;
+      }
+      const own: typeof all = [];
+      for (const letter of all) {
+        if (await store.stillRejects?.(letter.reason)) result.refused.push({ id: letter.id, reason: letter.reason });
+        else own.push(letter);
       }
       const { rejected } = await store.write(own.map(({ record }) => recordPoint(record)));
       const reasons = new Map(rejected.map(({ index, reason }) => [index, reason]));

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type Point, ReadingPoint, type StampedReading } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import {
@@ -7,6 +7,8 @@ import {
   type TimeSeriesStore,
   type Volatility,
 } from '../../../../gateway/outputs/index.ts';
+import type { StoredDeadLetter } from '../../../../gateway/pipeline/dead-letters/dead-letter-store.ts';
+import { replay } from '../../../../gateway/pipeline/dead-letters/replay.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { type CrashableVictoria, startCrashableVictoria } from './server.ts';
 
@@ -65,6 +67,17 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
     // on, off, v, seq and the code of `est`; no text is there as a number.
     await expect.poll(() => victoria.values('{device="mixed"}')).toEqual([0, 1, 1, 2, 3]);
     expect(store.volatility?.warnings()).toEqual([]);
+  });
+
+  it('stays a dead letter if a replay would replace the sample that it collided with', async () => {
+    const [first, second, later] = [1, 2, 3].map((w) => reading('replayed', { w }, nowMs + Math.floor(w / 3), w));
+    const reason = (await store.write([first!, second!, later!])).rejected[0]!.reason;
+    const record = { type: 'reading', reading: (second as ReadingPoint).reading };
+    const letter = { id: 0, atMs: nowMs, store: store.name, reason, record } as StoredDeadLetter;
+    const letters = { list: async (from: number) => (from === 0 ? [letter] : []), letGo: vi.fn() };
+    const result = await replay({ letters, stores: [store], onStored: () => {} }, 'all');
+    expect(result).toMatchObject({ stored: 0, refused: [{ id: 0, reason }] });
+    await expect.poll(() => victoria.values('reading_w')).toEqual([1, 3]);
   });
 });
 
