@@ -73,19 +73,22 @@ export class MetricsQlReader implements EngineReader {
     return series.flatMap(({ values }) => values.filter((value) => value !== null));
   }
 
-  /** The timestamps in a range at which a series has any of these fields. */
-  async timestamps(
+  /** The timestamp of each sample that these fields of a series have in a range. */
+  async samples(
     series: { measurement: string; tags: Record<string, string>; fields: readonly string[] },
     fromMs: number,
     toMs: number,
-  ): Promise<Set<number>> {
+  ): Promise<{ field: string; timeMs: number }[]> {
     const names = series.fields.map((field) => `${series.measurement}_${field}`);
     const found = await this.#export(this.#selector(names, series.tags), fromMs, toMs);
     // A selector also matches series with further labels.
     const own = found.filter(({ metric }) =>
       Object.keys(metric).every((label) => label === '__name__' || label === 'db' || Object.hasOwn(series.tags, label)),
     );
-    return new Set(own.flatMap(({ timestamps }) => timestamps));
+    return own.flatMap(({ metric, timestamps }) => {
+      const field = (metric['__name__'] ?? '').slice(series.measurement.length + 1);
+      return timestamps.map((timeMs) => ({ field, timeMs }));
+    });
   }
 
   async countReadings(): Promise<ReadingCount> {

@@ -18,3 +18,4 @@ export type {
   Volatility,
   WriteResult,
 } from './types.ts';
+export { measuredFields, VictoriaStore } from './victoria/index.ts';

@@ -136,14 +136,13 @@ class Migration {
   async #copyPage(page: Point[], destination: Destination, counts: Counts): Promise<void> {
     const horizonMs = clock.wallMs() - destination.keepMs + EXPIRY_MARGIN_MS;
     const kept = page.filter((point) => msOf(point) > horizonMs);
-    const missing = await destination.missing(kept);
-    const { rejected, texts } = await destination.write(missing);
+    const { present, rejected, texts } = await destination.copy(kept);
     counts.expired += page.length - kept.length;
-    counts.present += kept.length - missing.length;
+    counts.present += present;
     counts.rejected += rejected.length;
-    counts.copied += missing.length - rejected.length;
+    counts.copied += kept.length - present - rejected.length;
     this.textsOmitted += texts;
-    if (rejected[0] && this.notes.size < REASONS_MAX) this.notes.add(`Rejected: ${rejected[0].reason}.`);
+    if (rejected[0] && this.notes.size < REASONS_MAX) this.notes.add(`Rejected: ${rejected[0]}.`);
   }
 
   /** One line on a terminal, and a line every 10 s elsewhere. */
@@ -165,7 +164,11 @@ async function* pagesOf(measurement: Measurement): AsyncGenerator<Point[]> {
     const tags = Object.fromEntries(series.tags);
     for (let fromNs = -(2n ** 63n); ; ) {
       const range = { fromNs, toNs: 2n ** 63n - 1n, descending: false, rowsMax: PAGE_ROWS };
-      const rows = measurement.page(series, fields, range);
+      const read = measurement.page(series, fields, range);
+      // A full page may end inside a millisecond, which then goes to the next page whole.
+      const endMs = read.length === PAGE_ROWS ? msOf({ timeNs: read.at(-1)![0] }) : undefined;
+      const whole = read.filter(([timeNs]) => msOf({ timeNs }) !== endMs);
+      const rows = whole.length > 0 ? whole : read;
       const last = rows.at(-1);
       if (last === undefined) break;
       yield rows.map(([timeNs, ...values]) => {

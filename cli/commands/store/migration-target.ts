@@ -10,9 +10,11 @@ import { systemClock as clock } from '../../../core/time/index.ts';
 import { recomputeRollups } from '../../../gateway/jobs/rollups/index.ts';
 import {
   createStore,
+  measuredFields,
   readPolicies,
   repairSide,
   settlePolicy,
+  VictoriaStore,
   type WriteResult,
 } from '../../../gateway/outputs/index.ts';
 
@@ -27,9 +29,17 @@ export interface SourcePolicy {
 export interface Destination {
   /** How long it keeps them; Infinity if for ever, or if the store does not say. */
   keepMs: number;
-  /** Of consecutive points of one series, those that writing would not duplicate. */
-  missing(points: Point[]): Promise<Point[]>;
-  write(points: Point[]): Promise<WriteResult & { texts: number }>;
+  /** Takes consecutive points of one series, with all those of a millisecond in one call. */
+  copy(points: Point[]): Promise<Copied>;
+}
+
+interface Copied {
+  /** How many points the store already had. */
+  present: number;
+  /** A reason for each rejected point. */
+  rejected: string[];
+  /** How many text values were left out. */
+  texts: number;
 }
 
 export interface MigrationTarget {
@@ -60,11 +70,7 @@ function withPolicies(config: StoreConfig): MigrationTarget {
       if (found === undefined) await settlePolicy(store, { database, name, keepMs }, [], signal);
       return {
         keepMs: found?.keepMs ?? keepMs,
-        missing: async (points) => points,
-        write: async (points) => ({
-          ...(await side.writeTo(points, { signal, policy: found?.name ?? name })),
-          texts: 0,
-        }),
+        copy: async (points) => allWritten(await side.writeTo(points, { signal, policy: found?.name ?? name })),
       };
     },
     async rollUp(fromMs, toMs) {
@@ -80,7 +86,6 @@ function withPolicies(config: StoreConfig): MigrationTarget {
 function withoutPolicies(config: StoreConfig): MigrationTarget {
   const store = createStore(config, { clock });
   const reader = config.driver === 'line-protocol' ? undefined : createReader(config, { clock });
-  const victoria = reader instanceof MetricsQlReader ? reader : undefined;
   return {
     async open({ name, isDefault }) {
       const level = ROLLUP_LEVELS.find((each) => each === name);
@@ -88,20 +93,11 @@ function withoutPolicies(config: StoreConfig): MigrationTarget {
       const nameOf = ({ measurement }: Point): string => (level && !isDefault ? rollupMeasurement(level) : measurement);
       return {
         keepMs: (await reader?.retentionMs()) ?? Number.POSITIVE_INFINITY,
-        // VictoriaMetrics keeps a repeated point twice.
-        async missing(points) {
-          const [first, last = first] = [points[0], points.at(-1)];
-          if (victoria === undefined || first === undefined || last === undefined) return points;
-          const fields = [...new Set(points.flatMap((point) => Object.keys(point.fields)))];
-          const series = { measurement: nameOf(first), tags: first.tags, fields };
-          const present = await victoria.timestamps(series, msOf(first), msOf(last));
-          return points.filter((point) => !present.has(msOf(point)));
-        },
-        async write(points) {
+        async copy(points) {
           const named = points.map((point) => ({ ...point, measurement: nameOf(point) }));
-          if (victoria === undefined) return { ...(await store.write(named)), texts: 0 };
-          const texts = named.flatMap(({ fields }) => Object.entries(fields)).filter(isDeviceText).length;
-          return { ...(await store.write(named.map(withQualityCode))), texts };
+          if (reader instanceof MetricsQlReader && store instanceof VictoriaStore)
+            return copyToVictoria(named, store, reader);
+          return allWritten(await store.write(named));
         },
       };
     },
@@ -110,6 +106,34 @@ function withoutPolicies(config: StoreConfig): MigrationTarget {
       reader?.close();
       await store.close();
     },
+  };
+}
+
+function allWritten({ rejected }: WriteResult): Copied {
+  return { present: 0, rejected: rejected.map(({ reason }) => reason), texts: 0 };
+}
+
+/** VictoriaMetrics may keep a repeated point twice, so only missing ones are written. Each stored sample accounts for one point. */
+async function copyToVictoria(given: Point[], store: VictoriaStore, reader: MetricsQlReader): Promise<Copied> {
+  const all = given.map(withQualityCode);
+  const unfit = new Map((await store.screen(all)).map(({ index, reason }) => [index, reason]));
+  const points = all.filter((_point, index) => !unfit.has(index));
+  const [first, last] = [points[0], points.at(-1)];
+  if (first === undefined || last === undefined) return { present: 0, rejected: [...unfit.values()], texts: 0 };
+  const fields = [...new Set(points.flatMap(measuredFields))];
+  const samples = await reader.samples({ ...first, fields }, msOf(first), msOf(last));
+  const unmatched = Map.groupBy(samples, ({ field, timeMs }) => `${timeMs} ${field}`);
+  const missing = points.filter(
+    (point) =>
+      !measuredFields(point)
+        .map((field) => unmatched.get(`${msOf(point)} ${field}`)?.pop())
+        .some(Boolean),
+  );
+  const { rejected } = allWritten(await store.write(missing));
+  return {
+    present: points.length - missing.length,
+    rejected: [...unfit.values(), ...rejected],
+    texts: missing.flatMap((point) => Object.entries(point.fields)).filter(isDeviceText).length,
   };
 }
 

@@ -1,4 +1,4 @@
-import { type Point, ReadingPoint, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, type Point, ReadingPoint, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import type { Limits } from './limits.ts';
 
 export interface Admitted {
@@ -59,7 +59,7 @@ export class Admission {
     if (isReading) fields['tq'] = TIME_QUALITIES.indexOf(point.reading.timeQuality) + 1;
     const admitted = { measurement, tags, fields, timeNs };
     const { dedupMs = 0 } = limits;
-    if (dedupMs > 0 && !this.#claim(admitted, values, Math.ceil(timeMs / dedupMs))) {
+    if (dedupMs > 0 && !this.#claim(admitted, measuredFields(admitted), Math.ceil(timeMs / dedupMs))) {
       return collision(dedupMs);
     }
     return { point: admitted, texts };
@@ -79,6 +79,13 @@ export class Admission {
     for (const name of fields) holders.set(name, timeNs);
     return true;
   }
+}
+
+/** The numeric fields that tell a point from others: readings with different metrics may share a millisecond. */
+export function measuredFields({ measurement, fields }: Point): string[] {
+  const numeric = Object.keys(fields).filter((name) => typeof fields[name] !== 'string');
+  const measured = measurement === MEASUREMENTS.reading ? numeric.filter((name) => !READING_FIELDS.has(name)) : numeric;
+  return measured.length > 0 ? measured : numeric;
 }
 
 /** The reason for a point whose deduplication interval is taken. Dead letters are recognized by this text. */

@@ -1,1 +1,2 @@
+export { measuredFields } from './admission.ts';
 export { VictoriaStore } from './store.ts';

@@ -9,6 +9,7 @@ import { Monitor } from './monitor.ts';
 export class VictoriaStore extends LineProtocolStore {
   readonly volatility: Monitor;
   readonly #admission = new Admission();
+  readonly #screening = new Admission();
 
   constructor(config: StoreConfig, deps: StoreDeps) {
     super(config, deps);
@@ -35,6 +36,16 @@ export class VictoriaStore extends LineProtocolStore {
     for (const { index, reason } of result.rejected) rejected.push({ index: sent[index]?.index as number, reason });
     const textsOmitted = sent.reduce((sum, { texts }) => sum + texts, 0);
     return { rejected: rejected.sort((a, b) => a.index - b.index), ...(textsOmitted > 0 && { textsOmitted }) };
+  }
+
+  /** What `write` would reject if it got the points of every call, for a caller that skips those that are already stored. */
+  async screen(points: readonly Point[]): Promise<RejectedPoint[]> {
+    await this.volatility.current();
+    const { limits, serverNowMs } = this.volatility;
+    return points.flatMap((point, index) => {
+      const reason = this.#screening.admit(point, limits, serverNowMs);
+      return typeof reason === 'string' ? [{ index, reason }] : [];
+    });
   }
 
   /** The admission has forgotten the sample that holds the interval, and a second write would replace it. */
