@@ -5,17 +5,19 @@ export class LatticeError extends Error {
   readonly code: ErrorCode;
   /** Overrides the code's usual exit code, where a released command has another. */
   declare readonly exitCode?: number;
+  readonly #remedy: string | undefined;
 
-  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; exitCode?: number }) {
+  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; exitCode?: number; remedy?: string }) {
     super(detail, options);
     this.name = 'LatticeError';
     this.code = code;
+    this.#remedy = options?.remedy;
     if (options?.exitCode !== undefined) this.exitCode = options.exitCode;
   }
 
   /** What a person can do about it. */
   get remedy(): string {
-    return ERROR_CODES[this.code].remedy;
+    return this.#remedy ?? ERROR_CODES[this.code].remedy;
   }
 
   /** One line for a terminal: code, what happened here, what to do. */
