@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import {
   createReader,
   HttpClient,
@@ -80,7 +80,7 @@ async function detect(store: Pick<StoreConfig, 'url' | 'username' | 'password' |
     if (query.status === 401 || query.status === 403) throw new LatticeError('STORE_AUTH', `HTTP ${query.status}.`);
     throw new LatticeError(
       'STORE_MISCONFIGURED',
-      `This is neither InfluxDB nor VictoriaMetrics: /ping returned HTTP ${status}. Check the port and the path, or name the engine with --store-driver.`,
+      `This is neither InfluxDB nor VictoriaMetrics: /ping returned HTTP ${status}. Behind a proxy, name the engine with --store-driver.`,
     );
   } finally {
     http.close();
@@ -106,18 +106,26 @@ async function tryStore(target: StoreConfig): Promise<void> {
   }
 }
 
-/** Rethrows with the URL, and with the next step for a refused login. */
+/** Rethrows with the URL and the next step. The codes' own remedies are for a running gateway. */
 function explained(url: string, credentials: Login & { token?: string }): (cause: unknown) => never {
   return (cause) => {
-    const [code, message] = [codeOf(cause), messageOf(cause)];
+    if (!(cause instanceof LatticeError)) throw cause;
+    const { code, message } = cause;
+    const failure = (detail: string, step: string): LatticeError =>
+      new LatticeError(code, detail, { cause, remedy: `${step} The site was not started.` });
     if (code === 'STORE_AUTH') {
       const what = credentials.token === undefined ? `the login of ${credentials.username}` : 'the token';
       const fault = Object.keys(credentials).length === 0 ? 'needs credentials' : `refused ${what}`;
-      throw new LatticeError(code, `${url} ${fault} (${message.replace(/\.$/, '')}). Set ${CREDENTIALS}.`, { cause });
+      throw failure(`${url} ${fault} (${message.replace(/\.$/, '')}).`, `Set ${CREDENTIALS}.`);
     }
-    if (!(cause instanceof LatticeError) || message.includes(url)) throw cause;
-    throw code === 'STORE_UNREACHABLE'
-      ? unreachableAt(url, cause)
-      : new LatticeError(code, `${url}: ${message}`, { cause });
+    if (code === 'STORE_UNREACHABLE')
+      throw failure(
+        message.includes(url) ? message : unreachableAt(url, cause).message,
+        'Start the store, or check --store.',
+      );
+    throw failure(
+      message.includes(url) ? message : `${url}: ${message}`,
+      'Check the port and path of --store, and the other --store-* options.',
+    );
   };
 }

@@ -303,8 +303,11 @@ function brokerState({ journalFault, isDraining }: BrokerHealth): string {
 }
 
 function lackOf({ gateways, externalStore }: MeshStatus): string {
-  if (externalStore !== undefined)
-    return 'if they predate the switch to it, run `lattice store migrate`. To accept the loss: lattice gap ack store';
+  if (externalStore !== undefined) {
+    const bursts =
+      externalStore.driver === 'victoriametrics' ? ' Readings of a device in the same millisecond count as one.' : '';
+    return `if they predate the switch to it, run \`lattice store migrate\`.${bursts} To accept the loss: lattice gap ack store`;
+  }
   const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));
   return wasAway
     ? 'a store outage outlasted the buffers. To backfill now: lattice jobs run repair'

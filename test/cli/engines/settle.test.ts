@@ -99,8 +99,10 @@ describe('--store', () => {
     ];
     for (const [options, env, code, message] of faults) {
       const error = await choose(options, env).catch((thrown) => thrown);
-      expect(error).toMatchObject({ code, message: expect.stringMatching(message) });
-      expect(error.message).not.toContain('hunter2');
+      expect(error.code).toBe(code);
+      expect(error.toLine()).toMatch(message);
+      expect(error.toLine()).not.toMatch(/hunter2|gateways buffer/);
+      if (code !== 'USAGE') expect(error.remedy).toContain('The site was not started.');
     }
   });
 
