@@ -73,7 +73,7 @@ export class Engine {
     const group = agreement.coordinator;
     const mirror = new Mirror({ group, clock, log });
     const committer = new Committer(group, mirror);
-    const targets = new Targets({ ...options, mirror });
+    const targets = new Targets({ ...options, mirror }, this.signal);
     this.#options = options;
     [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
     this.#writer = new InboxWriter({ group, mirror, gateway, bootId: randomDigits(random, 1, 16) });

@@ -1,8 +1,9 @@
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
-import type { TimeSeriesStore } from '../outputs/index.ts';
+import type { Clock } from '../../core/time/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
+import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord, Target } from './records.ts';
 
@@ -13,20 +14,23 @@ export interface TargetsOptions {
   keys: SiteKeyRing;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
-  stores: readonly Pick<TimeSeriesStore, 'write'>[];
+  stores: readonly HistoryStore[];
+  clock: Clock;
 }
 
 /** Sends an event to one of its targets. Destinations are looked up for each attempt, so a corrected URL gets what is queued. */
 export class Targets {
   readonly #options: TargetsOptions;
+  readonly #writers: HistoryWriter[];
 
-  constructor(options: TargetsOptions) {
+  constructor(options: TargetsOptions, stopped: AbortSignal) {
     this.#options = options;
+    this.#writers = options.stores.map((store) => new HistoryWriter(store, options.clock, stopped));
   }
 
   /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
   async send(target: Target, { notification, sequence }: Event, signal: AbortSignal): Promise<boolean> {
-    const { mirror, keys, publish, stores } = this.#options;
+    const { mirror, keys, publish } = this.#options;
     if (target === 'mqtt') {
       await publish(
         `${ALERT_TOPIC_PREFIX}${notification.site}/${notification.rule}`,
@@ -37,8 +41,8 @@ export class Targets {
       return true;
     }
     if (target.startsWith('store/')) {
-      const written = await stores[indexOf(target)]
-        ?.write([pointOf(notification, sequence)], signal)
+      const written = await this.#writers[indexOf(target)]
+        ?.write(pointOf(notification, sequence), signal)
         .catch((error: unknown) => {
           throw new DeliveryError(codeOf(error));
         });
