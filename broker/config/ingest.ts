@@ -33,6 +33,12 @@ export const ingestSchema = z.strictObject({
     .max(100)
     .default([])
     .describe('Topics to journal besides those of `inputs`. The first match applies.'),
+  distinctTimes: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Spread a burst of readings over distinct milliseconds, up to 2 s ahead. On for a site on VictoriaMetrics.',
+    ),
 });
 
 /** How long each kind of journal write may be deferred to share a sync, by the `wear` setting. */

@@ -17,10 +17,12 @@ import {
   zeroPerShard,
 } from '../persistence/state/index.ts';
 import { isIngestedMeshTopic } from '../topic-filters/index.ts';
+import { DistinctReceiveTimes } from './receive-times.ts';
 
 export interface FeedRecorderOptions {
   site: string;
   topics: readonly IngestedTopic[];
+  distinctTimes: boolean;
   routeOf: InputRouter;
   store: BrokerStore;
   clock: Clock;
@@ -36,6 +38,7 @@ const SPARE_WRITERS_MAX = 32;
 /** Decides which messages enter the feed, issues their receipts, and journals QoS 0 messages after they were routed. */
 export class FeedRecorder {
   readonly #options: FeedRecorderOptions;
+  readonly #times: DistinctReceiveTimes | undefined;
   #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
   readonly #spare: ReceiptsWriter[] = [];
   #timer: Timer | undefined;
@@ -46,6 +49,7 @@ export class FeedRecorder {
 
   constructor(options: FeedRecorderOptions) {
     this.#options = options;
+    this.#times = options.distinctTimes ? new DistinctReceiveTimes() : undefined;
     options.store.flushDeferred = () => this.#flush();
   }
 
@@ -65,10 +69,17 @@ export class FeedRecorder {
     return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), account };
   }
 
+  /** The context of one message among those that arrived together. */
+  contextIn(shard: number, shared: ReceiptContext): ReceiptContext {
+    if (this.#times === undefined || shard === NO_SHARD) return shared;
+    const receivedMs = this.#times.next(shard, shared.receivedMs);
+    return receivedMs === shared.receivedMs ? shared : { ...shared, receivedMs };
+  }
+
   /** Undefined for a topic that is not ingested. */
   receiptOf(topic: string, account: string): Receipt | undefined {
     const shard = this.shardOf(topic);
-    return shard === NO_SHARD ? undefined : { shard, ...this.contextOf(account) };
+    return shard === NO_SHARD ? undefined : { shard, ...this.contextIn(shard, this.contextOf(account)) };
   }
 
   /** Journals a QoS 0 message if its topic is ingested, and returns its receipt. */

@@ -30,6 +30,7 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
   const recorder = new FeedRecorder({
     site,
     topics: ingest.topics,
+    distinctTimes: ingest.distinctTimes,
     routeOf: createInputRouter(inputs),
     store,
     clock,

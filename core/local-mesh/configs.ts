@@ -82,6 +82,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
             .map((peer) => ({ id: peer.id, host: peer.remoteHost ?? LOOPBACK, port: peer.linkPort })),
         },
         time: { servers: layout.gateways.map((gateway) => addressOf(layout, gateway)) },
+        ...(external?.driver === 'victoriametrics' && { ingest: { distinctTimes: true } }),
       },
     }),
   );

@@ -43,10 +43,10 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.stream = stream;
   }
 
-  /** Shared by the packets of one chunk, which arrived together. */
-  get receiptContext(): ReceiptContext {
+  /** The packets of one chunk arrived together, and normally share it. */
+  receiptContext(shard: number): ReceiptContext {
     this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
-    return this.#receiptContext;
+    return this.#fastPath.recorder.contextIn(shard, this.#receiptContext);
   }
 
   /** Where message expiry starts. MQTT 3 has none, and is spared reading the clock. */

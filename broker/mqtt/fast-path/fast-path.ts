@@ -142,7 +142,8 @@ export class FastPath {
     if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     let message: Message | undefined;
     const buffer = bytes as Buffer;
-    if (route.shard !== NO_SHARD) this.recorder.recordPacket(buffer, start, end, route.shard, handler.receiptContext);
+    if (route.shard !== NO_SHARD)
+      this.recorder.recordPacket(buffer, start, end, route.shard, handler.receiptContext(route.shard));
     for (const receiver of route.clean) {
       if (!receiver.sharded && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
       message ??= messageAt(-1, 0, route.topic, contentOf(buffer, start, topicEnd, end, handler.receivedMs), 0);

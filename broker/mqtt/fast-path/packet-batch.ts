@@ -55,7 +55,7 @@ export class PacketBatch {
     this.packetIds[count] = ((bytes[idAt] as number) << 8) | (bytes[idAt + 1] as number);
     this.routes[count] = route;
     this.handlers[count] = handler;
-    this.#writer.add(bytes as Buffer, start, end, route.shard, handler.receiptContext);
+    this.#writer.add(bytes as Buffer, start, end, route.shard, handler.receiptContext(route.shard));
     this.end += end - start;
     this.count = count + 1;
   }

@@ -16,6 +16,7 @@ import {
   shimConfig,
   writeConfig,
 } from '../../../core/local-mesh/index.ts';
+import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { consoleConfigSchema } from '../../../dashboards/index.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/index.ts';
@@ -100,4 +101,14 @@ describe('meshConfigs', () => {
     expect(retentionOf()).toEqual([{ minutesDays: 730 }]);
     expect(retentionOf(90)).toEqual([{ readingsDays: 90, minutesDays: 730 }]);
   });
+});
+
+it.each([
+  ['victoriametrics', true],
+  ['influx', false],
+])('has brokers on %s spread bursts over milliseconds: %s', (driver, distinctTimes) => {
+  const store = storeTargetSchema.parse({ driver, url: 'http://127.0.0.1:8428' });
+  const layout = { ...plan(1, 1), engines: { store, etcd: undefined, keepsEmbedded: false } };
+  const broker = meshConfigs(layout, secrets, directory).find(({ kind }) => kind === 'broker');
+  expect(brokerConfigSchema.parse(broker?.config).ingest).toMatchObject({ distinctTimes });
 });
