@@ -7,7 +7,7 @@ import { useApi } from '../../hooks.ts';
 const REFRESH_MS = 5_000;
 /** The console polls this slowly while no page is open, which is not a gap. */
 const SAMPLE_MS_MAX = 30_000;
-const SOURCES = { none: 'nothing', relative: 'the other gateways', absolute: 'UTC' } as const;
+const SOURCES = { none: 'nothing', relative: 'mesh time', absolute: 'UTC' } as const;
 
 export function Clocks({ overview: { time } }: { overview: Overview }) {
   const { data, error } = useApi<ClockOffsets>(time === null ? undefined : '/api/clock-offsets', REFRESH_MS);
