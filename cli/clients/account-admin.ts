@@ -77,8 +77,9 @@ export class AccountAdmin extends AccountEditor {
 
   protected save(name: string, record: AccountRecord): Promise<unknown> {
     const siteKey = this.#siteKey;
+    // A user who changes their own password is disconnected by the brokers, which is no failure of the gateway's write.
     if (siteKey === undefined) return askGateways(this.endpoints, '/v1/admin/accounts', { name, record });
-    return writeAccount(this.clients, { site: this.site, siteKey }, name, record);
+    return Promise.race([writeAccount(this.clients, { site: this.site, siteKey }, name, record), ...this.disconnects]);
   }
 
   async #connect(): Promise<void> {

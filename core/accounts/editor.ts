@@ -61,7 +61,7 @@ export abstract class AccountEditor {
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
       this.#assertSeparate(name, record);
-    await Promise.race([this.save(name, record), ...this.disconnects]);
+    await this.save(name, record);
     return record;
   }
 
