@@ -16,7 +16,8 @@ async function segmentsOf(dataDir: string): Promise<string[]> {
 async function corruptReading(dataDir: string, payload: string): Promise<void> {
   const [path] = (await segmentsOf(dataDir)) as [string];
   const bytes = await readFile(path);
-  bytes.write('!', bytes.indexOf(payload));
+  // An earlier match can be a random packet id before a shorter number, as in "2" and "50".
+  bytes.write('!', bytes.lastIndexOf(payload));
   await writeFile(path, bytes);
 }
 
