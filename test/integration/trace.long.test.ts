@@ -174,7 +174,7 @@ describe('lattice trace, run by a reader after lattice login', () => {
     copyStatus = 204;
   });
 
-  it('waits for a shard without an owner, and admits that a restarted gateway cannot follow the message', async () => {
+  it('waits for a shard without an owner, and ends once its gateway has restarted', async () => {
     const owner = await ownerOf('kitchen');
     const events = await startTrace('kitchen');
     // Two gateways have no quorum to move the shard.
@@ -182,6 +182,14 @@ describe('lattice trace, run by a reader after lattice login', () => {
       await publish(owner, logins['kitchen']!, STATE, ['{"temperature":23}']);
       await expect.poll(() => events('waiting').flatMap(pathOf), WAIT).toContain('gateway NO_SHARD_OWNER');
     });
-    await expect.poll(() => events('message'), WAIT).toMatchObject([{ outcome: 'unknown' }]);
+    await expect.poll(() => events('message'), WAIT).toHaveLength(1);
+    const message = events('message')[0]!;
+    // The gateway may reconnect to either broker.
+    const path = pathOf(message).filter((hop) => hop !== 'link passed');
+    // The gateway follows the message only if the trace reaches it before it fetches the shard.
+    expect([
+      ['unknown', 'broker passed', 'gateway unknown'],
+      ['stored', 'broker passed', ...STORED],
+    ]).toContainEqual([message.outcome, ...path]);
   });
 });
