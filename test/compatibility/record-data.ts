@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { gatewayStatus } from '../../cli/clients/gateway-api.ts';
 import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { freeze } from '../support/freeze.ts';
 import { isRunning, TestMesh } from '../support/mesh.ts';
 import {
   ARTIFACT,
@@ -143,7 +144,7 @@ async function killMidFlow(mesh: TestMesh, recorded: Recorded): Promise<void> {
     for (const { pid } of processes) process.kill(pid, 'SIGKILL');
   };
   // A running supervisor would restart them.
-  process.kill(mesh.pid, 'SIGSTOP');
+  await freeze(mesh.pid);
   try {
     kill([endpoints.store]);
     await publishReadings(mesh, recorded, 'in-gateway');

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
+import { freeze } from '../support/freeze.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
 import { checkpointHead, digests, laterJson } from './format-edits.ts';
 import { extractData } from './releases.ts';
@@ -43,7 +44,7 @@ describe('lattice up on data of an unknown format', () => {
     await mesh.up('--brokers', '1', '--gateways', '1', '--no-demo');
     const { gateways, store } = mesh.endpoints;
     // Paused, so that it cannot overwrite the file.
-    process.kill(gateways[0]!.pid, 'SIGSTOP');
+    await freeze(gateways[0]!.pid);
     await laterJson(join(mesh.dataDir, 'gateway-1', 'progress.json'));
     process.kill(gateways[0]!.pid, 'SIGKILL');
     await eventually(() => expect(isRunning(mesh.pid)).toBe(false), 90_000);

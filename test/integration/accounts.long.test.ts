@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { readRetained } from '../../core/accounts/index.ts';
 import { basicAuthHeader, releasePassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { freeze } from '../support/freeze.ts';
 import { ENTRY, lattice, run, TestMesh } from '../support/mesh.ts';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
@@ -189,7 +190,7 @@ it('keeps changes over a restart and in the audit log, and applies an edit of se
 
 it('authenticates and revokes while no gateway responds', async () => {
   const device = await json('device add porch');
-  for (const { pid } of mesh.endpoints.gateways) process.kill(pid, 'SIGSTOP');
+  for (const { pid } of mesh.endpoints.gateways) await freeze(pid);
   try {
     await Promise.all([closed(await connect(device)), json('device remove porch --yes')]);
     await expectMqtt(device, false);

@@ -7,6 +7,7 @@ import { stringify } from 'yaml';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import type { ReadingAccount } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { freeze } from '../support/freeze.ts';
 import { ENTRY, isRunning, lattice, TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced } from '../support/mesh-faults.ts';
 import { processOf } from '../support/process-of.ts';
@@ -66,7 +67,7 @@ describe('a store that is away', () => {
   it('costs time and no readings', async () => {
     const { pid } = mesh.endpoints.store;
     const storePid = (await pidOf('store')) || pid;
-    process.kill(storePid, 'SIGSTOP');
+    await freeze(storePid);
     try {
       await eventually(async () => expect((await status()).account.buffered).toBeGreaterThan(50));
       const { code, stdout } = await lattice('doctor', '--json', '--timeout-s', '2', '--data', mesh.dataDir);
@@ -86,7 +87,7 @@ describe('a store that is away', () => {
 describe('the doctor', () => {
   it('names the hop of a gateway that hangs', async () => {
     const pid = await pidOf('gateway-2');
-    process.kill(pid, 'SIGSTOP');
+    await freeze(pid);
     try {
       const { stdout } = await lattice('doctor', '--json', '--timeout-s', '6', '--data', mesh.dataDir);
       for (const { gateway, ok, hop } of JSON.parse(stdout).paths) {

@@ -8,6 +8,7 @@ import { derivedPassword } from '../../core/auth/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';
+import { freeze } from '../support/freeze.ts';
 import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
 import { processOf } from '../support/process-of.ts';
 
@@ -64,7 +65,7 @@ async function ownerDies(): Promise<void> {
   // While they all come up on full cores one may have been taken for dead.
   const before = takenOver((await statuses()).filter(({ id }) => id !== 'gateway-3'));
   // Nobody starts it again before we want it.
-  process.kill(mesh.pid, 'SIGSTOP');
+  await freeze(mesh.pid);
   try {
     const killedMs = performance.now();
     process.kill(await processOf(mesh, 'gateway-3'), 'SIGKILL');
@@ -101,7 +102,7 @@ async function oneLeaves(): Promise<void> {
 async function ownerStandsStill(): Promise<void> {
   const pid = await processOf(mesh, 'gateway-2');
   const stoppedMs = performance.now();
-  process.kill(pid, 'SIGSTOP');
+  await freeze(pid);
   try {
     await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-2'));
     console.log(`stopped: its shards had other owners ${since(stoppedMs)}`);

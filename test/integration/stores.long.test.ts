@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { freeze } from '../support/freeze.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { processOf } from '../support/process-of.ts';
 
@@ -47,7 +48,7 @@ it('readings are spread, and history that is written to any of them', async () =
 it('one loses its disk: questions are answered in full, and it is repaired from the others', async () => {
   const before = await countOf('history', 1);
   const pid = await processOf(mesh, 'store-2');
-  process.kill(pid, 'SIGSTOP');
+  await freeze(pid);
   expect(await countOf('history')).toBe(HISTORY);
   rmSync(join(mesh.dataDir, 'store-2'), { recursive: true });
   process.kill(pid, 'SIGKILL');

@@ -11,6 +11,7 @@ import { asFencedStore, createStore, storeTargetSchema } from '../../gateway/out
 import { openEngine } from '../../store/engine/index.ts';
 import { startStore } from '../../store/index.ts';
 import { freePort } from '../support/free-port.ts';
+import { freeze } from '../support/freeze.ts';
 import { ask, endProcess, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from './servers.ts';
 
 let folder: ReturnType<typeof tempFolder>;
@@ -139,7 +140,7 @@ describe('an old leader that stood still', () => {
     const [old, fresh] = await Promise.all([run('run-writer.ts', target, '1'), run('run-writer.ts', target, '2')]);
     expect(await write(old, 1, 1)).toBe('stored');
 
-    old.kill('SIGSTOP');
+    await freeze(old.pid!);
     const late = write(old, 2, -1);
     expect(await write(fresh, 2, 2)).toBe('stored');
     await endProcess(store, 'SIGKILL');

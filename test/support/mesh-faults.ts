@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { killProcess } from '../../cli/commands/chaos/operations.ts';
 import { eventually } from './eventually.ts';
+import { freeze } from './freeze.ts';
 import type { TestMesh } from './mesh.ts';
 import { processOf } from './process-of.ts';
 
@@ -18,7 +19,7 @@ export async function kill(mesh: TestMesh, name: string, { loseFolder = false } 
 
 /** Kills processes, and keeps the supervisor from restarting them until `during` ends. */
 export async function whileDown(mesh: TestMesh, names: readonly string[], during: () => Promise<void>): Promise<void> {
-  process.kill(mesh.pid, 'SIGSTOP');
+  await freeze(mesh.pid);
   try {
     for (const name of names) await kill(mesh, name);
     await during();

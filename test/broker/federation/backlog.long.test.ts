@@ -6,6 +6,7 @@ import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { brokerHealthSchema, linkGapSchema, meshTopic } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { freeze } from '../../support/freeze.ts';
 import { cleanup, connect, OPERATOR, SITE } from '../support/harness.ts';
 import { type BrokerProcess, startProcess } from '../support/process.ts';
 import { RawClient } from '../support/raw-client.ts';
@@ -108,7 +109,7 @@ async function publishNumbers(port: number, onBlock: (published: number) => Prom
 async function pileUp({ a, b, dataDirOfA }: Pair): Promise<{ growthBytes: number; diskBytesMax: number }> {
   const rss: number[] = [];
   let diskBytesMax = 0;
-  b.child.kill('SIGSTOP');
+  await freeze(b.child.pid!);
   try {
     await publishNumbers(a.port, async (published) => {
       if (published % 10_000 !== 0) return;

@@ -19,7 +19,7 @@ export async function etcdCluster(): Promise<RecipeCluster> {
       await server.stop();
     },
     async hang() {
-      server.pause();
+      await server.pause();
       return async () => server.resume();
     },
     async restart() {

@@ -5,12 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
+import { freeze } from '../../../support/freeze.ts';
 
 /** Debian's etcd, one member, its files in a folder of its own. */
 export interface EtcdServer {
   url: string;
   /** SIGSTOP, so that it neither answers nor closes its connections. */
-  pause(): void;
+  pause(): Promise<void>;
   resume(): void;
   kill(): Promise<void>;
   /** On the same port, with the same files. */
@@ -25,7 +26,7 @@ export async function startEtcd(flags: (url: string) => string[] = () => []): Pr
   let child: ChildProcess | undefined;
   const server: EtcdServer = {
     url,
-    pause: () => void child?.kill('SIGSTOP'),
+    pause: () => freeze(child!.pid!),
     resume: () => void child?.kill('SIGCONT'),
     async kill() {
       if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
