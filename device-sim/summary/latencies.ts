@@ -33,8 +33,9 @@ export class Latencies {
   }
 
   percentiles(): Percentiles {
-    const at = (percent: number): number => this.#us.getValueAtPercentile(percent) / US_PER_MS;
     const max = this.#us.totalCount === 0 ? 0 : this.#us.maxValue / US_PER_MS;
+    // The histogram gives the upper bound of a bucket, which can exceed every value in it.
+    const at = (percent: number): number => Math.min(max, this.#us.getValueAtPercentile(percent) / US_PER_MS);
     return { p50: at(50), p95: at(95), p99: at(99), max };
   }
 }
