@@ -1,2 +1,3 @@
 export { fillAlertMetrics } from './metrics.ts';
+export { ruleKey as alertRuleKey } from './records.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';

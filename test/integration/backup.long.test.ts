@@ -40,6 +40,7 @@ beforeAll(async () => {
     'device remove stolen --yes',
     'user add ada',
     'kv put plan summer',
+    'alert add warm --when temperature>30',
     'shadow set kitchen intervalMs 1000',
     'artifact put fw firmware',
   ])
@@ -63,7 +64,7 @@ beforeAll(async () => {
   );
   await device.endAsync();
 
-  expect(await json('backup site.backup')).toMatchObject({ readings: READINGS, keys: 1, missing: [] });
+  expect(await json('backup site.backup')).toMatchObject({ readings: READINGS, keys: 1, alertRules: 1, missing: [] });
   before = await contents();
   await json('kv put later lost');
   token = await fencingToken();

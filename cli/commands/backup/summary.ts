@@ -1,6 +1,7 @@
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { alertRuleKey } from '../../../gateway/alerts/index.ts';
 import type { BackupRecord } from './archive.ts';
 
 /** Counts the contents of a backup as its records pass, and shows the progress on a terminal. */
@@ -13,6 +14,7 @@ export class Summary {
   externalStore: string | undefined;
   readings = 0;
   keys = 0;
+  alertRules = 0;
   retained = 0;
   readonly files: string[] = [];
   #defaultPolicy: string | undefined;
@@ -32,7 +34,9 @@ export class Summary {
 
   toString(): string {
     const readings = this.externalStore === undefined ? `${count(this.readings)} readings, ` : '';
-    return `${readings}${count(this.keys)} KV keys and ${count(this.retained)} retained messages`;
+    const rules =
+      this.alertRules === 0 ? '' : `, ${count(this.alertRules)} alert ${this.alertRules === 1 ? 'rule' : 'rules'}`;
+    return `${readings}${count(this.keys)} KV keys${rules} and ${count(this.retained)} retained messages`;
   }
 
   #add(record: BackupRecord): void {
@@ -41,6 +45,7 @@ export class Summary {
     if (record.type === 'site') this.externalStore = record.externalStore;
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
+    if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault)?.name;
     // The other policies hold rollups of the same measurement.
