@@ -104,6 +104,7 @@ it('replays a message that has become valid, and exits with 0 once the others ar
   expected.add({ stored: 1 });
   expect([stored, refused.length]).toEqual([1, 49]);
   expect((await cli('dead-letter', 'discard', '--all')).stdout).toBe('49 discarded.\n');
+  expect((await cli('audit', 'list')).stdout).toMatch(/dead-letter\.replay.*\n.*dead-letter\.discard/s);
   await expected.expectStatus(mesh);
 });
 

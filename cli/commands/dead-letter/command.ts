@@ -33,7 +33,7 @@ Examples:
       .option('--all', 'all dead letters on all gateways', false)
       .addHelpText(
         'after',
-        `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\n\nExamples:\n  $ lattice dead-letter ${act} gateway-1/17\n  $ lattice dead-letter ${act} --all`,
+        `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\nRecorded in the audit log.\n\nExamples:\n  $ lattice dead-letter ${act} gateway-1/17\n  $ lattice dead-letter ${act} --all`,
       )
       .action(run(async (options, ids) => (await load()).actOnDeadLetters(act, { ...options, ids })));
   }
