@@ -40,6 +40,7 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
 
 const SHARED = {
   globalSetup: ['test/support/install-peers.ts'],
+  setupFiles: ['test/support/seed.ts'],
   // Timeouts only end a test that hangs; they leave room for a busy machine.
   testTimeout: 180_000,
   hookTimeout: 180_000,

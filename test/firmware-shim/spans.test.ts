@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../core/random/index.ts';
 import { type Span, Spans } from '../../firmware-shim/spans.ts';
+import { SEED } from '../support/seed.ts';
 
 const END = 200;
 
 it.each(['oldest-first', 'newest-first'] as const)(
   'gives each position once, %s, whatever is removed meanwhile',
   (order) => {
-    const seed = Math.floor(Math.random() * 1_000_000);
-    const random = seededRandom(seed);
+    const random = seededRandom(SEED);
     for (let round = 0; round < 50; round++) {
       const spans = new Spans([{ from: random.below(20), to: Number.POSITIVE_INFINITY }]);
       const left = new Set(Array.from({ length: END }, (_, position) => position).filter((at) => at >= spans.first));
@@ -22,11 +22,11 @@ it.each(['oldest-first', 'newest-first'] as const)(
       }
       for (let span = spans.next(order, END, 7); span !== undefined; span = spans.next(order, END, 7)) {
         const wanted = order === 'oldest-first' ? Math.min(...left) : Math.max(...left);
-        expect([span.from, span.to - 1], `seed ${seed}`).toContain(wanted);
-        for (let at = span.from; at < span.to; at++) expect(left.has(at), `seed ${seed}`).toBe(true);
+        expect([span.from, span.to - 1], `seed ${SEED}`).toContain(wanted);
+        for (let at = span.from; at < span.to; at++) expect(left.has(at), `seed ${SEED}`).toBe(true);
         remove(span);
       }
-      expect([...left], `seed ${seed}`).toEqual([]);
+      expect([...left], `seed ${SEED}`).toEqual([]);
       expect(spans.last).toBeGreaterThanOrEqual(END);
     }
   },

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { SEED } from '../../support/seed.ts';
 import { Mesh, newBench } from './mesh.ts';
 
 const bench = newBench();
@@ -8,7 +9,7 @@ const ROUNDS = 500;
 
 describe('interestSettled', () => {
   it(`says true only when every broker routes by the subscription: ${ROUNDS} messages right after it, none missed`, async () => {
-    const seed = process.env['LATTICE_TEST_SEED'] ?? String(Date.now());
+    const seed = String(SEED);
     const random = seededRandom(seed);
     const edges = [
       ['a', 'b'],

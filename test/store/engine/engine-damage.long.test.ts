@@ -12,10 +12,10 @@ import { type Job, perform } from '../../../store/engine/maintenance/index.ts';
 import { newKeyFile } from '../../support/encryption.ts';
 import { eventually } from '../../support/eventually.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
+import { SEED } from '../../support/seed.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
 
-const SEED = process.env['LATTICE_SEED'] ?? `${Date.now()}`;
 const FLIPS = Number(process.env['LATTICE_FLIPS'] ?? 150);
 const MS_PER_FLIP_MAX = 500;
 const CUTS = 60;
