@@ -32,7 +32,7 @@ interface Found {
   scenario: ScenarioName;
   spreadsMs: Float64Array;
   uncertaintiesMs: Float64Array;
-  failed: { seed: number; violation: string } | undefined;
+  failed: { seed: number; violation: string }[];
 }
 
 const SEEDS_AT_ONCE = 10;
@@ -40,7 +40,7 @@ const SEEDS_AT_ONCE = 10;
 function simulateBatch({ scenario, seed, count }: Batch): Found {
   const spreads: number[] = [];
   const uncertainties: number[] = [];
-  let failed: Found['failed'];
+  const failed: Found['failed'] = [];
   for (let nth = 0; nth < count; nth++) {
     const { violation } = simulateClock({
       ...{ seed: seed + nth, scenario },
@@ -49,7 +49,7 @@ function simulateBatch({ scenario, seed, count }: Batch): Found {
         uncertainties.push(uncertaintyMs);
       },
     });
-    if (violation !== undefined) failed ??= { seed: seed + nth, violation };
+    if (violation !== undefined) failed.push({ seed: seed + nth, violation });
   }
   return {
     ...{ scenario, failed },
@@ -126,7 +126,7 @@ function rowOf(scenario: ScenarioName, seeds: number, found: readonly Found[]) {
   const spreads = sorted(({ spreadsMs }) => spreadsMs);
   const uncertainties = sorted(({ uncertaintiesMs }) => uncertaintiesMs);
   const goalMs = scenarioOf(scenario, seededRandom(scenario)).spreadGoalMs;
-  const failed = own.flatMap((one) => (one.failed === undefined ? [] : [one.failed]));
+  const failed = own.flatMap((one) => one.failed);
   const spreadMs = { p50: quantile(spreads, 0.5), p99: quantile(spreads, 0.99), max: quantile(spreads, 1) };
   return {
     ...{ scenario, seeds, looks: spreads.length, spreadMs, failed: failed.slice(0, 3), failures: failed.length },

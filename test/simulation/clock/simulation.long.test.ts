@@ -30,6 +30,13 @@ it.each([1, 2, 3, 4])('keeps all clocks within 1 ms of each other during master 
   expect(counts['spreadMaxUs']).toBeLessThan(1_000);
 });
 
+it('accepts the forward step on the first sample of a reference', () => {
+  const lines: string[] = [];
+  const { violation } = simulateClock({ seed: 17, scenario: 'faults', onLine: (line) => lines.push(line) });
+  expect(lines.some((line) => line.includes('"kind":"set"'))).toBe(true);
+  expect(violation).toBeUndefined();
+});
+
 it('goes the same way twice from the same seed', () => {
   const lines: string[] = [];
   const first = simulateClock({ seed: 7, scenario: 'masterKilled', onLine: (line) => lines.push(line) });

@@ -65,6 +65,7 @@ interface Watched {
   atMs: number;
   ms: number;
   steps: number;
+  kind: string;
 }
 
 interface Reading {
@@ -216,16 +217,20 @@ class SimulatedSite {
     this.#options.onSettled?.({ spreadMs, uncertaintyMs });
   }
 
-  /** In one life, once it is synchronised: never backwards, never faster or slower than the bound, no step. */
+  /** In one life, once it is synchronised: never backwards, never faster or slower than the bound, no other step. */
   #checkSteady(id: number, member: SimMember, ms: number): void {
     const atMs = member.monotonicMs();
-    const { steps } = member.node.clock;
+    const { steps, kind } = member.node.clock;
     const before = this.#watched.get(id);
-    this.#watched.set(id, { member, atMs, ms, steps });
+    this.#watched.set(id, { member, atMs, ms, steps, kind });
     if (before === undefined || before.member !== member) return;
-    if (steps !== before.steps) throw new Violation(`g${id} was set again, ${steps} times in all`);
     const passedMs = atMs - before.atMs;
     const wentMs = ms - before.ms;
+    if (steps !== before.steps) {
+      // The one step that the design allows here: forward, on the first sample of a reference. #checkTruth checks where it lands.
+      if (before.kind === 'relative' && kind === 'absolute' && steps === before.steps + 1 && wentMs > passedMs) return;
+      throw new Violation(`g${id} was set again, ${steps} times in all`);
+    }
     const boundMs = passedMs * 500 * PPM + ROUNDING_MS;
     if (wentMs < 0) throw new Violation(`g${id} went back by ${-wentMs} ms`);
     if (Math.abs(wentMs - passedMs) > boundMs) throw new Violation(`g${id} went ${wentMs} ms in ${passedMs} ms`);
