@@ -19,6 +19,7 @@ const WALL_START_MS = 1_735_689_600_000;
 const LOOK_EVERY_MS = 250;
 const ELECTION_MS = 300;
 const REFERENCE_EVERY_MS = 16_000;
+const REFERENCE_STEP_MS_MIN = 1_000;
 /** What a double that holds a date may be off by, twice. */
 const ROUNDING_MS = 0.002;
 
@@ -228,8 +229,9 @@ class SimulatedSite {
     const wentMs = ms - before.ms;
     if (steps !== before.steps) {
       // The one step that the design allows here: forward, on the first sample of a reference. #checkTruth checks where it lands.
-      if (before.kind === 'relative' && kind === 'absolute' && steps === before.steps + 1 && wentMs > passedMs) return;
-      throw new Violation(`g${id} was set again, ${steps} times in all`);
+      const isFirstSample = before.kind === 'relative' && kind === 'absolute' && steps === before.steps + 1;
+      if (isFirstSample && wentMs - passedMs > REFERENCE_STEP_MS_MIN) return;
+      throw new Violation(`g${id} was set again, by ${Math.round(wentMs - passedMs)} ms, ${steps} times in all`);
     }
     const boundMs = passedMs * 500 * PPM + ROUNDING_MS;
     if (wentMs < 0) throw new Violation(`g${id} went back by ${-wentMs} ms`);
