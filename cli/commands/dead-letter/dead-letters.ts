@@ -4,7 +4,7 @@ import { count, oneLine, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
-import { enteredIfHeard as entered } from '../../clients/audit-log.ts';
+import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 
 const AUDITED_IDS_MAX = 100;
@@ -80,7 +80,7 @@ export async function actOnDeadLetters(
   const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
   const sum = { stored: 0, refused: [] as { id: string; reason: string }[], withoutStore: 0, discarded: 0 };
   const details = all ? { ids: 'all' } : { ids: ids.slice(0, AUDITED_IDS_MAX), count: ids.length };
-  const responses = await entered(data, { act: `dead-letter.${act}`, details }, () =>
+  const responses = await enteredIfHeard(data, { act: `dead-letter.${act}`, details }, () =>
     askEach([...chosen.keys()], (id) =>
       askGateways(only(endpoints, id), `/dead-letters/${act}`, { ids: chosen.get(id) }),
     ),

@@ -5,6 +5,7 @@ import { createFederation, type FederationOptions, type LinkFederation } from '.
 import { filterMatches, parseShareFilter } from '../../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { SEED } from '../../support/seed.ts';
 import { connect, SITE_KEY, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 import { federate, newBench, portOf, QUICK } from './mesh.ts';
@@ -166,7 +167,7 @@ function heldBy(neighbour: LinkFederation): Map<string, { isWanted: boolean; sha
 }
 
 it(`the interest that a neighbour holds is that of the sessions, after each of ${SEQUENCES} sequences of what clients do and brokers suffer`, async () => {
-  const seed = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
+  const seed = SEED;
   const n = await bench.broker('n');
   const neighbour = await federate(bench, n, { peers: [{ id: 'b' }], siteKey: SITE_KEY });
   const driven = new Driven(seededRandom(seed), portOf(neighbour));

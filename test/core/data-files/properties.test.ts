@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { read } from './read.ts';
 
-const RUNS = { seed: Number(process.env['LATTICE_TEST_SEED'] ?? 1), numRuns: 200 };
+const RUNS = { numRuns: 200 };
 
 const dateSpelling = fc.constantFrom<(date: Date) => string>(
   (date) => date.toISOString(),

@@ -3,11 +3,11 @@ import { expect, it } from 'vitest';
 import { type Grants, hashPassword, mergeGrants } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { SEED } from '../../../support/seed.ts';
 import { accountWriter } from '../../support/accounts.ts';
 import { connect, credentials, startChain, type TestClient } from '../../support/harness.ts';
 
 /* Random ACLs on two linked brokers, against a model that shares no code with them. */
-const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['LATTICE_ACL_RUNS'] ?? 5);
 const OWN = 'mesh/v1/home/ann';
 const TOPICS = [

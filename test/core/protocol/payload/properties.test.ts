@@ -6,7 +6,7 @@ import { LooseJson } from '../../../../core/protocol/payload/loose-json.ts';
 import { canonicalReading, normaliseObject } from '../../../../core/protocol/payload/normalise.ts';
 import { decode, NOW_MS, pointOf } from './support.ts';
 
-const RUNS = { seed: Number(process.env['LATTICE_TEST_SEED'] ?? 1), numRuns: 1_000 };
+const RUNS = { numRuns: 1_000 };
 const text = fc.oneof(fc.string({ unit: 'binary' }), fc.string({ maxLength: 120, size: 'max' }));
 const key = fc.oneof(text, {
   weight: 3,
