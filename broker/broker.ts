@@ -1,4 +1,5 @@
 import type { AccountDirectory } from '../core/auth/index.ts';
+import { damageProblems } from '../core/files/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
 import { repeat, type Timer } from '../core/time/index.ts';
@@ -268,6 +269,7 @@ class RunningBroker implements Broker {
       rssBytes: () => process.memoryUsage.rss(),
       loopBusy: loopBusyMeter(),
       isDraining: () => this.#balancer.isDraining,
+      problems: () => damageProblems(config.dataDir),
       urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise, isTls: config.tls?.required }),
       limits: config.limits,
     };

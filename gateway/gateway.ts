@@ -5,7 +5,7 @@ import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator, derivedPassword } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
-import { makePrivateDirectory } from '../core/files/index.ts';
+import { damageProblems, makePrivateDirectory } from '../core/files/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import {
@@ -381,7 +381,8 @@ class Gateway {
     const status = {
       ...this.#status(),
       delivery: this.#readings.delivery(),
-      problems: this.#problems(),
+      // /health has only the faults that a restart may fix.
+      problems: [...this.#problems(), ...damageProblems(this.#config.dataDir)],
       alerts: this.#alerts?.engine.status(),
     };
     if (agreement === undefined) return status;

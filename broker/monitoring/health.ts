@@ -27,6 +27,7 @@ export interface HealthSources {
   /** Share of the time since it was last asked in which the event loop had work, 0 to 1. */
   loopBusy: () => number;
   isDraining: () => boolean;
+  problems: () => NonNullable<BrokerHealth['problems']>;
   /** Where clients reach the broker. */
   urls: () => string[];
   limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
@@ -43,6 +44,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
   let queued = 0;
   for (const { queue } of store.state.sessions.values()) queued += queue.size;
   const isDraining = sources.isDraining();
+  const problems = sources.problems();
   const commitP99Ms = counters.commitP99Ms();
   const weight = weightOf({
     connections: server.connections,
@@ -72,6 +74,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     queued,
     journalBytes: store.log.bytes,
     ...(store.fault === undefined ? {} : { journalFault: store.fault }),
+    ...(problems.length > 0 && { problems }),
     commitP99Ms,
     urls: sources.urls(),
     weight: isDraining ? 0 : weight,

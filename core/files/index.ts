@@ -1,4 +1,5 @@
 export { makePrivateDirectory, removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
+export { acknowledgeDamage, type Damage, damageProblems, recordDamage } from './damage.ts';
 export {
   checkEncryptedHeader,
   decryptBytes,

@@ -115,6 +115,8 @@ export const brokerHealthSchema = z.object({
   journalBytes: count,
   /** Error code, such as DISK_FULL, while the journal refuses writes. */
   journalFault: z.string().max(64).optional(),
+  /** Other faults that need an operator, such as a loss from a damaged file. */
+  problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
   /** p99 of the last minute, ms from arrival to sync. */
   commitP99Ms: count,
   /** Where clients reach it. Defaults here and below: brokers of before, and health in buffers of before, do not say it. */

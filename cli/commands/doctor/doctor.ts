@@ -1,13 +1,14 @@
 import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { absences, bestAgreement } from '../../views/cluster-table.ts';
 import { ranges } from '../../views/shards-table.ts';
+import { problemsOf } from '../status/findings.ts';
+import { meshStatus } from '../status/status.ts';
 import { type ProbeResult, probePaths } from './trace.ts';
 
 export interface DoctorOptions {
@@ -18,32 +19,26 @@ export interface DoctorOptions {
 
 /**
  * Sends a marked reading over every path and says where one stopped. Exit code 1 when one did, the gateways cannot agree, one has a
- * clock that cannot be relied on, or a shard has no stand-by.
+ * clock that cannot be relied on, a shard has no standby, or a part reports a fault.
  */
 export async function doctor(options: DoctorOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   // Where shards never move, or nobody answers, hashing alone says which gateway a probe goes by.
   const map = await meshShards(endpoints).catch(() => undefined);
-  const [results, statuses] = await Promise.all([
+  const [results, mesh] = await Promise.all([
     probePaths(endpoints, systemClock, options.timeoutS * 1000, map),
-    gatewayStatuses(endpoints),
+    meshStatus(endpoints, systemClock),
   ]);
   const shards = shardFaults(map?.map);
-  const agreement = agreementFaults(statuses);
-  const time = clockFaults(statuses).map(({ text }) => `${text}; see \`lattice time\`.`);
-  const ok = results.every((result) => result.ok) && [agreement, time, shards].every(({ length }) => length === 0);
-  const text = [doctorText(results, endpoints.store.driver !== 'line-protocol'), ...agreement, ...time, ...shards].join(
-    '\n',
-  );
-  const told = { ok, paths: results, agreement, time, shards };
+  const agreement = agreementFaults(mesh.gateways);
+  const time = clockFaults(mesh.gateways).map(({ text }) => `${text}; see \`lattice time\`.`);
+  const problems = problemsOf(mesh);
+  const faults = [...agreement, ...time, ...shards, ...problems];
+  const ok = results.every((result) => result.ok) && faults.length === 0;
+  const text = [doctorText(results, endpoints.store.driver !== 'line-protocol'), ...faults].join('\n');
+  const told = { ok, paths: results, agreement, time, shards, problems };
   process.stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
   return ok ? EXIT.ok : EXIT.failed;
-}
-
-/** Of those that answer; the others are named by the paths through them. */
-async function gatewayStatuses(endpoints: Endpoints): Promise<GatewayStatus[]> {
-  const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
-  return answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
 }
 
 /** What keeps the gateways from agreeing, in words. */

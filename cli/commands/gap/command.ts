@@ -9,7 +9,7 @@ export function addGapCommands(program: Command): void {
       'after',
       `
 A gap records readings that were dropped at a limit or lost with a disk. \`lattice status\` exits with 1 until every
-gap is acknowledged, and again if one grows.
+gap is acknowledged, and again if one grows. The gap \`damage\` stands for what damaged files lost on this node.
 
 Examples:
   $ lattice gap list
@@ -25,7 +25,7 @@ Examples:
     .option('--reason <text>', 'a note for the audit log')
     .addHelpText(
       'after',
-      `\nExamples:\n  $ lattice gap ack --all\n  $ lattice gap ack store --reason 'deleted test data'`,
+      `\nExamples:\n  $ lattice gap ack --all\n  $ lattice gap ack store --reason 'deleted test data'\n  $ lattice gap ack damage`,
     )
     .action(run(async (options, ids) => (await import('./gaps.ts')).acknowledgeGaps({ ...options, ids })));
 }

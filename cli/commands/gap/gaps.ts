@@ -8,6 +8,7 @@ import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { fullStatus, type MeshStatus } from '../status/status.ts';
 import { acknowledgeStoreGap } from '../status/store-gap.ts';
+import { acknowledgeNodeDamage, DAMAGE_GAP, nodeDamage } from './damage.ts';
 
 interface Options {
   data: string;
@@ -19,7 +20,7 @@ const STORE_GAP = { id: 'store', node: 'store', cause: 'MISSING_FROM_STORE', fro
 
 /** Throws UNREACHABLE. */
 export async function listGaps({ data, json }: Options): Promise<number> {
-  const gaps = gapsOf(await fullStatus(resolve(data)));
+  const gaps = gapsOf(await fullStatus(resolve(data)), resolve(data));
   const time = (ms: number): string => (ms > 0 ? new Date(ms).toISOString() : 'unknown');
   const rows = gaps.map((gap) => [
     gap.id,
@@ -44,14 +45,18 @@ export async function acknowledgeGaps(
   if (all === ids.length > 0) throw new LatticeError('USAGE', 'Specify either gap ids or --all.');
   const dataDir = resolve(options.data);
   const mesh = await fullStatus(dataDir);
-  const gaps = gapsOf(mesh);
+  const gaps = gapsOf(mesh, dataDir);
   const unknown = ids.find((id) => !gaps.some((gap) => gap.id === id));
+  if (unknown === DAMAGE_GAP.id) {
+    throw new LatticeError('USAGE', `No damage is recorded in ${dataDir}. Run this on the node that reports it.`);
+  }
   if (unknown !== undefined) throw new LatticeError('USAGE', `There is no gap ${unknown}; see \`lattice gap list\`.`);
   const chosen = gaps.filter(({ id, acknowledged }) => !acknowledged && (all || ids.includes(id)));
   const acknowledged = chosen.map(({ id }) => id);
   const details = {
     gaps: chosen.map((gap) => ({ id: gap.id, cause: gap.cause, count: gap.count })),
     missing: mesh.account.missing,
+    ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: nodeDamage(dataDir) }),
     ...(reason === undefined ? {} : { reason }),
   };
   await enteredIfHeard(dataDir, { act: 'gap.ack', details }, async () => {
@@ -60,21 +65,21 @@ export async function acknowledgeGaps(
       await askGateways({ ...endpoints, gateways: [gateway] }, '/gaps/acknowledge', { ids: all ? 'all' : ids });
     }
     if (acknowledged.includes(STORE_GAP.id)) await acknowledgeStoreGap(dataDir, mesh.storeLacks ?? 0);
+    if (acknowledged.includes(DAMAGE_GAP.id)) await acknowledgeNodeDamage(dataDir);
   });
   if (options.json) printJson({ acknowledged });
   else process.stdout.write(`Acknowledged ${count(chosen.length)} ${chosen.length === 1 ? 'gap' : 'gaps'}.\n`);
   return EXIT.ok;
 }
 
-function gapsOf({
-  gateways,
-  gatewaysDown,
-  delivery,
-  storeLacks = 0,
-  storeLacksAcknowledged = 0,
-}: MeshStatus): DeliveryGap[] {
+function gapsOf(mesh: MeshStatus, dataDir: string): DeliveryGap[] {
+  const { gateways, gatewaysDown, delivery, storeLacks = 0, storeLacksAcknowledged = 0 } = mesh;
   if (gateways.length === 0) throw new LatticeError('UNREACHABLE', 'No gateway responded.');
   for (const { id } of gatewaysDown) process.stderr.write(`Warning: ${id} is unreachable and may know of more gaps.\n`);
   const ofStore = { ...STORE_GAP, count: storeLacks, acknowledged: storeLacks <= storeLacksAcknowledged };
-  return [...(delivery?.gaps ?? []), ...(storeLacks > 0 ? [ofStore] : [])];
+  return [
+    ...(delivery?.gaps ?? []),
+    ...(storeLacks > 0 ? [ofStore] : []),
+    ...(nodeDamage(dataDir).length > 0 ? [DAMAGE_GAP] : []),
+  ];
 }

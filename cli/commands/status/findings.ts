@@ -1,6 +1,13 @@
 import { count } from '../../../core/command/output.ts';
 import type { MeshStatus } from './status.ts';
 
+/** The faults that brokers and gateways report of themselves. */
+export function problemsOf({ brokers, gateways }: Pick<MeshStatus, 'brokers' | 'gateways'>): string[] {
+  return [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
+    problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),
+  );
+}
+
 /** Faults that fail `status` although every process responds, each with the next step for the operator. */
 export function findingsOf({
   brokers,
@@ -11,9 +18,7 @@ export function findingsOf({
     ...brokers.flatMap(({ id, journalFault }) =>
       journalFault === undefined ? [] : [`${id} cannot write its journal (${journalFault}); check its disk.`],
     ),
-    ...gateways.flatMap(({ id, problems = [] }) =>
-      problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),
-    ),
+    ...problemsOf({ brokers, gateways }),
   ];
   if (delivery === undefined) return findings;
   const { origins, gaps, counts } = delivery;

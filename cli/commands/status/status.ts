@@ -297,8 +297,8 @@ function verdictLines(mesh: MeshStatus): string[] {
   return [mesh.delivery?.unknown ? 'Balanced for the reachable brokers.' : 'Balanced: every reading is accounted for.'];
 }
 
-function brokerState({ journalFault, isDraining }: BrokerHealth): string {
-  if (journalFault !== undefined) return 'UNHEALTHY';
+function brokerState({ journalFault, problems = [], isDraining }: BrokerHealth): string {
+  if (journalFault !== undefined || problems.length > 0) return 'UNHEALTHY';
   return isDraining ? 'draining' : 'up';
 }
 

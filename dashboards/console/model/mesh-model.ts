@@ -278,6 +278,7 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
             publishedPerS: fresh ? broker.publishedPerS : null,
             isDraining: health.isDraining,
             journalFault: health.journalFault ?? null,
+            problems: (health.problems ?? []).map(({ reason }) => reason),
           },
     links: (health?.links ?? []).map((link) => ({
       peer: link.peer,

@@ -26,6 +26,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ...parts.brokers.flatMap(({ id, health }) =>
       health?.journalFault ? [`${named('broker', id)} cannot write its journal (${health.journalFault})`] : [],
     ),
+    ...parts.brokers.flatMap(({ id, health }) =>
+      (health?.problems ?? []).map((reason) => `${named('broker', id)} is unhealthy: ${reason}`),
+    ),
     ...clockWords(parts, 'alarmed'),
     ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
   ];

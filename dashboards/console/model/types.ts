@@ -45,6 +45,7 @@ export interface BrokerRow {
     isDraining: boolean;
     /** An error code while its journal refuses writes. */
     journalFault: string | null;
+    problems: string[];
   } | null;
   links: LinkRow[];
 }

@@ -80,6 +80,7 @@ function brokerPoint(site: string, health: BrokerHealth): Point {
   return healthPoint(MEASUREMENTS.broker, site, node, atMs, {
     ...fields,
     journalFault: undefined,
+    problems: undefined,
     linksUp: links.filter((link) => link.state === 'up').length,
     linksDown: links.filter((link) => link.state !== 'up').length,
     linkBacklogMessages: streams.reduce((total, stream) => total + stream.backlogMessages, 0),

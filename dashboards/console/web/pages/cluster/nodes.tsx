@@ -86,6 +86,7 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
       warnings: texts(
         health?.isDraining && 'Draining',
         health?.journalFault && `Cannot write its journal (${health.journalFault})`,
+        ...(health?.problems ?? []),
         ...links.map((link) => link.state !== 'up' && `Link to ${link.peer} is ${link.state}`),
       ),
     })),

@@ -1,0 +1,87 @@
+import { existsSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { z } from 'zod';
+import { tryParseJson } from '../bytes/index.ts';
+import type { ErrorCode } from '../errors/index.ts';
+import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
+
+/*
+ * Recovery replaces a damaged file, so the next start would find nothing wrong. A notice in the part's folder keeps the loss visible
+ * until an operator acknowledges it, which deletes the notices.
+ */
+
+export interface Damage {
+  code: ErrorCode;
+  /** The damaged file. */
+  file: string;
+  /** What is gone, as a sentence. */
+  lost: string;
+}
+
+const FILE = 'damage.json';
+/** Later notices are dropped; the part is already reported as damaged. */
+const NOTICES_MAX = 20;
+const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.string() });
+const fileSchema = z.object({ notices: z.array(noticeSchema).min(1) });
+type Notice = z.infer<typeof noticeSchema>;
+
+const UNREADABLE: Notice = { code: 'DATA_DAMAGED', file: FILE, lost: 'The record of an earlier loss is unreadable.' };
+
+/** Notices that are not on disk yet, as on a full one, by folder. */
+const unsaved = new Map<string, Notice[]>();
+let saving: Promise<void> = Promise.resolve();
+
+/** Notes a loss that could not be healed. Await it before removing the evidence. Never rejects; a repeat changes nothing. */
+export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
+  const folder = resolve(dataDir);
+  unsaved.set(folder, distinct([...(unsaved.get(folder) ?? []), damage]));
+  return save(folder);
+}
+
+/** The unacknowledged losses of a part, in the form of its status. */
+export function damageProblems(dataDir: string): { code: string; reason: string }[] {
+  const folder = resolve(dataDir);
+  if (unsaved.has(folder)) void save(folder);
+  return noticesOf(folder).map(({ code, file, lost }) => ({
+    code,
+    reason: `${file} was damaged. ${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
+  }));
+}
+
+/** Deletes the notices of a part, which may be running. */
+export function acknowledgeDamage(dataDir: string): void {
+  unsaved.delete(resolve(dataDir));
+  rmSync(join(dataDir, FILE), { force: true });
+}
+
+function save(folder: string): Promise<void> {
+  saving = saving.then(async () => {
+    const pending = unsaved.get(folder);
+    if (pending === undefined) return;
+    try {
+      await writeProtectedFile(join(folder, FILE), JSON.stringify({ notices: noticesOf(folder) }));
+      if (unsaved.get(folder) === pending) unsaved.delete(folder);
+    } catch {
+      // Reported from memory, and retried with each report.
+    }
+  });
+  return saving;
+}
+
+function noticesOf(folder: string): Notice[] {
+  return distinct([...savedNotices(join(folder, FILE)), ...(unsaved.get(folder) ?? [])]);
+}
+
+function savedNotices(path: string): Notice[] {
+  if (!existsSync(path)) return [];
+  try {
+    return tryParseJson(readProtectedFileSync(path), fileSchema)?.notices ?? [UNREADABLE];
+  } catch {
+    return existsSync(path) ? [UNREADABLE] : [];
+  }
+}
+
+function distinct(notices: readonly Notice[]): Notice[] {
+  const byText = new Map(notices.map(({ code, file, lost }) => [`${file}\n${lost}`, { code, file, lost }]));
+  return [...byText.values()].slice(0, NOTICES_MAX);
+}
