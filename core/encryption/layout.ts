@@ -21,11 +21,11 @@ const PART_FILES: Record<string, RegExp> = {
 const MESH_FILES: Record<string, RegExp> = {
   '.': /^(secrets\.json|engines\.json|mesh\.json|operator\.key)$/,
   config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
-  node: /^(.+\.key|server\.pem|node\.json|tokens\.json)$/,
+  node: /^(.+\.key|server\.pem|(node|tokens|accounts)\.json)$/,
   'audit-pending': /\.json$/,
 };
-/** What an interrupted write leaves after a file's name. */
-const LEFTOVER = /(\.[0-9a-f-]{36})?((\.\d+-\d+)?\.tmp)?$/;
+/** What a mirror or an interrupted write adds to a file's name. */
+const LEFTOVER = /(\.[0-9a-f-]{36})?(\.mirror)?((\.\d+-\d+)?\.tmp)?$/;
 
 export interface FolderContents {
   /** The folder itself, and those of a mesh's processes. */

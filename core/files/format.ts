@@ -1,5 +1,6 @@
 import { tryParseJson } from '../bytes/index.ts';
 import { unsupportedFormat } from '../errors/index.ts';
+import { readMirrored } from './mirrored-file.ts';
 import { isRefusedData, readProtectedFile } from './protected-file.ts';
 
 /*
@@ -29,7 +30,10 @@ export function checkFileFormat(path: string, check: FormatCheck): Promise<void>
 
 /** Checks the top-level `version` of a JSON file; a file without one has version 1. Rejects with FORMAT_UNSUPPORTED. */
 export function checkJsonVersion(path: string, known: readonly number[] = [1]): Promise<void> {
-  return checkFileFormat(path, (bytes) => unknownVersion(jsonFields(bytes)['version'] ?? 1, known));
+  return onlyFormatErrors(async () => {
+    const unknown = unknownVersion(jsonFields(readMirrored(path))['version'] ?? 1, known);
+    if (unknown !== undefined) throw unsupportedFormat(path, unknown);
+  });
 }
 
 export function unknownVersion(version: unknown, known: readonly unknown[]): string | undefined {

@@ -1,0 +1,56 @@
+import { isUtf8 } from 'node:buffer';
+import { crc32 } from 'node:zlib';
+import { tryParseJson } from '../bytes/index.ts';
+
+/*
+ * A small text file cannot hold its own checksum: scripts and older releases read it, and users edit some. So `NAME.mirror` holds
+ * the line `lattice-mirror 1 CRC32`, then the same content.
+ *
+ * A file that differs from its mirror was either damaged, or written by something that knows no mirrors. Only the content can tell
+ * which, since copying a folder changes times and inodes. Damage truncates a file, breaks its syntax, or changes single bits or
+ * one byte in place. Anything else is an edit, and stays.
+ */
+export const MIRROR_SUFFIX = '.mirror';
+const HEADER_BYTES = 26;
+const WHITESPACE = Buffer.from('\t\r\n');
+const PEM = /^(-----BEGIN [A-Z ]+-----\s[\sA-Za-z0-9+/=]+-----END [A-Z ]+-----\s*)+$/;
+
+export function encodeMirror(content: Uint8Array): Buffer {
+  const checksum = crc32(content).toString(16).padStart(8, '0');
+  return Buffer.concat([Buffer.from(`lattice-mirror 1 ${checksum}\n`), content]);
+}
+
+/** Undefined if the mirror is damaged, or of a later version. */
+export function decodeMirror(mirror: Buffer): Buffer | undefined {
+  const content = mirror.subarray(HEADER_BYTES);
+  return encodeMirror(content).equals(mirror) ? content : undefined;
+}
+
+/** One changed byte, or a truncation. */
+export interface SmallChange {
+  /** The text ahead of it. */
+  before: string;
+  from: string;
+  /** Empty for a truncation. */
+  to: string;
+  isOneBit: boolean;
+}
+
+/** Whether a file is a damaged version of its mirror's content. `isEdit` can claim a small change for a user. */
+export function isDamagedVersion(file: Buffer, mirrored: Buffer, isEdit?: (change: SmallChange) => boolean): boolean {
+  if (file.equals(mirrored)) return false;
+  if (!hasSyntaxOf(file, mirrored)) return true;
+  const changed = [...file.keys()].filter((at) => file[at] !== mirrored[at]);
+  const isOneBit = (at: number): boolean => Number.isInteger(Math.log2((file[at] ?? 0) ^ (mirrored[at] ?? 0)));
+  if (changed.length > 0 && file.length !== mirrored.length) return false;
+  if (changed.length > 1) return changed.every(isOneBit);
+  const at = changed[0] ?? file.length;
+  const [from, to] = [mirrored.toString('latin1', at, at + 1), file.toString('latin1', at, at + 1)];
+  return isEdit?.({ before: file.toString('utf8', 0, at), from, to, isOneBit: isOneBit(at) }) !== true;
+}
+
+function hasSyntaxOf(file: Buffer, mirrored: Buffer): boolean {
+  if (!isUtf8(file) || file.some((byte) => byte < 0x20 && !WHITESPACE.includes(byte))) return false;
+  if (PEM.test(mirrored.toString())) return PEM.test(file.toString());
+  return typeof tryParseJson(mirrored) !== 'object' || tryParseJson(file) !== undefined;
+}

@@ -1,0 +1,122 @@
+import { statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { errnoOf, messageOf } from '../errors/index.ts';
+import { removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
+import { decodeMirror, encodeMirror, isDamagedVersion, MIRROR_SUFFIX, type SmallChange } from './mirror.ts';
+import { isRefusedData, readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
+
+/*
+ * Small text files that survive damage to, or the loss of, either the file or its mirror (see mirror.ts).
+ *
+ * The file is written first. After a crash between the two writes, a reader gets the new content, or the old one if the change
+ * looks like damage; either is right, since the write had not returned. Writes and loads of one path must not overlap.
+ */
+export interface MirrorOptions {
+  /** Not encrypted in an encrypted folder. */
+  isPlain?: boolean;
+  /** Users are told to delete the file, so a missing one is not restored. */
+  isDeletable?: boolean;
+  /** For a file that users edit: whether a change that looks like damage is theirs. Asked only if the file was written after its mirror. */
+  isEdit?: (change: SmallChange) => boolean;
+  /** Told of repairs. */
+  log?: { warn(fields: object, message: string): void } | undefined;
+}
+
+/** Atomic, and readable by the owner only. On a disk with room for the file alone, the next load or write adds the mirror. */
+export async function writeMirrored(
+  path: string,
+  data: string | Uint8Array,
+  options: MirrorOptions = {},
+): Promise<void> {
+  await writerOf(options)(path, data);
+  await writeMirror(path, Buffer.from(data), options);
+}
+
+/** The file's content, or its mirror's if the file is damaged or missing. It never writes. Throws as readProtectedFile does. */
+export function readMirrored(path: string, options: MirrorOptions = {}): Buffer {
+  return inspect(path, options).content;
+}
+
+/**
+ * For the process that owns the file: reads and parses it, then rewrites whichever of the two is damaged, missing or outdated.
+ * Undefined if there is no file. If `parse` throws, nothing is written. A repair that fails is only logged.
+ */
+export async function loadMirrored<T>(
+  path: string,
+  parse: (content: Buffer) => T,
+  options: MirrorOptions = {},
+): Promise<T | undefined> {
+  let found: Inspection;
+  try {
+    found = inspect(path, options);
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') throw error;
+    await removeIfThere(path + MIRROR_SUFFIX);
+    return undefined;
+  }
+  const value = parse(found.content);
+  if (found.repair === undefined || !isOwnFolder(dirname(path))) return value;
+  try {
+    if (found.repair === 'mirror') await writeMirror(path, found.content, options);
+    else {
+      const message = `${path} was damaged or missing; restoring it from ${path}${MIRROR_SUFFIX}`;
+      options.log?.warn({ code: 'DATA_DAMAGED', file: path }, message);
+      await writerOf(options)(path, found.content);
+    }
+  } catch (error) {
+    options.log?.warn({ file: path, reason: messageOf(error) }, `could not repair ${path}`);
+  }
+  return value;
+}
+
+/** The mirror goes first, so that a crash cannot bring the file back. */
+export async function removeMirrored(path: string): Promise<void> {
+  await removeIfThere(path + MIRROR_SUFFIX);
+  await removeIfThere(path);
+}
+
+interface Inspection {
+  content: Buffer;
+  repair?: 'file' | 'mirror';
+}
+
+function inspect(path: string, { isDeletable, isEdit }: MirrorOptions): Inspection {
+  // In the reverse order of the writes, so that the file is never the older of the two.
+  const mirrored = readMirror(path + MIRROR_SUFFIX);
+  try {
+    const content = readProtectedFileSync(path);
+    if (mirrored?.equals(content)) return { content };
+    const wasWritten = (): boolean => statSync(path).mtimeMs >= statSync(path + MIRROR_SUFFIX).mtimeMs;
+    const isIntact = mirrored === undefined || !isDamagedVersion(content, mirrored, wasWritten() ? isEdit : undefined);
+    return isIntact ? { content, repair: 'mirror' } : { content: mirrored, repair: 'file' };
+  } catch (error) {
+    if (mirrored === undefined || isRefusedData(error) || (isDeletable && errnoOf(error) === 'ENOENT')) throw error;
+    return { content: mirrored, repair: 'file' };
+  }
+}
+
+function readMirror(path: string): Buffer | undefined {
+  try {
+    return decodeMirror(readProtectedFileSync(path));
+  } catch (error) {
+    if (isRefusedData(error)) throw error;
+    return undefined;
+  }
+}
+
+async function writeMirror(path: string, content: Buffer, options: MirrorOptions): Promise<void> {
+  try {
+    await writerOf(options)(path + MIRROR_SUFFIX, encodeMirror(content));
+  } catch {
+    // An outdated mirror could bring back a revoked secret.
+    await removeIfThere(path + MIRROR_SUFFIX);
+    await syncDirectory(dirname(path));
+  }
+}
+
+const writerOf = ({ isPlain }: MirrorOptions) => (isPlain ? writeFileAtomic : writeProtectedFile);
+
+/** A command that root runs must not leave files that the service's user cannot read. */
+function isOwnFolder(folder: string): boolean {
+  return process.getuid?.() !== 0 || statSync(folder).uid === 0;
+}
