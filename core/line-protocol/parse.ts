@@ -1,7 +1,9 @@
+import { isUtf8 } from 'node:buffer';
 import { unescapeFieldName, unquoteString } from '../store-client/index.ts';
 import { isDigit, parseFloat64, parseInt64, parseStamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';
 import type { FieldType, FieldValue } from './types.ts';
+import { INVALID_UTF8, printableLine } from './utf8.ts';
 
 /** What the parser makes of a line. One object serves all lines of a body, so a sink must take out what it keeps. */
 export interface ParsedLine {
@@ -18,6 +20,8 @@ export interface LineSink {
   /** Returns what is wrong with the key, in influxd's words, if something is. */
   line(line: ParsedLine): string | undefined;
   malformed(message: string): void;
+  /** Whether a line that is not UTF-8 is malformed. Otherwise invalid bytes become U+FFFD, which can make two names equal. */
+  readonly checksUtf8?: boolean;
 }
 
 const TAB = 0x09;
@@ -61,8 +65,9 @@ export function parseLineAt(bytes: Buffer, start: number, line: ParsedLine, sink
   let to = end;
   if (to > from && bytes[to - 1] === CARRIAGE_RETURN) to--;
   if (from < to && bytes[from] !== HASH) {
-    const fault = parseLine(bytes, from, to, line) ?? sink.line(line);
-    if (fault !== undefined) sink.malformed(`unable to parse '${bytes.toString('utf8', from, to)}': ${fault}`);
+    const isInvalid = sink.checksUtf8 === true && !isUtf8(bytes.subarray(from, to));
+    const fault = isInvalid ? INVALID_UTF8 : (parseLine(bytes, from, to, line) ?? sink.line(line));
+    if (fault !== undefined) sink.malformed(`unable to parse '${printableLine(bytes.subarray(from, to))}': ${fault}`);
   }
   return end + 1;
 }

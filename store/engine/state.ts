@@ -53,14 +53,14 @@ export class StoreState {
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
     this.#admission.at(nowMs);
     const bounds = request.isOld ? this.#unbounded : { limits: this.#limits, admission: this.#admission };
-    return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true });
+    return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true, requiresUtf8: true });
   }
 
   /** Takes a request from the log: what stands there was acknowledged, whatever the limits are by now. */
   replay(request: WriteRequest, nowMs: number): void {
     if (request.fence !== undefined) this.#admit(request.fence);
     if (request.body.byteLength > 0) this.#makeHome(request);
-    this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false });
+    this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false, requiresUtf8: false });
   }
 
   /** Points are in the log only when there was a place for them; the record that made it may be damaged. */
@@ -72,7 +72,7 @@ export class StoreState {
   #ingest(
     request: WriteRequest,
     nowMs: number,
-    how: Pick<IngestContext, 'limits' | 'admission' | 'expiryNs' | 'isInTurns'>,
+    how: Pick<IngestContext, 'limits' | 'admission' | 'expiryNs' | 'isInTurns' | 'requiresUtf8'>,
   ): IngestResult {
     const database = this.catalogue.databases.get(request.database);
     const policy = database === undefined ? undefined : findPolicy(database, request.policy);

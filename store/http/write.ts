@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptionsWithHandler } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
 import type { ErrorCode } from '../../core/errors/index.ts';
+import { INVALID_UTF8 } from '../../core/line-protocol/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
@@ -125,7 +126,11 @@ export function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: W
   if (fencedBy !== undefined) {
     return { status: 409, message: `stale fencing token; the highest seen is ${fencedBy}`, code: 'FENCED' };
   }
-  if (dropped > 0) return { status: 400, message: `partial write: ${dropReason} dropped=${dropped}` };
+  if (dropped > 0) {
+    // influxd omits malformed lines here. It accepts invalid UTF-8, though, so senders do not expect to lose those.
+    const reasons = [dropReason, ...malformed.filter((fault) => fault.endsWith(INVALID_UTF8))];
+    return { status: 400, message: `partial write: ${reasons.join('\n')} dropped=${dropped}` };
+  }
   if (malformed.length === 0) return { status: 204 };
   const lines = malformed.join('\n');
   return { status: 400, message: stored > 0 ? `partial write: ${lines} dropped=0` : lines };

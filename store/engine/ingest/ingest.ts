@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import {
   canonicalKey,
   type LineSink,
@@ -32,6 +33,8 @@ export interface IngestContext {
   stampUnitNs: bigint;
   /** Whether to stop after some ten milliseconds: the rest of the body comes in another turn. */
   isInTurns: boolean;
+  /** False for the log: 0.2.0 acknowledged lines with invalid UTF-8. */
+  requiresUtf8: boolean;
   tableOf(measurement: MeasurementRecord, era: number): HeadTable;
 }
 
@@ -71,7 +74,7 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   let start = 0;
   let left = context.isInTurns ? TURN_LINES : Number.POSITIVE_INFINITY;
   while (start < bytes.length && left > 0) {
-    const next = quick.take(start);
+    const next = applier.checksUtf8 ? -1 : quick.take(start);
     if (next >= 0) {
       applier.outcome.stored++;
       start = next;
@@ -90,6 +93,8 @@ class LineApplier implements LineSink {
   readonly outcome: WriteOutcome = { stored: 0, malformed: [], dropped: 0 };
   readonly refused: number[] = [];
   quarantined = 0;
+  /** Only if the body is invalid somewhere. */
+  readonly checksUtf8: boolean;
   readonly #context: IngestContext;
   readonly #oldestNs: bigint;
   readonly #bytes: Buffer;
@@ -98,6 +103,7 @@ class LineApplier implements LineSink {
     this.#context = context;
     this.#oldestNs = oldestNs;
     this.#bytes = bytes;
+    this.checksUtf8 = context.requiresUtf8 && !isUtf8(bytes);
   }
 
   /** Takes the line at the offset; returns where the next one begins. */
