@@ -28,8 +28,10 @@ export async function startBroker(
   const random = systemRandom();
   const time = config.time && new BrokerTime(config, { clock: systemClock, random: random.fork('time'), log });
   const clockUncertaintyMs = (): number => time?.clock.uncertaintyMs() ?? 0;
-  const broker = await createBroker(config, { clock: time?.clock ?? systemClock, clockUncertaintyMs, random, log });
+  const deps = { clock: time?.clock ?? systemClock, clockUncertaintyMs, timeTrust: time?.trust, random, log };
+  const broker = await createBroker(config, deps);
   await broker.start();
+  time?.watchSystemClock();
   void timeServerReady.then(() => time?.start());
   log.info(broker.addresses, 'the broker is ready');
   const stop = async (): Promise<void> => {

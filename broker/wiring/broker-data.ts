@@ -4,7 +4,7 @@ import { Authenticator } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/encryption/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Clock, HlcClock } from '../../core/time/index.ts';
+import { type Clock, HlcClock, type TimeTrust } from '../../core/time/index.ts';
 import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
 import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
 import { type BrokerConfig, PACKET_BYTES_MAX } from '../config/config.ts';
@@ -24,6 +24,8 @@ export interface BrokerDataDeps {
    * battery clock: then stamps are neither refused nor moved back. Default: 0, the machine's clock is taken for right.
    */
   clockUncertaintyMs?: () => number;
+  /** Doubts about the wall time of `clock`, and its steps. Undefined in a broker that does not follow mesh time. */
+  timeTrust?: TimeTrust | undefined;
   /** Opens the journal. Default: the segmented log on disk. */
   openJournal?: (options: LogOptions) => Promise<DurableLog>;
 }

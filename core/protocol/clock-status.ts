@@ -28,6 +28,10 @@ export const clockStatusSchema = z.object({
   uncertaintyMs: z.number().optional(),
   /** Mesh time ahead of this machine's wall clock. */
   aheadOfWallMs: z.number(),
+  /** Why mesh time may be wrong: `implausible`, `unsynchronized`, `behind` or `disagrees`. */
+  doubt: z.string().optional(),
+  /** An operator set mesh time, so it does not follow the system clocks. */
+  isPinned: z.boolean().optional(),
   master: z.string().optional(),
   term: z.number(),
   round: z.number(),

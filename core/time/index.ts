@@ -13,4 +13,15 @@ export {
 export { HlcClock, type HlcClockOptions, type HlcPutBack, type HlcRefusal } from './hlc-clock.ts';
 export { bucketStart, inBuckets, minus, newest, type Span, union, without } from './spans.ts';
 export { systemClock } from './system.ts';
+export {
+  type ClockStep,
+  DISAGREEMENT_MS,
+  PLAUSIBLE_SINCE_MS,
+  STEP_CAUSES,
+  type StepCause,
+  StepLog,
+  TIME_DOUBTS,
+  type TimeDoubt,
+  type TimeTrust,
+} from './trust.ts';
 export { VirtualClock } from './virtual.ts';

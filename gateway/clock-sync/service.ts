@@ -1,11 +1,12 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { PreviousSiteKey } from '../../core/auth/index.ts';
+import { SystemClockWatch, type SystemClockWatchOptions } from '../../core/clock-sync/mesh-clock/index.ts';
 import type { TimeKind } from '../../core/clock-sync/mesh-time/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { ClockStatus, TimeTarget } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Clock, ClockStep, TimeDoubt, Timer } from '../../core/time/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayIdentity } from '../cluster/transport/index.ts';
 import type { ClockConfig } from './config.ts';
@@ -18,7 +19,6 @@ import { GatewayProbes, type ProbePeer, randomToken } from './probe/index.ts';
 import { referenceOf, type TimeReference } from './reference/index.ts';
 import { type Role, RoleWatch } from './role.ts';
 import { readSavedClock, writeSavedClock } from './saved-clock-file.ts';
-import { SleepWatch, type SleepWatchOptions } from './sleep-watch.ts';
 
 export interface ClockServiceOptions {
   config: ClockConfig;
@@ -34,8 +34,10 @@ export interface ClockServiceOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** See SleepWatch. */
-  uptimeMs?: SleepWatchOptions['uptimeMs'];
+  /** See SystemClockWatch. */
+  uptimeMs?: SystemClockWatchOptions['uptimeMs'];
+  /** Called at every step of `wallMs`. */
+  onStep?: (step: ClockStep) => void;
 }
 
 /** Mesh time at some moment, and what it hangs on. */
@@ -64,7 +66,7 @@ export class ClockService {
   readonly #requests: MqttResponder;
   readonly #role: RoleWatch;
   readonly #notes: ClockNotes;
-  readonly #sleep: SleepWatch;
+  readonly #system: SystemClockWatch;
   #node: ClockNode | undefined;
   #timer: Timer | undefined;
   #stops: (() => void)[] = [];
@@ -88,7 +90,7 @@ export class ClockService {
     const { listen } = config.devices;
     this.#deviceAnswers = listen && new UdpResponder({ ...answers, siteKey, previousSiteKeys, listen });
     this.#requests = new MqttResponder({ ...answers, gateways: options.gateways });
-    this.#sleep = new SleepWatch({ clock, uptimeMs: options.uptimeMs, onSlept: (forMs) => this.#onSlept(forMs) });
+    this.#system = new SystemClockWatch({ clock, uptimeMs: options.uptimeMs, onJump: (jump) => this.#onJump(jump) });
     this.#role = new RoleWatch(agreement, own.name, clock, (role) => this.#onRole(role));
   }
 
@@ -97,12 +99,17 @@ export class ClockService {
     const { clock } = this.#options;
     const saved = await readSavedClock(this.#path);
     this.#node = this.#newNode(saved);
+    this.#system.start();
     await this.#probes.start(this.#options.gateways.length === 1);
     this.#stops = [
       this.#probes.onExchange(({ peer, boot, path, ...exchange }) =>
         this.#do({ type: 'exchange', peer, boot, path, exchange }),
       ),
-      this.#carrier.onMessage((from, message) => this.#do({ type: 'message', from, message })),
+      this.#carrier.onMessage((from, message) => {
+        // The node must know of a suspend before it is told the time.
+        if (message?.type === 'adjust') this.#system.look();
+        this.#do({ type: 'message', from, message });
+      }),
     ];
     if (this.#reference !== undefined) {
       const stop = this.#reference.onSample(({ atMonotonicMs: atMs, utcMs, uncertaintyMs }) =>
@@ -115,7 +122,6 @@ export class ClockService {
     await this.#deviceAnswers?.start();
     this.#role.start();
     this.#notes.start();
-    this.#sleep.start();
     this.#arm(clock.monotonicMs());
   }
 
@@ -125,7 +131,7 @@ export class ClockService {
     this.#timer?.cancel();
     this.#role.stop();
     this.#notes.stop();
-    this.#sleep.stop();
+    this.#system.stop();
     for (const stop of this.#stops.splice(0)) stop();
     await Promise.all([
       this.#probes.stop(),
@@ -154,7 +160,7 @@ export class ClockService {
     const node = this.#node;
     if (node === undefined || node.clock.kind === 'none') {
       const { clock } = this.#options;
-      const ms = clock.wallMs() - clock.monotonicMs() + monotonicMs;
+      const ms = this.#system.wallMs() - clock.monotonicMs() + monotonicMs;
       return { ms, uncertaintyMs: Number.POSITIVE_INFINITY, kind: 'none' };
     }
     return { ...node.at(monotonicMs), kind: node.clock.kind };
@@ -169,7 +175,12 @@ export class ClockService {
   wallMs(): number {
     const { clock } = this.#options;
     const node = this.#node;
-    return node === undefined || node.clock.kind === 'none' ? clock.wallMs() : node.at(clock.monotonicMs()).ms;
+    return node === undefined || node.clock.kind === 'none' ? this.#system.wallMs() : node.at(clock.monotonicMs()).ms;
+  }
+
+  /** Why `wallMs` may be wrong; a recent step is not considered. */
+  doubt(): TimeDoubt | undefined {
+    return this.#node === undefined ? 'unsynchronized' : this.#node.doubt(this.#options.clock.monotonicMs());
   }
 
   /** Infinite while there is no mesh time. */
@@ -196,7 +207,8 @@ export class ClockService {
     const isAbsolute = to === 'reference' && reference !== undefined;
     const uncertaintyMs = isAbsolute ? reference.uncertaintyMs : 0;
     log.warn({ to, byMs: ms - beforeMs }, 'operator is setting mesh time');
-    this.#do({ type: 'set', shownMs: ms, uncertaintyMs, kind: isAbsolute ? 'absolute' : 'relative' });
+    const kind = isAbsolute ? 'absolute' : 'relative';
+    this.#do({ type: 'set', shownMs: ms, uncertaintyMs, kind, isSystemTime: to === 'wall' });
     return this.status();
   }
 
@@ -210,6 +222,7 @@ export class ClockService {
     return {
       ...rest,
       ...defined({ uncertaintyMs: Number.isFinite(uncertaintyMs) ? uncertaintyMs : undefined, master, correctionMs }),
+      ...defined({ doubt: this.doubt() }),
       aheadOfWallMs: status.ms - clock.wallMs(),
       uncertaintyMsMax: config.uncertaintyMsMax,
       refused: this.#refusals(refused),
@@ -253,9 +266,13 @@ export class ClockService {
     this.#do({ type: 'role', ...role });
   }
 
-  #onSlept(forMs: number): void {
-    this.#options.log.warn({ forMs }, 'system resumed from suspend');
-    this.#do({ type: 'slept', forMs });
+  #onJump({ byMs, sleptMs }: { byMs: number; sleptMs: number }): void {
+    const { clock, log } = this.#options;
+    const isSuspend = sleptMs > 0;
+    if (isSuspend) log.warn({ forMs: sleptMs }, 'system resumed from suspend');
+    else log.warn({ byMs: Math.round(byMs) }, 'the system clock was set');
+    this.#do({ type: 'system', wallMs: clock.wallMs(), isSuspend });
+    if (isSuspend) this.#do({ type: 'slept', forMs: sleptMs });
   }
 
   #do(event: ClockEvent): void {
@@ -289,6 +306,9 @@ export class ClockService {
       case 'save':
         this.#save(effect.saved);
         break;
+      case 'step':
+        this.#options.onStep?.(effect.step);
+        break;
       case 'note':
         this.#notes.tell(effect.note);
         break;
@@ -299,7 +319,7 @@ export class ClockService {
     const { log } = this.#options;
     this.#saving = this.#saving
       .then(() => writeSavedClock(this.#path, saved))
-      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock frequency'));
+      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock state'));
   }
 
   #ntpReading(monotonicMs: number) {

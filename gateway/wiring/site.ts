@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
-import type { Clock } from '../../core/time/index.ts';
+import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
 import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
 import { type AuditAuthor, loadOrCreateSigningKey } from '../cluster/audit-log/index.ts';
@@ -22,6 +22,8 @@ export class SiteParts {
   readonly #deps: GatewayDeps;
   /** Mesh time for stamps; the machine's own for all else. */
   readonly meshClock: Clock;
+  /** Doubts about `meshClock`, and its steps. */
+  readonly timeTrust: StepLog;
   #agreement: Agreement | undefined;
   #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
@@ -40,6 +42,7 @@ export class SiteParts {
       wallMs: () => this.#time?.wallMs() ?? clock.wallMs(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
     };
+    this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
   }
 
   /** Whether the time of the mesh is known yet; where there is none, the machine's own is all that there is. */
@@ -121,6 +124,12 @@ export class SiteParts {
     await this.#agreement?.stop();
   }
 
+  #timeDoubt(): TimeDoubt | undefined {
+    if (this.#time !== undefined) return this.#time.doubt();
+    if (this.meshClock.wallMs() < PLAUSIBLE_SINCE_MS) return 'implausible';
+    return this.knowsTime ? undefined : 'unsynchronized';
+  }
+
   async #openAgreement(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
     const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
     if (config === undefined) return;
@@ -153,6 +162,7 @@ export class SiteParts {
     const time = new ClockService({
       ...{ config, agreement, own, siteKey, previousSiteKeys, dataDir, topics, gateways: members },
       ...{ ...this.#deps, random: this.#deps.random.fork('clock') },
+      onStep: (step) => this.timeTrust.record(step),
     });
     await time.start();
     this.#time = time;

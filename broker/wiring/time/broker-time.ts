@@ -1,30 +1,77 @@
 import type { Logger } from 'pino';
 import { derivedPassword } from '../../../core/auth/index.ts';
-import { type FollowedClock, logNote, UdpTime } from '../../../core/clock-sync/mesh-clock/index.ts';
+import { type FollowedClock, logNote, SystemClockWatch, UdpTime } from '../../../core/clock-sync/mesh-clock/index.ts';
+import type { FollowerNote } from '../../../core/clock-sync/mesh-time/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import {
+  type Clock,
+  DISAGREEMENT_MS,
+  PLAUSIBLE_SINCE_MS,
+  type StepCause,
+  StepLog,
+  type TimeDoubt,
+} from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
+
+/** A broker timestamps readings, so it must notice a step of mesh time within seconds. */
+const POLLING = { intervalMsMax: 3_000, silentIntervalMsMax: 4_000, asksPerRound: 2 };
+
+export interface BrokerTimeDeps {
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /** See SystemClockWatch. */
+  uptimeMs?: () => number;
+}
 
 /**
  * The clock of a broker that follows the gateways: its wall time is the mesh's once it is synchronised, and the machine's before. It asks
  * under the broker's own name, with the password that the site key gives a device of that name.
  */
 export class BrokerTime {
+  /** Gateways do not tell a broker why they stepped, so it judges by its own system clock. */
+  readonly trust: StepLog;
   readonly #udp: UdpTime;
+  readonly #system: SystemClockWatch;
+  readonly #machine: Clock;
+  /** The suspend that the clock has yet to make up for. */
+  #sleptMs = 0;
 
   constructor(
     { id, siteKey, time }: Pick<BrokerConfig, 'id' | 'siteKey' | 'time'>,
-    { clock, random, log }: { clock: Clock; random: Random; log: Logger },
+    { clock, random, log, uptimeMs }: BrokerTimeDeps,
   ) {
+    this.#machine = clock;
+    this.#system = new SystemClockWatch({ clock, uptimeMs, onJump: (jump) => this.#onJump(jump) });
+    this.trust = new StepLog(
+      () => clock.monotonicMs(),
+      () => this.#doubt(),
+    );
     this.#udp = new UdpTime({
-      ...{ clock, random, servers: time?.servers ?? [] },
-      ...{ device: id, password: derivedPassword(siteKey, 'device', id) },
-      onNote: (note) => logNote(log, note),
+      clock: {
+        monotonicMs: () => clock.monotonicMs(),
+        wallMs: () => this.#system.wallMs(),
+        setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+      },
+      random,
+      servers: time?.servers ?? [],
+      device: id,
+      password: derivedPassword(siteKey, 'device', id),
+      follower: POLLING,
+      onNote: (note) => {
+        logNote(log, note);
+        this.#onNote(note);
+      },
     });
   }
 
   get clock(): FollowedClock {
     return this.#udp.clock;
+  }
+
+  /** Begins to report steps of the system clock, which are this clock's until it is synchronized. */
+  watchSystemClock(): void {
+    this.#system.start();
   }
 
   /** Begins to ask. */
@@ -35,5 +82,34 @@ export class BrokerTime {
   /** The clock goes on by what it knows. Safe twice. */
   stop(): void {
     this.#udp.stop();
+    this.#system.stop();
+  }
+
+  #doubt(): TimeDoubt | undefined {
+    if (this.clock.wallMs() < PLAUSIBLE_SINCE_MS) return 'implausible';
+    if (!this.clock.isSynchronised) return 'unsynchronized';
+    return this.#matchesSystem() || this.clock.now().kind === 'absolute' ? undefined : 'disagrees';
+  }
+
+  #matchesSystem(): boolean {
+    return Math.abs(this.clock.wallMs() - this.#machine.wallMs()) <= DISAGREEMENT_MS;
+  }
+
+  #onJump({ byMs, sleptMs }: { byMs: number; sleptMs: number }): void {
+    if (this.clock.isSynchronised) this.#sleptMs += sleptMs;
+    else this.#record(byMs, sleptMs > 0 ? 'suspend' : 'correction');
+  }
+
+  #onNote(note: FollowerNote): void {
+    if (note.kind === 'synchronised') this.#record(note.steppedByMs, 'first');
+    if (note.kind !== 'setForwards' && note.kind !== 'setBack') return;
+    this.#system.look();
+    const isSuspend = this.#sleptMs > 0 && Math.abs(note.byMs - this.#sleptMs) <= DISAGREEMENT_MS;
+    this.#sleptMs = 0;
+    this.#record(note.byMs, isSuspend ? 'suspend' : this.#matchesSystem() ? 'correction' : 'mesh');
+  }
+
+  #record(byMs: number, cause: StepCause): void {
+    this.trust.record({ byMs, toMs: this.clock.wallMs(), cause });
   }
 }

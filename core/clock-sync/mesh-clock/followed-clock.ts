@@ -27,7 +27,7 @@ export interface FollowedClockOptions {
 
 /**
  * A clock whose wall time is the mesh's, once it is synchronised, and the machine's before; monotonic time and timers are the machine's
- * always. It jumps when it is first synchronised, and only forwards from then on. Whoever carries questions and answers calls `answered`
+ * always. It jumps when it is first synchronised, and when mesh time does. Whoever carries questions and answers calls `answered`
  * and `malformed`.
  */
 export class FollowedClock implements Clock {
@@ -115,9 +115,13 @@ export class FollowedClock implements Clock {
   #step(event: FollowerEvent): void {
     if (!this.#isRunning) return;
     const { ask, onNote } = this.#options;
-    for (const effect of this.#follower.step(event, this.monotonicMs())) {
+    const nowMs = this.monotonicMs();
+    // Until now this clock has shown the machine's, which may have been set since the follower started from it.
+    const movedMs = this.isSynchronised ? 0 : this.#options.clock.wallMs() - this.#follower.at(nowMs).ms;
+    for (const effect of this.#follower.step(event, nowMs)) {
       if (effect.type === 'ask') ask(effect.server, effect.question);
-      else onNote?.(effect.note);
+      else if (effect.note.kind !== 'synchronised') onNote?.(effect.note);
+      else onNote?.({ ...effect.note, steppedByMs: effect.note.steppedByMs - movedMs });
     }
     this.#timer?.cancel();
     const delayMs = Math.max(0, this.#follower.nextDueMs - this.monotonicMs());

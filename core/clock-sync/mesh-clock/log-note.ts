@@ -5,6 +5,7 @@ type Say = (fields: object, text: string) => void;
 const TEXTS = {
   synchronised: ['info', 'synchronized with the mesh'],
   setForwards: ['warn', 'the clock was far behind mesh time and was stepped forward'],
+  setBack: ['warn', 'the clock was far ahead of mesh time and was stepped back'],
   silent: ['warn', 'no mesh time source is reachable'],
   heardAgain: ['info', 'a mesh time source is reachable again'],
 } as const satisfies Record<FollowerNote['kind'], [string, string]>;

@@ -135,6 +135,12 @@ export class SlewedClock {
     this.#stretch = { ...this.#target, slew: 0, slewUntilMs: monotonicMs };
   }
 
+  /** Moves a clock that follows nothing yet along with the wall clock that it started from. */
+  shift(byMs: number): void {
+    this.#target = { ...this.#target, shownMs: this.#target.shownMs + byMs };
+    this.#stretch = { ...this.#stretch, shownMs: this.#stretch.shownMs + byMs };
+  }
+
   #setTarget(target: Line, quality: Quality, monotonicMs: number): void {
     const ageMs = Math.max(0, monotonicMs - target.atMs);
     this.#target = { ...reanchored(target, monotonicMs), rate: this.#bounded(target.rate) };

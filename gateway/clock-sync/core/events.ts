@@ -1,4 +1,5 @@
 import type { Exchange } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ClockStep } from '../../../core/time/index.ts';
 import type { ProbePath } from './member-view.ts';
 import type { ClockMessage } from './messages.ts';
 import type { SavedClock } from './saved-clock.ts';
@@ -13,8 +14,10 @@ export type ClockEvent =
   | { type: 'message'; from: string; message: ClockMessage | undefined }
   /** The reference outside: at atMs it was utcMs, give or take. */
   | { type: 'reference'; atMs: number; utcMs: number; uncertaintyMs: number }
-  /** A person sets the mesh's time, at the master. */
-  | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute' }
+  /** An operator sets mesh time, at the master. A relative time stays against the system clocks, unless it is taken from one. */
+  | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute'; isSystemTime?: boolean }
+  /** The system clock has jumped to wallMs. */
+  | { type: 'system'; wallMs: number; isSuspend: boolean }
   /** The machine has slept for so long, and its monotonic clock stood still. */
   | { type: 'slept'; forMs: number }
   /** nextDueMs has come. */
@@ -24,12 +27,13 @@ export type ClockEffect =
   | { type: 'send'; to: string; message: ClockMessage }
   | { type: 'probe'; peer: string; count: number; spacingMs: number }
   | { type: 'save'; saved: SavedClock }
+  | { type: 'step'; step: ClockStep }
   | { type: 'note'; note: ClockNote };
 
 /** What a person may want to know. */
 export type ClockNote =
   | { kind: 'synchronised'; master: string; steppedByMs: number }
-  | { kind: 'set'; byMs: number; master: string }
+  | { kind: 'set'; byMs: number; master: string; cause: ClockStep['cause'] }
   | { kind: 'refused'; from: string; reason: RefusalReason }
   | { kind: 'disagreement'; clocks: string[] }
   | { kind: 'uncertain'; uncertaintyMs: number }

@@ -8,13 +8,14 @@ import {
   type SlewedClock,
   shownAt,
 } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { StepCause } from '../../../core/time/index.ts';
 import { type ClockReading, faultTolerantAverage, medianOf } from './average.ts';
 import { type MemberClock, MemberView } from './member-view.ts';
 import type { Adjust } from './messages.ts';
 import {
-  BEHIND_REFERENCE_MS_MAX,
   type ClockNodeOptions,
   COLD_ROUNDS,
+  OUTVOTED_ROUNDS,
   PULL_PPM_MAX,
   RATE_KNOWN_PPM,
   RATE_SLOTS_MIN,
@@ -24,9 +25,12 @@ import {
   REFERENCE_STALE_MS,
   SET_ROUNDS,
   SETTLED_ROUNDS,
+  SLEWED_MS_MAX,
   STALE_ROUNDS,
   UNSETTLED_PPM,
 } from './options.ts';
+import type { OwnSystemClock } from './own-system-clock.ts';
+import { SYSTEM_TOLERANCE_MS, type SystemClock, systemDoubt, votedOffsetMs } from './system-clocks.ts';
 
 /*
  * The master's part of Berkeley clock synchronisation (Gusella and Zatti 1989), while this gateway leads its site.
@@ -51,11 +55,20 @@ interface Measured {
   clock: MemberClock | undefined;
 }
 
+export interface Step {
+  shownMs: number;
+  uncertaintyMs: number;
+  kind: 'relative' | 'absolute';
+  cause: StepCause;
+}
+
 export interface MasterStart {
   term: number;
   members: readonly string[];
   isSettled: boolean;
   stepCount: number;
+  isPinned: boolean;
+  system: OwnSystemClock;
   /** Of the time that this gateway followed until now; undefined when it followed none. */
   epoch: string | undefined;
 }
@@ -65,6 +78,7 @@ export class Master {
   readonly #options: ClockNodeOptions;
   readonly #own: SlewedClock;
   readonly #reference: LineTracker;
+  readonly #system: OwnSystemClock;
   readonly #views = new Map<string, MemberView>();
   /** The mesh's time over our monotonic clock; undefined until the first round of a mesh that has none. */
   #time: Line | undefined;
@@ -73,6 +87,12 @@ export class Master {
   #isSettled: boolean;
   #settledRounds = 0;
   stepCount: number;
+  #stepCause: StepCause | undefined;
+  /** Whether an operator set the time. */
+  isPinned: boolean;
+  /** Why the system clocks do not confirm the time, as of the last round. */
+  doubt: Adjust['doubt'];
+  #outvotedRounds = 0;
   /** Of the time that it tells; undefined before the first. */
   epoch: string | undefined;
   round = 0;
@@ -89,6 +109,8 @@ export class Master {
     this.term = start.term;
     this.#isSettled = start.isSettled;
     this.stepCount = start.stepCount;
+    this.isPinned = start.isPinned;
+    this.#system = start.system;
     this.epoch = start.epoch;
     this.setMembers(start.members);
   }
@@ -136,15 +158,21 @@ export class Master {
     this.#time = reanchored(this.#time as Line, nowMs);
     const isJustSet = this.round <= this.#setInRound + SET_ROUNDS;
     const reference = isJustSet ? undefined : this.#freshReference(nowMs);
-    if (reference !== undefined) this.#followReference(reference, isFirst);
+    // A reference that is far away is left to `dueStep`, unless the time is only just beginning.
+    const isBeginning = this.#own.kind === 'none' && !this.isPinned;
+    const isFollowed = reference !== undefined && (isBeginning || !this.#isFar(reference, this.#time.shownMs));
+    if (isFollowed) this.#followReference(reference, isFirst);
     else if (!isFirst) this.#followMembers(measured, nowMs);
     this.#adoptOwn(nowMs);
+    this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
     return measured.map((member) => this.#correction(member, nowMs));
   }
 
-  /** A person sets the mesh's time. */
-  set(shownMs: number, uncertaintyMs: number, kind: 'relative' | 'absolute', nowMs: number): void {
+  /** Steps mesh time. */
+  set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
     this.stepCount += 1;
+    this.#stepCause = cause;
+    this.#outvotedRounds = 0;
     this.#setInRound = this.round;
     this.#time = { atMs: nowMs, shownMs, rate: this.#time?.rate ?? this.#own.target.rate };
     this.#basis = { atMs: nowMs, quality: { ...this.#quality(nowMs), kind, uncertaintyMs } };
@@ -152,20 +180,50 @@ export class Master {
   }
 
   /**
-   * UTC, where a mesh that has begun without it is far behind: machines without a battery come back with the time at which they lost their power,
-   * and perhaps before the network. What a person has set stays.
+   * The step that a wrong mesh time needs: machines without a real-time clock start before the network, with whatever time they have.
+   * A reference overrules the system clocks, and an operator both. To be called once a round.
    */
-  referenceFarAhead(nowMs: number): { ms: number; uncertaintyMs: number } | undefined {
-    if (this.#time === undefined || this.#basis?.quality.kind !== 'relative') return undefined;
-    const reference = this.#setInRound < 0 ? this.referenceNow(nowMs) : undefined;
-    if (reference === undefined) return undefined;
-    return reference.ms - shownAt(this.#time, nowMs) > BEHIND_REFERENCE_MS_MAX ? reference : undefined;
+  dueStep(nowMs: number): Step | undefined {
+    if (this.#time === undefined || this.isPinned) return undefined;
+    const meshMs = shownAt(this.#time, nowMs);
+    const reference = this.#freshReference(nowMs);
+    if (reference !== undefined) {
+      const { line, uncertaintyMs } = reference;
+      if (!this.#isFar(reference, meshMs)) return undefined;
+      return { shownMs: line.shownMs, uncertaintyMs, kind: 'absolute', cause: 'reference' };
+    }
+    // A time that a reference gave is held while that is unreachable.
+    if (this.#basis?.quality.kind !== 'relative') return undefined;
+    const votedMs = votedOffsetMs(this.#systemClocks(nowMs), this.#electorate(nowMs)) ?? 0;
+    this.#outvotedRounds = Math.abs(votedMs) > SYSTEM_TOLERANCE_MS ? this.#outvotedRounds + 1 : 0;
+    if (this.#outvotedRounds < OUTVOTED_ROUNDS) return undefined;
+    return { shownMs: meshMs + votedMs, uncertaintyMs: 0, kind: 'relative', cause: 'correction' };
   }
 
   /** UTC by the reference outside, if there is one that was heard lately. */
   referenceNow(nowMs: number): { ms: number; uncertaintyMs: number } | undefined {
     const estimate = this.#freshReference(nowMs);
     return estimate && { ms: estimate.line.shownMs, uncertaintyMs: estimate.uncertaintyMs };
+  }
+
+  /** The system clocks that were reported lately, and our own, against mesh time. */
+  #systemClocks(nowMs: number, meshMs = shownAt(this.#time as Line, nowMs)): SystemClock[] {
+    const { name, roundMs } = this.#options;
+    const own = { name, offsetMs: this.#system.at(nowMs) - meshMs, isSuspect: this.#system.isSuspect(nowMs) };
+    const others = this.views.flatMap((view) => {
+      const estimate = view.estimate(nowMs, STALE_ROUNDS * roundMs);
+      return (estimate && view.systemClock(estimate, meshMs, this.round - OUTVOTED_ROUNDS)) ?? [];
+    });
+    return [own, ...others];
+  }
+
+  /** Of two members, one decides alone while the other is offline: no majority can form. */
+  #electorate(nowMs: number) {
+    const { name, average, trusted, roundMs } = this.#options;
+    const { views } = this;
+    const isOffline = (view: MemberView): boolean => view.estimate(nowMs, STALE_ROUNDS * roundMs) === undefined;
+    const isAlone = views.length === 1 && this.round > COLD_ROUNDS && views.every(isOffline);
+    return { average, trusted, members: [name, ...(isAlone ? [] : views.map((view) => view.name))] };
   }
 
   #measure(nowMs: number): Measured[] {
@@ -200,10 +258,10 @@ export class Master {
     const isMajority = (clocks.length + 1) * 2 > this.#views.size + 1;
     if (!isMajority || (clocks.length < this.#views.size && this.round < COLD_ROUNDS)) return false;
     const running = this.#runningOf(clocks);
-    const readings = clocksOf(running.length > 0 ? running : clocks, own.ms);
+    if (running.length > 0) this.isPinned = running.some(({ clock }) => clock?.isPinned);
     // The wall clock of this machine counts only where the others have nothing better either.
-    if (running.length === 0) readings.push({ name: this.#options.name, offsetMs: 0 });
-    const offsetMs = this.#average(readings)?.offsetMs ?? medianOf(readings.map((reading) => reading.offsetMs));
+    const readings = running.length > 0 ? clocksOf(running, own.ms) : this.#coldReadings(clocks, own.ms, nowMs);
+    const offsetMs = this.#average(readings)?.offsetMs ?? middleOf(readings);
     this.#time = { atMs: nowMs, shownMs: own.ms + offsetMs, rate };
     this.epoch = running[0]?.clock?.epoch;
     const known = running.map(({ clock }) => clock?.uncertaintyMs ?? 0);
@@ -211,6 +269,21 @@ export class Master {
     const kind = isAbsolute ? ('absolute' as const) : ('relative' as const);
     this.#basis = { atMs: nowMs, quality: { ...this.#relativeQuality(), kind, uncertaintyMs: Math.max(0, ...known) } };
     return true;
+  }
+
+  /** The clocks that a new mesh time starts from: those an operator set, if half of them were, or else those that are not suspect. */
+  #coldReadings(clocks: Measured[], ownMs: number, nowMs: number): ClockReading[] {
+    const own = { name: this.#options.name, offsetMs: 0 };
+    const all = [...clocksOf(clocks, ownMs), own];
+    const pinned = clocksOf(
+      clocks.filter(({ clock }) => clock?.isPinned),
+      ownMs,
+    ).concat(this.isPinned ? [own] : []);
+    this.isPinned = pinned.length * 2 >= all.length;
+    if (this.isPinned) return pinned;
+    const suspects = this.#systemClocks(nowMs, ownMs).filter(({ isSuspect }) => isSuspect);
+    const credible = all.filter(({ name }) => !suspects.some((suspect) => suspect.name === name));
+    return credible.length > 0 ? credible : all;
   }
 
   /** Those that follow a time: of several times the one that most follow. */
@@ -224,6 +297,7 @@ export class Master {
 
   #followReference(reference: Estimate, isFirst: boolean): void {
     const time = this.#time as Line;
+    this.isPinned = false;
     const isOther = this.#basis?.quality.kind !== 'absolute';
     const aheadMs = reference.line.shownMs - time.shownMs;
     const shownMs = time.shownMs + (isFirst || isOther ? 1 : REFERENCE_GAIN) * aheadMs;
@@ -317,6 +391,9 @@ export class Master {
       epoch: this.epoch as string,
       isSettled: this.#isSettled,
       stepCount: this.stepCount,
+      stepCause: this.#stepCause,
+      isPinned: this.isPinned,
+      doubt: this.doubt,
       ...(clock === undefined ? {} : { correctionMs: time.shownMs - clock.shownMs }),
     };
     return { to: view.name, adjust };
@@ -335,10 +412,23 @@ export class Master {
     return { kind: 'relative', uncertaintyMs: 0, growthPpm, wanderPpmPerS: RATE_WANDER_PPM_PER_S };
   }
 
+  /** With a margin, so that every member that follows mesh time is far enough to step too. */
+  #isFar({ line, uncertaintyMs }: Estimate, meshMs: number): boolean {
+    return Math.abs(line.shownMs - meshMs) > SLEWED_MS_MAX + uncertaintyMs + this.#options.gammaMs;
+  }
+
   #freshReference(nowMs: number): Estimate | undefined {
     const estimate = this.#reference.estimate(nowMs);
     return estimate !== undefined && nowMs - estimate.sampledAtMs <= REFERENCE_STALE_MS ? estimate : undefined;
   }
+}
+
+/** The median, but never halfway between two clocks that are far apart: then the earlier, since a time ahead expires data. */
+function middleOf(readings: readonly ClockReading[]): number {
+  const offsets = readings.map(({ offsetMs }) => offsetMs).sort((a, b) => a - b);
+  const lowerMs = offsets[(offsets.length - 1) >> 1] as number;
+  const medianMs = medianOf(offsets);
+  return medianMs - lowerMs > SYSTEM_TOLERANCE_MS ? lowerMs : medianMs;
 }
 
 function clocksOf(measured: Measured[], againstMs: number): ClockReading[] {

@@ -6,6 +6,7 @@ import {
   type TrackerOptions,
 } from '../../../core/clock-sync/mesh-time/index.ts';
 import type { Report } from './messages.ts';
+import type { SystemClock } from './system-clocks.ts';
 
 export type ProbePath = 'udp' | 'tcp' | 'mqtt';
 
@@ -15,6 +16,7 @@ export interface MemberClock {
   uncertaintyMs: number;
   kind: Report['kind'];
   epoch: string | undefined;
+  isPinned: boolean;
 }
 
 /** What the master knows of one member: its monotonic clock by probes, and how its mesh clock goes by its own report. */
@@ -74,8 +76,16 @@ export class MemberView {
     if (report === undefined || (round !== undefined && report.round !== round)) return undefined;
     const shownMs = stretchAt(report.stretch, estimate.line.shownMs);
     const ownMs = report.uncertaintyMs ?? Number.POSITIVE_INFINITY;
-    const { kind, epoch } = report;
-    return { shownMs, uncertaintyMs: ownMs + estimate.uncertaintyMs, kind, epoch };
+    const { kind, epoch, isPinned = false } = report;
+    return { shownMs, uncertaintyMs: ownMs + estimate.uncertaintyMs, kind, epoch, isPinned };
+  }
+
+  /** Its system clock against meshMs, by a report of that round or a later one. */
+  systemClock(estimate: Estimate, meshMs: number, sinceRound: number): SystemClock | undefined {
+    const report = this.#report;
+    if (report?.system === undefined || report.round < sinceRound) return undefined;
+    const { aheadMs, isSuspect } = report.system;
+    return { name: this.name, offsetMs: estimate.line.shownMs + aheadMs - meshMs, isSuspect };
   }
 
   /** The rate of the mesh's time over its monotonic clock as it knows it from its masters; undefined while it follows none. */

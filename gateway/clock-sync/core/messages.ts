@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { STEP_CAUSES } from '../../../core/time/index.ts';
 
 /*
  * What master and members tell each other, on the gateways' transport or, where there is none, by MQTT. What is measured goes another
@@ -41,6 +42,10 @@ const reportSchema = z.object({
   uncertaintyMs: z.number().min(0).nullable(),
   /** The term of the master that it follows; -1 while it follows none. */
   followedTerm: z.number(),
+  /** Its system clock minus its monotonic clock, and whether that time is evidently wrong. Absent in 0.2.0, like `isPinned`. */
+  system: z.object({ aheadMs: wall, isSuspect: z.boolean() }).optional(),
+  /** Whether an operator set the time that it shows. */
+  isPinned: z.boolean().optional(),
 });
 
 /** The master tells a member the mesh's time, in terms of that member's monotonic clock, so that it may arrive late or twice. */
@@ -62,8 +67,14 @@ const adjustSchema = z.object({
   isSettled: z.boolean(),
   /** What the member's clock was behind when it reported; what it is corrected by. For people. */
   correctionMs: finite.optional(),
-  /** Counts the times that a person has set the mesh's time: a member that has not heard of this one sets its clock. */
+  /** Counts the steps of mesh time. */
   stepCount: z.int().min(0),
+  /** Of the last step. Absent in 0.2.0, like the fields below. */
+  stepCause: z.enum(STEP_CAUSES).optional().catch(undefined),
+  /** Whether an operator set the time, which the system clocks then do not move. */
+  isPinned: z.boolean().optional(),
+  /** Why the system clocks do not confirm the time. */
+  doubt: z.enum(['behind', 'disagrees']).optional().catch(undefined),
 });
 
 export const clockMessageSchema = z.discriminatedUnion('type', [askSchema, reportSchema, adjustSchema]);

@@ -6,16 +6,19 @@ import {
   SlewedClock,
   shownAt,
 } from '../../../core/clock-sync/mesh-time/index.ts';
+import { DISAGREEMENT_MS, type StepCause, type TimeDoubt } from '../../../core/time/index.ts';
 import { type ClockEffect, type ClockEvent, type ClockNote, REFUSAL_REASONS, type RefusalReason } from './events.ts';
-import { type Correction, Master } from './master.ts';
+import { type Correction, Master, type Step } from './master.ts';
 import type { Adjust, ClockMessage } from './messages.ts';
 import {
   type ClockNodeOptions,
   COLLECT_SHARE,
   REFERENCE_TRACKER,
   SLEEP_UNCERTAINTY_MS,
+  SLEWED_MS_MAX,
   STALE_ROUNDS,
 } from './options.ts';
+import { OwnSystemClock } from './own-system-clock.ts';
 import type { SavedClock } from './saved-clock.ts';
 import { type ClockNodeStatus, memberStatusOf } from './status.ts';
 
@@ -29,6 +32,7 @@ export class ClockNode {
   readonly clock: SlewedClock;
   readonly #options: ClockNodeOptions;
   readonly #reference: LineTracker;
+  readonly #system: OwnSystemClock;
   readonly #refused = Object.fromEntries(REFUSAL_REASONS.map((reason) => [reason, 0])) as Record<RefusalReason, number>;
   #effects: ClockEffect[] = [];
   #master: Master | undefined;
@@ -45,6 +49,9 @@ export class ClockNode {
   #stepCount = -1;
   /** The machine slept for so long, and its master may still go by what it knew of its clock before for so many rounds. */
   #slept = { forMs: 0, rounds: 0 };
+  /** Whether an operator set the time, and what the system clocks say about it; both as the master has it. */
+  #isPinned: boolean;
+  #systemDoubt: Adjust['doubt'];
   #isAlarmed = false;
   #phase: 'begin' | 'end' = 'begin';
   #dueMs: number;
@@ -58,7 +65,11 @@ export class ClockNode {
     this.#options = options;
     const { saved } = start;
     this.#isSettled = saved?.isSettled ?? false;
-    this.clock = new SlewedClock({ ...start, rate: 1 + (saved?.frequencyPpm ?? 0) * PPM }, options.slew);
+    this.#system = new OwnSystemClock(start, options.plausibleSinceMs);
+    const pinnedAheadMs = this.#system.pinnedAheadMs(saved);
+    this.#isPinned = pinnedAheadMs !== undefined;
+    const wallMs = start.wallMs + (pinnedAheadMs ?? 0);
+    this.clock = new SlewedClock({ ...start, wallMs, rate: 1 + (saved?.frequencyPpm ?? 0) * PPM }, options.slew);
     this.#reference = new LineTracker({ ...options.tracker, ...REFERENCE_TRACKER });
     this.#dueMs = start.monotonicMs;
     this.#saveDueMs = start.monotonicMs + SAVE_INTERVAL_MS;
@@ -91,6 +102,9 @@ export class ClockNode {
       case 'set':
         this.#onSet(event, nowMs);
         break;
+      case 'system':
+        this.#onSystemJump(event, nowMs);
+        break;
       case 'slept':
         this.#onSlept(event.forMs, nowMs);
         break;
@@ -109,6 +123,16 @@ export class ClockNode {
   /** Names the beginning of the time that it follows; undefined while it follows none. */
   get epoch(): string | undefined {
     return this.#epoch;
+  }
+
+  /** Why the time may be wrong; a recent step is not considered. */
+  doubt(nowMs: number): TimeDoubt | undefined {
+    const { kind } = this.clock;
+    const isChosen = kind === 'absolute' || (kind === 'relative' && this.#isPinned);
+    if (isChosen) return undefined;
+    if (this.#shownMs(nowMs) < this.#options.plausibleSinceMs) return 'implausible';
+    if (kind !== 'none') return this.#systemDoubt;
+    return this.#system.isSuspect(nowMs) ? 'behind' : 'unsynchronized';
   }
 
   get isMaster(): boolean {
@@ -131,6 +155,7 @@ export class ClockNode {
       steps: this.clock.steps,
       isSettled: master?.isSettled ?? this.#isSettled,
       isAlarmed: this.#isAlarmed,
+      isPinned: this.#isPinned,
       refused: { ...this.#refused },
       members: (master?.views ?? []).map((view) => memberStatusOf(view, nowMs)),
       disagreements: this.#disagreements + (master?.disagreements ?? 0),
@@ -155,6 +180,8 @@ export class ClockNode {
       ...{ term, members },
       isSettled: this.#isSettled,
       stepCount: Math.max(0, this.#stepCount),
+      isPinned: this.#isPinned,
+      system: this.#system,
       epoch: this.#epoch,
     });
     this.#phase = 'begin';
@@ -198,13 +225,10 @@ export class ClockNode {
   }
 
   #endRound(master: Master, nowMs: number): void {
-    const farAhead = master.referenceFarAhead(nowMs);
-    if (farAhead !== undefined) {
-      const { ms: shownMs, uncertaintyMs } = farAhead;
-      this.#onSet({ type: 'set', shownMs, uncertaintyMs, kind: 'absolute' }, nowMs);
-    }
+    const step = master.dueStep(nowMs);
+    if (step !== undefined) this.#stepMesh(master, step, nowMs);
     const wasNone = this.clock.kind === 'none';
-    const beforeMs = this.clock.at(nowMs).ms;
+    const beforeMs = this.#shownMs(nowMs);
     const disagreed = master.disagreements;
     const corrections: Correction[] = master.endRound(nowMs);
     for (const { to, adjust } of corrections) this.#send(to, adjust);
@@ -213,11 +237,9 @@ export class ClockNode {
     this.#followed = { master: name, term: master.term };
     this.#epoch = master.epoch;
     this.#correctionMs = this.clock.behindMs(nowMs);
-    if (wasNone) {
-      const steppedByMs = this.clock.at(nowMs).ms - beforeMs;
-      this.#note({ kind: 'synchronised', master: name, steppedByMs });
-      this.#save(nowMs);
-    }
+    this.#isPinned = master.isPinned;
+    this.#systemDoubt = master.doubt;
+    if (wasNone) this.#stepped('first', beforeMs, name, nowMs);
     if (disagreed === 0 && master.disagreements > 0) {
       this.#note({ kind: 'disagreement', clocks: master.views.map((view) => view.name) });
     }
@@ -266,6 +288,8 @@ export class ClockNode {
       uncertaintyMs: Number.isFinite(uncertaintyMs) ? uncertaintyMs : null,
       ...(this.#epoch === undefined ? {} : { epoch: this.#epoch }),
       followedTerm: this.#followed?.term ?? -1,
+      system: { aheadMs: this.#system.aheadMs, isSuspect: this.#system.isSuspect(nowMs) },
+      isPinned: this.#isPinned,
     });
   }
 
@@ -277,18 +301,31 @@ export class ClockNode {
     this.#epoch = rest.epoch;
     this.#correctionMs = rest.correctionMs;
     const wasNone = this.clock.kind === 'none';
-    const isSet = (this.#stepCount >= 0 && rest.stepCount > this.#stepCount) || this.#isBehindBySleep(target, nowMs);
+    const isNewStep = rest.stepCount > Math.max(0, this.#stepCount);
     this.#stepCount = rest.stepCount;
-    if (!wasNone && !isSet) {
+    const toMs = shownAt(target, nowMs);
+    const isOffSystem = Math.abs(toMs - this.#system.at(nowMs)) > DISAGREEMENT_MS;
+    // A 0.2.0 master does not judge the system clocks, and steps away from them only for an operator.
+    const isOldMaster = rest.isPinned === undefined;
+    this.#isPinned = rest.isPinned ?? (isNewStep ? isOffSystem && quality.kind === 'relative' : this.#isPinned);
+    this.#systemDoubt = isOldMaster && isOffSystem ? 'disagrees' : rest.doubt;
+    const beforeMs = this.#shownMs(nowMs);
+    const stepCause = isNewStep ? (rest.stepCause ?? 'mesh') : undefined;
+    const cause = wasNone ? 'first' : this.#causeToStep(target, quality.uncertaintyMs, stepCause, nowMs);
+    if (cause === undefined) {
       this.clock.follow(target, quality, nowMs);
       return;
     }
-    const beforeMs = this.clock.at(nowMs).ms;
     this.clock.step(target, quality, nowMs);
-    const byMs = this.clock.at(nowMs).ms - beforeMs;
-    if (wasNone) this.#note({ kind: 'synchronised', master: from, steppedByMs: byMs });
-    else this.#note({ kind: 'set', byMs, master: from });
-    this.#save(nowMs);
+    this.#stepped(cause, beforeMs, from, nowMs);
+  }
+
+  /** Undefined if a member should slew. One that kept running through a restart of the others may not share the error they corrected. */
+  #causeToStep(target: Line, uncertaintyMs: number, told: StepCause | undefined, nowMs: number): StepCause | undefined {
+    if (this.#isBehindBySleep(target, nowMs)) return 'suspend';
+    if (told === 'operator' || told === 'suspend') return told;
+    const offMs = Math.abs(shownAt(target, nowMs) - this.clock.at(nowMs).ms);
+    return offMs > SLEWED_MS_MAX + (told === undefined ? uncertaintyMs : 0) ? (told ?? 'mesh') : undefined;
   }
 
   /** Whether the target is where this clock would be if it had not stood still while the machine slept. */
@@ -310,13 +347,50 @@ export class ClockNode {
     if (this.#master === undefined || kind === 'none') return;
     const { ms, uncertaintyMs } = this.clock.at(nowMs);
     const ofSleepMs = kind === 'absolute' ? uncertaintyMs + SLEEP_UNCERTAINTY_MS : 0;
-    this.#onSet({ type: 'set', shownMs: ms + forMs, uncertaintyMs: ofSleepMs, kind }, nowMs);
+    this.#stepMesh(this.#master, { shownMs: ms + forMs, uncertaintyMs: ofSleepMs, kind, cause: 'suspend' }, nowMs);
   }
 
-  #onSet({ shownMs, uncertaintyMs, kind }: ClockEvent & { type: 'set' }, nowMs: number): void {
-    const byMs = shownMs - this.clock.at(nowMs).ms;
-    this.#master?.set(shownMs, uncertaintyMs, kind, nowMs);
-    this.#note({ kind: 'set', byMs, master: this.#options.name });
+  #onSet({ shownMs, uncertaintyMs, kind, isSystemTime }: ClockEvent & { type: 'set' }, nowMs: number): void {
+    const master = this.#master;
+    if (master === undefined) return;
+    master.isPinned = kind === 'relative' && isSystemTime !== true;
+    this.#isPinned = master.isPinned;
+    this.#systemDoubt = undefined;
+    if (isSystemTime) this.#system.confirm();
+    this.#stepMesh(master, { shownMs, uncertaintyMs, kind, cause: 'operator' }, nowMs);
+  }
+
+  /** Until there is a mesh time, the system clock stands in for it. */
+  #onSystemJump({ wallMs, isSuspend }: ClockEvent & { type: 'system' }, nowMs: number): void {
+    const byMs = wallMs - this.#system.at(nowMs);
+    this.#system.aheadMs += byMs;
+    if (!isSuspend) this.#system.confirm();
+    if (this.clock.kind !== 'none') {
+      if (this.#isPinned) this.#save(nowMs);
+      return;
+    }
+    if (isSuspend || !this.#isPinned) this.clock.shift(byMs);
+    this.#effects.push({ type: 'step', step: { byMs, toMs: wallMs, cause: isSuspend ? 'suspend' : 'correction' } });
+  }
+
+  #stepMesh(master: Master, step: Step, nowMs: number): void {
+    const beforeMs = this.#shownMs(nowMs);
+    master.set(step, nowMs);
+    this.#stepped(step.cause, beforeMs, this.#options.name, nowMs);
+  }
+
+  #stepped(cause: StepCause, beforeMs: number, master: string, nowMs: number): void {
+    const toMs = this.clock.at(nowMs).ms;
+    const byMs = toMs - beforeMs;
+    this.#effects.push({ type: 'step', step: { byMs, toMs, cause } });
+    if (cause === 'first') this.#note({ kind: 'synchronised', master, steppedByMs: byMs });
+    else this.#note({ kind: 'set', byMs, master, cause });
+    this.#save(nowMs);
+  }
+
+  /** The time that this gateway's timestamps have. */
+  #shownMs(nowMs: number): number {
+    return this.clock.kind === 'none' ? this.#system.at(nowMs) : this.clock.at(nowMs).ms;
   }
 
   #watch(nowMs: number): void {
@@ -332,7 +406,12 @@ export class ClockNode {
     this.#saveDueMs = nowMs + SAVE_INTERVAL_MS;
     if (this.clock.kind === 'none') return;
     const isSettled = this.#master?.isSettled ?? this.#isSettled;
-    this.#effects.push({ type: 'save', saved: { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled } });
+    const { ms } = this.clock.at(nowMs);
+    // The evidence against a clock that is behind must outlast another restart.
+    const lastMs = (this.doubt(nowMs) === undefined ? undefined : this.#system.recordAheadMs(nowMs)) ?? Math.round(ms);
+    const saved: SavedClock = { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled, lastMs };
+    if (this.#isPinned) saved.pin = { aheadMs: ms - this.#system.at(nowMs), systemAheadMs: this.#system.aheadMs };
+    this.#effects.push({ type: 'save', saved });
   }
 
   #send(to: string, message: ClockMessage): void {

@@ -4,6 +4,7 @@ import {
   TRACKER_DEFAULTS,
   type TrackerOptions,
 } from '../../../core/clock-sync/mesh-time/index.ts';
+import { PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
 import type { AverageName } from './average.ts';
 
 export interface ClockNodeOptions {
@@ -23,6 +24,8 @@ export interface ClockNodeOptions {
   trusted: readonly string[];
   /** An error beyond this makes an alarm. */
   uncertaintyMsMax: number;
+  /** A system clock that shows an earlier time has no vote. */
+  plausibleSinceMs: number;
   slew: SlewOptions;
   tracker: TrackerOptions;
 }
@@ -35,6 +38,7 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
   gammaMs: 20,
   trusted: [],
   uncertaintyMsMax: 50,
+  plausibleSinceMs: PLAUSIBLE_SINCE_MS,
   slew: SLEW_DEFAULTS,
   tracker: TRACKER_DEFAULTS,
 };
@@ -65,8 +69,10 @@ export const RATE_KNOWN_PPM = 5;
 /** And it is told to it once it is known to this, or was measured for so many slots of time. */
 export const RATE_UNKNOWN_PPM = 50;
 export const RATE_SLOTS_MIN = 16;
-/** A mesh that is further behind a reference that it hears for the first time is set to it: to catch up a second takes half an hour. */
-export const BEHIND_REFERENCE_MS_MAX = 1_000;
+/** A clock that is further from its master or its reference is stepped: to slew a second takes half an hour. */
+export const SLEWED_MS_MAX = 1_000;
+/** The system clocks must outvote mesh time in so many rounds in a row. */
+export const OUTVOTED_ROUNDS = 3;
 /** A time that was set is told as it is for so many rounds: all members are to have it before it goes towards the reference outside. */
 export const SET_ROUNDS = 3;
 /** The rate is settled after so many rounds in which a majority's was known. */

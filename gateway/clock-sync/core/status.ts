@@ -18,6 +18,8 @@ export interface ClockNodeStatus {
   steps: number;
   isSettled: boolean;
   isAlarmed: boolean;
+  /** Whether an operator set the time. */
+  isPinned: boolean;
   refused: Record<RefusalReason, number>;
   /** Of the master alone. */
   members: ClockMemberStatus[];

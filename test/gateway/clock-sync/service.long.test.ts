@@ -59,8 +59,7 @@ describe('the clocks of a site', () => {
 
   it('go on where they would be when the machine has slept', async () => {
     let sleptMs = 0;
-    const uptimeMs = (): number => systemClock.monotonicMs() + sleptMs;
-    for (const name of NAMES) await site.add(name, { uptimeMs });
+    for (const name of NAMES) await site.add(name, { sleptMs: () => sleptMs });
     site.lead('g1');
     await synchronised();
     sleptMs = 3_600_000;

@@ -73,7 +73,8 @@ interface AddOptions {
   aheadMs?: number;
   /** By MQTT alone: no address of the others is known, and there is no connection with them. */
   isByMqtt?: boolean;
-  uptimeMs?: () => number;
+  /** How long the machine has slept, which moves its wall clock and its uptime. */
+  sleptMs?: () => number;
 }
 
 /** Clock services of one site in this process: real sockets and threads, and a leader that the test names. */
@@ -99,11 +100,11 @@ export class ClockSite {
   }
 
   async add(name: string, options: AddOptions = {}): Promise<ClockService> {
-    const { time = {}, aheadMs = 0, isByMqtt = false, uptimeMs } = options;
+    const { time = {}, aheadMs = 0, isByMqtt = false, sleptMs = () => 0 } = options;
     const own = { site: SITE, name };
     const clock: Clock = {
       monotonicMs: () => systemClock.monotonicMs(),
-      wallMs: () => systemClock.wallMs() + aheadMs,
+      wallMs: () => systemClock.wallMs() + aheadMs + sleptMs(),
       setTimer: (delayMs, callback) => systemClock.setTimer(delayMs, callback),
     };
     const transport = this.#network.transport(own);
@@ -117,7 +118,7 @@ export class ClockSite {
       ...{ own, gateways: this.names, siteKey: SITE_KEY, dataDir: this.folder, topics: this.#topicsOf() },
       ...{
         clock,
-        uptimeMs,
+        uptimeMs: () => systemClock.monotonicMs() + sleptMs(),
         random: seededRandom(name),
         log: pino({ level: 'warn' }, { write: (line) => this.logged.push(line) }),
       },

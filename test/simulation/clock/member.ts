@@ -24,6 +24,8 @@ export interface Lie {
   shownMs(monotonicMs: number): number;
 }
 
+/** A year before every world begins. */
+const PLAUSIBLE_SINCE_MS = 1_704_067_200_000;
 const TICK = 0;
 const BOOT_RANDOM = 1_000_000_000;
 
@@ -48,7 +50,8 @@ export class SimMember implements Program<Wire> {
     this.boot = bootOf(machine.random);
     const saved = disk.checkpoint?.isIntact ? disk.checkpoint.value : undefined;
     const start = { monotonicMs: machine.monotonicMs(), wallMs: machine.wallMs(), saved };
-    this.node = new ClockNode({ ...CLOCK_NODE_DEFAULTS, name: nameOf(machine.id), boot: this.boot }, start);
+    const own = { name: nameOf(machine.id), boot: this.boot, plausibleSinceMs: PLAUSIBLE_SINCE_MS };
+    this.node = new ClockNode({ ...CLOCK_NODE_DEFAULTS, ...own }, start);
     this.#machine.setTimer(0, TICK);
   }
 

@@ -8,8 +8,8 @@ import { type RoundOutcome, Rounds } from './rounds.ts';
 /*
  * Follows the mesh's time as a client of the gateways (Cristian 1989): it asks one of them in rounds, keeps for each direction the bounds of
  * the quickest messages (see LineTracker), and steers a clock of its own along the line that they allow. The clock is set once, when the first
- * round has been answered, and goes by its rate from then on; only when it is far behind, since the machine slept, it is set
- * forwards. It never goes backwards.
+ * round has been answered, and goes by its rate from then on; it is stepped again only when it is far off, because mesh time was
+ * stepped or the machine slept.
  *
  * Answers are told apart by the id of their question, which only who was asked has seen: a second one, or one to a question that was never
  * asked, is counted and changes nothing. Whether an answer is a gateway's is settled before: by the rights of the broker over
@@ -31,7 +31,7 @@ export type FollowerEffect =
 
 export type FollowerNote =
   | { kind: 'synchronised'; serverId: string; steppedByMs: number }
-  | { kind: 'setForwards'; serverId: string; byMs: number }
+  | { kind: 'setForwards' | 'setBack'; serverId: string; byMs: number }
   | { kind: 'silent'; server: string }
   | { kind: 'heardAgain'; serverId: string };
 
@@ -158,6 +158,7 @@ export class TimeFollower {
     }
     const before = this.#tracker.impossible;
     const t4Ms = asked.t1Ms === t1Ms ? receivedMs : Number.NaN;
+    if (this.#isAfterStep(answer, t4Ms)) this.#forget();
     this.#tracker.addExchange({ t1Ms: asked.t1Ms, t2Ms, t3Ms, t4Ms }, uncertaintyMs);
     if (this.#tracker.impossible > before) {
       this.#counts.impossible += 1;
@@ -166,6 +167,19 @@ export class TimeFollower {
     this.#counts.answered += 1;
     this.#last = answer;
     this.#rounds.answered(true, receivedMs);
+  }
+
+  /** Whether the answer is too far from the earlier ones for any delay to explain. */
+  #isAfterStep({ t1Ms, t2Ms, t3Ms, uncertaintyMs }: TimeAnswer, t4Ms: number): boolean {
+    const known = this.#tracker.estimate(t4Ms);
+    if (known === undefined || !(t3Ms >= t2Ms && t3Ms - t2Ms <= t4Ms - t1Ms)) return false;
+    const explainedMs = t4Ms - t1Ms + uncertaintyMs + known.uncertaintyMs;
+    return Math.abs(t3Ms - known.line.shownMs) > explainedMs + this.#options.stepMsMin;
+  }
+
+  #forget(): void {
+    this.#tracker.forget();
+    this.#rounds.doubt();
   }
 
   #endRound(outcome: RoundOutcome, server: string, nowMs: number): void {
@@ -189,14 +203,14 @@ export class TimeFollower {
     };
     const byMs = estimate.line.shownMs - this.clock.at(nowMs).ms;
     const isFirst = !this.isSynchronised;
-    const isFarBehind = byMs > Math.max(this.#options.stepMsMin, estimate.uncertaintyMs);
-    if (!isFirst && !isFarBehind) {
+    const isFarOff = Math.abs(byMs) > Math.max(this.#options.stepMsMin, estimate.uncertaintyMs);
+    if (!isFirst && !isFarOff) {
       this.clock.follow(estimate.line, quality, nowMs);
       return;
     }
     this.clock.step(estimate.line, quality, nowMs);
     if (isFirst) this.#note({ kind: 'synchronised', serverId, steppedByMs: byMs });
-    else this.#note({ kind: 'setForwards', serverId, byMs });
+    else this.#note({ kind: byMs > 0 ? 'setForwards' : 'setBack', serverId, byMs });
   }
 
   /** 64 bits in hex. */

@@ -19,7 +19,7 @@ export interface FollowerOptions {
   silentIntervalMsMax: number;
   /** Share of an interval that chance takes off or adds, so that a fleet does not ask all at once. 0 to 1. */
   jitter: number;
-  /** Behind by more, the clock is set forwards instead of slewed: the machine slept, and its monotonic clock with it. */
+  /** Off by more, the clock is stepped instead of slewed: mesh time was stepped, or the machine slept. */
   stepMsMin: number;
   slew: SlewOptions;
   tracker: TrackerOptions;

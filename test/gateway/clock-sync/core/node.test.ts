@@ -1,105 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import {
-  CLOCK_NODE_DEFAULTS,
-  type ClockEffect,
   type ClockMessage,
-  ClockNode,
   decodeClockMessage,
   encodeClockMessage,
   type SavedClock,
 } from '../../../../gateway/clock-sync/core/index.ts';
-
-const WALL_MS = 1_700_000_000_000;
-const DELAY_MS = 0.2;
-
-interface Member {
-  node: ClockNode;
-  boot: string;
-  /** Its monotonic clock is so far ahead of that of the world. */
-  aheadMs: number;
-}
-
-/** Nodes joined without loss, moved by hand; the first leads. */
-class Site {
-  readonly members = new Map<string, Member>();
-  readonly notes: [string, string][] = [];
-  readonly saved = new Map<string, SavedClock>();
-  nowMs = 1_000;
-  #away = new Set<string>();
-
-  constructor(walls: Record<string, number>) {
-    for (const [name, wallMs] of Object.entries(walls)) this.add(name, wallMs);
-  }
-
-  add(name: string, offMs: number, saved?: SavedClock): Member {
-    const aheadMs = name.charCodeAt(name.length - 1) * 1_000;
-    const boot = `boot ${name} ${this.nowMs}`;
-    const start = { monotonicMs: this.nowMs + aheadMs, wallMs: WALL_MS + this.nowMs + offMs, saved };
-    const member = { node: new ClockNode({ ...CLOCK_NODE_DEFAULTS, name, boot }, start), boot, aheadMs };
-    this.members.set(name, member);
-    return member;
-  }
-
-  lead(leader: string, term: number): void {
-    const members = [...this.members.keys()];
-    for (const name of members) {
-      this.do(name, { type: 'role', term, isMaster: name === leader, leader, members });
-    }
-  }
-
-  do(name: string, event: Parameters<ClockNode['step']>[0]): void {
-    const { node, aheadMs } = this.get(name);
-    for (const effect of node.step(event, this.nowMs + aheadMs)) this.#carryOut(name, effect);
-  }
-
-  get(name: string): Member {
-    return this.members.get(name) as Member;
-  }
-
-  at(name: string) {
-    const { node, aheadMs } = this.get(name);
-    return node.at(this.nowMs + aheadMs);
-  }
-
-  cut(name: string): void {
-    this.#away.add(name);
-  }
-
-  /** These machines stand still for so long, and their monotonic clocks with them; they notice it when they go on. */
-  sleep(names: readonly string[], forMs: number): void {
-    this.nowMs += forMs;
-    for (const name of names) this.get(name).aheadMs -= forMs;
-    for (const name of names) this.do(name, { type: 'slept', forMs });
-  }
-
-  run(forMs: number): void {
-    for (const endMs = this.nowMs + forMs; this.nowMs < endMs; this.nowMs += 50) {
-      for (const name of this.members.keys()) this.do(name, { type: 'tick' });
-    }
-  }
-
-  #carryOut(from: string, effect: ClockEffect): void {
-    const { aheadMs } = this.get(from);
-    if (effect.type === 'note') this.notes.push([from, effect.note.kind]);
-    if (effect.type === 'save') this.saved.set(from, effect.saved);
-    const to = effect.type === 'send' ? effect.to : effect.type === 'probe' ? effect.peer : undefined;
-    if (to === undefined || this.#away.has(to) || this.#away.has(from)) return;
-    const peer = this.get(to);
-    if (effect.type === 'send') {
-      this.do(to, { type: 'message', from, message: decodeClockMessage(encodeClockMessage(effect.message)) });
-      return;
-    }
-    const t1Ms = this.nowMs + aheadMs - 2 * DELAY_MS;
-    const t2Ms = this.nowMs - DELAY_MS + peer.aheadMs;
-    const exchange = { t1Ms, t2Ms, t3Ms: t2Ms, t4Ms: this.nowMs + aheadMs };
-    this.do(from, { type: 'exchange', peer: to, boot: peer.boot, path: 'udp', exchange });
-  }
-}
-
-const spread = (site: Site): number => {
-  const all = [...site.members.keys()].map((name) => site.at(name).ms);
-  return Math.max(...all) - Math.min(...all);
-};
+import { Site, spread, WALL_MS } from './site.ts';
 
 describe('a site of clocks', () => {
   it('begins with the average of those that agree, within the first second', () => {
@@ -236,29 +142,22 @@ describe('a site of clocks', () => {
     expect(site.get('c').node.status(site.nowMs).isAlarmed).toBe(true);
   });
 
-  it('is set to a reference that it hears late and is far behind, and not back to one', () => {
-    const site = new Site({ a: 0, b: 1, c: 2 });
-    site.lead('a', 1);
-    site.run(5_000);
-    const hear = (aheadMs: number): void => {
+  it.each([7_200_000, -7_200_000])(
+    'is stepped to a reference that it hears late, %i ms from its system clocks',
+    (aheadMs) => {
+      const site = new Site({ a: 0, b: 1, c: 2 });
+      site.lead('a', 1);
+      site.run(5_000);
       const atMs = site.nowMs + site.get('a').aheadMs;
       site.do('a', { type: 'reference', atMs, utcMs: WALL_MS + site.nowMs + aheadMs, uncertaintyMs: 5 });
-    };
-    hear(7_200_000);
-    site.run(5_000);
-    for (const name of ['a', 'b', 'c']) {
-      expect(Math.abs(site.at(name).ms - WALL_MS - site.nowMs - 7_200_000)).toBeLessThan(10);
-      expect(site.get(name).node.clock.kind).toBe('absolute');
-    }
-    const other = new Site({ a: 0, b: 1, c: 2 });
-    other.lead('a', 1);
-    other.run(5_000);
-    const atMs = other.nowMs + other.get('a').aheadMs;
-    other.do('a', { type: 'reference', atMs, utcMs: WALL_MS + other.nowMs - 7_200_000, uncertaintyMs: 5 });
-    const beforeMs = other.at('b').ms;
-    other.run(5_000);
-    expect(other.at('b').ms).toBeGreaterThan(beforeMs);
-  });
+      site.run(20_000);
+      for (const name of ['a', 'b', 'c']) {
+        expect(Math.abs(site.at(name).ms - WALL_MS - site.nowMs - aheadMs)).toBeLessThan(10);
+        expect(site.get(name).node.clock.kind).toBe('absolute');
+      }
+      expect(site.causes('b')).toEqual(['first', 'reference']);
+    },
+  );
 
   it('keeps its frequency over a restart', () => {
     const saved: SavedClock = { version: 1, frequencyPpm: 42, isSettled: true };

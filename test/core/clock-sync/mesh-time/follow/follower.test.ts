@@ -158,23 +158,31 @@ describe('TimeFollower', () => {
     expect(world.follower.counts.unasked).toBe(1);
   });
 
-  it('sets itself forwards after the machine has slept, and slews what is less, or backwards', () => {
+  it.each([
+    ['setForwards', 3_600 * S],
+    ['setBack', -365 * 86_400 * S],
+    ['setBack', -1_500],
+  ])('follows a step of mesh time in its next round: %s by %i ms', (kind, byMs) => {
+    const world = new VirtualServers();
+    world.run(600 * S);
+    world.servers['a']!.aheadMs = byMs;
+    world.run(80 * S);
+    expect(world.notes.at(-1)).toMatchObject({ kind });
+    expect(world.follower.clock.steps).toBe(2);
+    expect(Math.abs(world.error().errorMs - byMs)).toBeLessThan(5);
+  });
+
+  it('slews back by less than a second, and includes the rest in its uncertainty', () => {
     const world = new VirtualServers();
     world.run(60 * S);
-    world.servers['a']!.aheadMs = 3_600 * S;
-    world.run(300 * S);
-    expect(world.notes.at(-1)).toMatchObject({ kind: 'setForwards' });
-    expect(Math.abs(world.error().errorMs - 3_600 * S)).toBeLessThan(5);
-    world.servers['a']!.aheadMs = 0;
+    world.servers['a']!.aheadMs = -900;
     let shownMs = 0;
     world.run(300 * S, () => {
       const { ms } = world.follower.at(world.nowMs);
       expect(ms).toBeGreaterThanOrEqual(shownMs);
       shownMs = ms;
     });
-    expect(world.follower.clock.steps).toBe(2);
-    expect(world.error().errorMs).toBeGreaterThan(3_599 * S);
-    // It owns up to it.
-    expect(world.error().uncertaintyMs).toBeGreaterThan(3_599 * S);
+    expect(world.follower.clock.steps).toBe(1);
+    expect(world.error().uncertaintyMs).toBeGreaterThan(700);
   });
 });

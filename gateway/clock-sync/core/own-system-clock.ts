@@ -1,0 +1,47 @@
+import type { SavedClock } from './saved-clock.ts';
+import { SYSTEM_TOLERANCE_MS } from './system-clocks.ts';
+
+/** A system clock may start this much before the recorded time. */
+const BEHIND_MS_MIN = 60_000;
+/** A record that is further ahead more likely comes from a run with a wrong clock than this clock is wrong. */
+const BEHIND_MS_MAX = 30 * 86_400_000;
+
+/** The system clock of this machine, as a line over its monotonic clock, and the evidence against it. */
+export class OwnSystemClock {
+  /** System time minus monotonic time. */
+  aheadMs: number;
+  readonly #plausibleSinceMs: number;
+  #recordedMs: number | undefined;
+
+  constructor(start: { monotonicMs: number; wallMs: number; saved: SavedClock | undefined }, plausibleSinceMs: number) {
+    const lastMs = start.saved?.lastMs;
+    this.aheadMs = start.wallMs - start.monotonicMs;
+    this.#plausibleSinceMs = plausibleSinceMs;
+    this.#recordedMs = lastMs !== undefined && lastMs - start.wallMs <= BEHIND_MS_MAX ? lastMs : undefined;
+  }
+
+  at(monotonicMs: number): number {
+    return monotonicMs + this.aheadMs;
+  }
+
+  /** The time recorded before the start, while this clock is behind it. */
+  recordAheadMs(monotonicMs: number): number | undefined {
+    const recordedMs = this.#recordedMs;
+    return recordedMs !== undefined && recordedMs - this.at(monotonicMs) > BEHIND_MS_MIN ? recordedMs : undefined;
+  }
+
+  isSuspect(monotonicMs: number): boolean {
+    return this.at(monotonicMs) < this.#plausibleSinceMs || this.recordAheadMs(monotonicMs) !== undefined;
+  }
+
+  /** NTP or an operator has set the clock, or vouched for it: that outweighs the record. */
+  confirm(): void {
+    this.#recordedMs = undefined;
+  }
+
+  /** How far a saved operator's time is ahead of this clock. It holds until the machine reboots or its clock is set. */
+  pinnedAheadMs(saved: SavedClock | undefined): number | undefined {
+    const pin = saved?.pin;
+    return pin && Math.abs(pin.systemAheadMs - this.aheadMs) <= SYSTEM_TOLERANCE_MS ? pin.aheadMs : undefined;
+  }
+}

@@ -1,0 +1,50 @@
+import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
+import { type AverageName, type AverageOptions, type ClockReading, faultTolerantAverage } from './average.ts';
+
+/*
+ * What the system clocks of a site say about mesh time. NTP corrects each machine at its own moment, and any one of them may be wrong,
+ * so the clocks vote: a time wins when more than half of the members show it. A clock that is evidently wrong abstains.
+ */
+
+/** System clocks this close show the same time, and mesh time this close to theirs is not stepped. */
+export const SYSTEM_TOLERANCE_MS = 2_000;
+
+/** A system clock. Its offset is against mesh time. */
+export interface SystemClock extends ClockReading {
+  /** It shows a time before this release, or before the one that its node recorded last. */
+  isSuspect: boolean;
+}
+
+export interface Electorate extends Pick<AverageOptions, 'trusted'> {
+  average: AverageName;
+  /** Every member that counts, whether it has reported its clock or not. */
+  members: readonly string[];
+}
+
+/** How far the winning time is ahead of mesh time, in ms; undefined without a majority. */
+export function votedOffsetMs(clocks: readonly SystemClock[], electorate: Electorate): number | undefined {
+  const suspects = clocks.filter(({ isSuspect }) => isSuspect).map(({ name }) => name);
+  const voters = votersOf(electorate).filter((name) => !suspects.includes(name));
+  const votes = clocks.filter(({ name }) => voters.includes(name));
+  const agreed = faultTolerantAverage('cluster', votes, { gammaMs: SYSTEM_TOLERANCE_MS, trusted: [] });
+  return agreed !== undefined && agreed.accepted.length * 2 > voters.length ? agreed.offsetMs : undefined;
+}
+
+/** Why these clocks do not confirm mesh time; undefined if they do. */
+export function systemDoubt(
+  clocks: readonly SystemClock[],
+  electorate: Electorate,
+): 'behind' | 'disagrees' | undefined {
+  const voters = votersOf(electorate);
+  const isNear = ({ offsetMs }: SystemClock): boolean => Math.abs(offsetMs) <= DISAGREEMENT_MS;
+  const credible = clocks.filter(({ name, isSuspect }) => !isSuspect && voters.includes(name));
+  if (credible.length > 0) return credible.filter(isNear).length * 2 > credible.length ? undefined : 'disagrees';
+  if (!clocks.some(isNear)) return 'disagrees';
+  return clocks.some((clock) => isNear(clock) && !clock.isSuspect) ? undefined : 'behind';
+}
+
+/** With `time.average: median`, only the trusted members, if any are named. */
+function votersOf({ average, trusted, members }: Electorate): readonly string[] {
+  const named = average === 'median' ? members.filter((name) => trusted.includes(name)) : [];
+  return named.length > 0 ? named : members;
+}
