@@ -13,6 +13,7 @@ import {
   SEGMENT_HEADER_BYTES,
 } from './frame.ts';
 import { type LogFs, readTolerantly } from './fs.ts';
+import { mirrorOf, removeMirror, repairSegment } from './mirror.ts';
 import { isPadding } from './padding.ts';
 import { type FoundSegment, findSegments, withFile } from './recovery.ts';
 import { segmentName } from './segment.ts';
@@ -26,6 +27,7 @@ export async function plainSegments(fs: LogFs, directory: string, key: Encryptio
 
 /** Replaces each plain segment by an encrypted one, atomically. The caller holds the log's lock. */
 export async function encryptSegments(fs: LogFs, directory: string, key: EncryptionKey): Promise<void> {
+  await dropPlainMirrors(fs, directory, key);
   const found = await findSegments(fs, directory, new Set(), key);
   let marker = found.find(({ header }) => header !== undefined)?.header?.marker;
   for (const { base, size, header } of found) {
@@ -46,6 +48,18 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
       const isKeyKnown = records.authentic > 0 || found.some((segment) => segment.header?.keyId !== undefined);
       if (records.encrypted > 0 && !isKeyKnown) throw wrongKey(key, path);
     } else await replace(fs, directory, path, Buffer.concat([encodeSegmentHeader(base, own, key), ...pieces]));
+  }
+}
+
+/** Each first repairs its segment. The next opening mirrors the encrypted one. */
+async function dropPlainMirrors(fs: LogFs, directory: string, key: EncryptionKey): Promise<void> {
+  const names = await fs.readDirectory(directory);
+  for (const { base } of await plainSegments(fs, directory, key)) {
+    if (!names.includes(mirrorOf(segmentName(base)))) continue;
+    const path = join(directory, segmentName(base));
+    await repairSegment(fs, path, base);
+    await removeMirror(fs, path);
+    await fs.syncDirectory(directory);
   }
 }
 

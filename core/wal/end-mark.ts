@@ -5,7 +5,7 @@ import type { LogFs } from './fs.ts';
 
 /*
  * Segments alone cannot say that records at their end are missing: a whole group that was lost leaves no trace. So a small
- * file beside them says up to where the log reached when it was last opened or closed, and which of the two it was.
+ * file beside them says up to where the log reached, and whether it was open or closed then (see also live-mark.ts).
  * It is written in place, in one sector, so that a full disk has room for it; one that is torn or missing says nothing.
  *
  *   0 magic u32   4 state u32 (1 open, 2 closed)   8 end u64   16 boot of the machine (36, padded with zeros)   52 CRC of 0..51 u32
@@ -54,18 +54,22 @@ export function unknownEndMarkFormat(file: Buffer): string | undefined {
   return file.readUInt32LE(0) === MAGIC ? unknownKind(file.readUInt32LE(4), [1, 2]) : 'an unknown magic number';
 }
 
-/** Makes the mark durable. Rejects with the disk's error; then the file says what it said before, or nothing. */
-export async function writeEndMark(fs: LogFs, directory: string, mark: EndMark): Promise<void> {
+export function encodeEndMark(mark: EndMark): Buffer {
   const bytes = Buffer.alloc(MARK_BYTES);
   bytes.writeUInt32LE(MAGIC, 0);
   bytes.writeUInt32LE(mark.state === 'closed' ? 2 : 1, 4);
   bytes.writeBigUInt64LE(BigInt(mark.end), 8);
   bytes.write(mark.machineBoot, BOOT_OFFSET, BOOT_BYTES, 'latin1');
   bytes.writeUInt32LE(crc32(bytes.subarray(0, CRC_OFFSET)), CRC_OFFSET);
+  return bytes;
+}
+
+/** Makes the mark durable. Rejects with the disk's error; then the file says what it said before, or nothing. */
+export async function writeEndMark(fs: LogFs, directory: string, mark: EndMark): Promise<void> {
   const file = await fs.open(join(directory, END_MARK_FILE), 'create');
   try {
     const isNew = (await file.size()) === 0;
-    await file.writev([bytes], 0);
+    await file.writev([encodeEndMark(mark)], 0);
     await file.datasync();
     if (isNew) await fs.syncDirectory(directory);
   } finally {

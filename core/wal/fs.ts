@@ -12,6 +12,8 @@ export interface LogFs {
   readDirectory(path: string): Promise<string[]>;
   /** Opens for reading and writing. `create` makes the file if it is missing; `existing` rejects with ENOENT. */
   open(path: string, mode: 'create' | 'existing'): Promise<LogFile>;
+  /** Opens an existing file whose writes may stay in the page cache. Without it, the end mark is written only at open and close. */
+  openUnsynced?(path: string): Promise<LogFile>;
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
   /** Makes the names in the folder durable. A new file is not durable before this, however often it was synced itself. */

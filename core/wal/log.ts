@@ -8,6 +8,8 @@ import { END_MARK_FILE, knownOnDiskTo, mayLackTail, readEndMark, writeEndMark } 
 import { diskError, type LogFs } from './fs.ts';
 import type { Gaps } from './gaps.ts';
 import { GroupCommit, type GroupCounters } from './group-commit.ts';
+import { LiveMark } from './live-mark.ts';
+import { repairSegments, withMirrors } from './mirror.ts';
 import { nodeLogFs } from './node-fs.ts';
 import { growthBytesOf } from './padding.ts';
 import { ReadBatch, readSegment } from './reader.ts';
@@ -43,10 +45,12 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
     const unlock = await fs.lock(directory);
     try {
       if (key !== undefined) await encryptSegments(fs, directory, key);
+      if (options.isMirrored) for (const path of await repairSegments(fs, directory)) options.onRepaired?.(path);
+      const segmentFs = options.isMirrored ? withMirrors(fs) : fs;
       const mark = await readEndMark(fs, directory);
       const machineBoot = await fs.machineBoot();
       const onDiskTo = knownOnDiskTo(mark, machineBoot);
-      const recovered = await recover(fs, directory, random, onDiskTo, options.checkRecord, key);
+      const recovered = await recover(segmentFs, directory, random, onDiskTo, options.checkRecord, key);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
       // A reader that was further than what is left has read records that are gone. Positions go on behind those, or it
@@ -60,18 +64,21 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const segmentBytes = Math.min(options.segmentBytes ?? 16 * MIB, bytesMax / 2, SEGMENT_BYTES_MAX);
       const atBound = options.atBound ?? 'reject';
       const growthBytes = growthBytesOf(segmentBytes, (options.groupDelayMs ?? 0) > 0);
-      const where = { fs, directory, segmentBytes, bytesMax, atBound, growthBytes, key };
+      const where = { fs: segmentFs, directory, segmentBytes, bytesMax, atBound, growthBytes, key };
       const store = new SegmentStore(where, recovered, end, cursors);
       // The mark vouches for what is before it.
       const { isDurable } = recovered;
       if (isDurable) await markOpen(fs, directory, { end, machineBoot });
+      const liveMark = isDurable ? new LiveMark({ fs, directory, clock, machineBoot }) : undefined;
       const close = async (): Promise<void> => {
+        await liveMark?.stop();
         // Without it the next opening is only less sure of what it finds.
         const closed = { state: 'closed', end: store.end, machineBoot } as const;
         if (isDurable) await writeEndMark(fs, directory, closed).catch(() => {});
         await unlock();
       };
-      return new SegmentedLog(options, clock, store, cursors, { gaps: recovered.gaps, isTailCut, isDurable }, close);
+      const found = { gaps: recovered.gaps, isTailCut, isDurable, liveMark };
+      return new SegmentedLog(options, clock, store, cursors, found, close);
     } catch (error) {
       await unlock().catch(() => {});
       throw error;
@@ -110,7 +117,7 @@ export class SegmentedLog implements DurableLog {
     clock: Clock,
     store: SegmentStore,
     cursors: CursorSet,
-    found: { gaps: Gaps; isTailCut: boolean; isDurable: boolean },
+    found: { gaps: Gaps; isTailCut: boolean; isDurable: boolean; liveMark: LiveMark | undefined },
     release: () => Promise<void>,
   ) {
     this.#store = store;
@@ -125,6 +132,7 @@ export class SegmentedLog implements DurableLog {
     const commit = async (records: Uint8Array[], bytes: number): Promise<number> => {
       const startMs = clock.monotonicMs();
       const first = await store.commit(records, bytes);
+      found.liveMark?.advance(store.end);
       this.#waiters.wake(store.end);
       const group = { records: records.length, bytes, tookMs: clock.monotonicMs() - startMs };
       // The group is durable by now: a listener that throws must not make it look refused.

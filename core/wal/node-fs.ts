@@ -9,7 +9,8 @@ export const nodeLogFs: LogFs = {
     await mkdir(path, { recursive: true });
   },
   readDirectory: (path) => readdir(path),
-  open: openFile,
+  open: (path, mode) => openFile(path, SYNCED_WRITES | (mode === 'create' ? constants.O_CREAT : 0)),
+  openUnsynced: (path) => openFile(path, 0),
   rename,
   unlink,
   async syncDirectory(path) {
@@ -31,8 +32,8 @@ export const nodeLogFs: LogFs = {
  */
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
-async function openFile(path: string, mode: 'create' | 'existing'): Promise<LogFile> {
-  const handle = await open(path, constants.O_RDWR | SYNCED_WRITES | (mode === 'create' ? constants.O_CREAT : 0));
+async function openFile(path: string, flags: number): Promise<LogFile> {
+  const handle = await open(path, constants.O_RDWR | flags);
   // What another process has left in the file may not be synced.
   let isSynced = false;
   return {
@@ -46,7 +47,7 @@ async function openFile(path: string, mode: 'create' | 'existing'): Promise<LogF
     async datasync() {
       if (isSynced) return;
       await handle.datasync();
-      isSynced = SYNCED_WRITES !== 0;
+      isSynced = (flags & SYNCED_WRITES) !== 0;
     },
     close: () => handle.close(),
   };

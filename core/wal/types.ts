@@ -122,6 +122,10 @@ export interface LogOptions {
    * if a cursor has yet to read it, and records a gap. Default `reject`.
    */
   atBound?: 'reject' | 'drop-oldest';
+  /** Writes each segment twice, and repairs either file from the other at opening. `bytesMax` counts one of them. Default false. */
+  isMirrored?: boolean;
+  /** Told of each segment that was repaired from its mirror. */
+  onRepaired?: (path: string) => void;
   /** The largest record. Default 1 MiB. */
   recordBytesMax?: number;
   /** Applied to every intact record before recovery writes anything; an unknown one makes openLog reject with FORMAT_UNSUPPORTED. */

@@ -12,9 +12,11 @@ export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
   /** Why something could not be read. */
   failure: unknown;
+  readonly openUnsynced?: (path: string) => Promise<LogFile>;
 
   constructor(fs: LogFs) {
     this.#fs = fs;
+    if (fs.openUnsynced !== undefined) this.openUnsynced = fs.openUnsynced.bind(fs);
   }
 
   makeDirectory = (path: string): Promise<void> => this.#fs.makeDirectory(path);
