@@ -21,6 +21,7 @@ import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
   Ingress,
+  LinkPacer,
   type Listeners,
   MessageRouter,
   MqttServer,
@@ -93,6 +94,7 @@ class RunningBroker implements Broker {
   readonly #roaming: Roaming;
   readonly #offline: OfflineSessions;
   readonly #federation: LinkFederation;
+  readonly #pacer: LinkPacer;
   readonly #feed: Feed;
   readonly #watch: DeviceWatch;
   readonly #bridges: Bridges;
@@ -139,6 +141,7 @@ class RunningBroker implements Broker {
       },
     });
     const { siteKey, links } = config;
+    this.#pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
     const port = new BrokerFederationPort({
       brokerId: config.id,
       incarnation,
@@ -149,6 +152,7 @@ class RunningBroker implements Broker {
       },
       store,
       messageRouter,
+      pacer: this.#pacer,
       shares,
       noteGap: (to, cause, count) => this.#linkGaps.note(to, cause, count),
     });
@@ -183,7 +187,7 @@ class RunningBroker implements Broker {
         this.#ingress.noteRefusal(error);
       },
     });
-    const { recorder, relay } = this.#feed;
+    const { recorder, relay, intake, monitor } = this.#feed;
     const shared = { recorder, site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
     const ingress = new Ingress({
       ...shared,
@@ -235,6 +239,7 @@ class RunningBroker implements Broker {
       store,
       messageRouter,
       ingress,
+      intake,
       observer,
       roaming: this.#roaming,
       offline,
@@ -269,7 +274,8 @@ class RunningBroker implements Broker {
       rssBytes: () => process.memoryUsage.rss(),
       loopBusy: loopBusyMeter(),
       isDraining: () => this.#balancer.isDraining,
-      problems: () => damageProblems(config.dataDir),
+      problems: () => [...damageProblems(config.dataDir), ...monitor.problems()],
+      intake: () => monitor.state(),
       urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise, isTls: config.tls?.required }),
       limits: config.limits,
     };
@@ -359,6 +365,7 @@ class RunningBroker implements Broker {
       throw error;
     }
     this.#balancer.start();
+    this.#feed.monitor.start(() => this.#balancer.publishHealth());
     this.#timers.push(
       repeat(clock, HEALTH_INTERVAL_MS, () => {
         this.#counters.rotate();
@@ -376,6 +383,8 @@ class RunningBroker implements Broker {
 
   async #stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
+    this.#feed.monitor.stop();
+    this.#pacer.stop();
     this.#balancer.stop();
     this.#listeners?.refuse();
     this.#roaming.stop();

@@ -1,3 +1,6 @@
+export { FeedBacklog } from './backlog.ts';
+export { FairIntake, type IntakeShare } from './fair-intake.ts';
+export { IntakeMonitor } from './intake-monitor.ts';
 export { FeedOrigin } from './origin.ts';
 export { FeedRecorder } from './recorder.ts';
 export { FeedRelay } from './relay.ts';

@@ -4,6 +4,7 @@ import type { BrokerFindings, FeedCursor, FeedRequest, FeedResult, Inquiry } fro
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
+import type { FeedBacklog } from './backlog.ts';
 import { FeedReader, type Offsets, type ReadOptions } from './reader.ts';
 
 export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
@@ -17,6 +18,7 @@ export interface Consumer extends ReadOptions {
 export interface FeedOriginOptions {
   site: string;
   store: BrokerStore;
+  backlog: FeedBacklog;
   clock: Clock;
   random: Random;
   /** How long commits are gathered into one record. */
@@ -64,8 +66,7 @@ export class FeedOrigin {
       if (!this.#checkEpoch(request.epoch, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
       if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors);
-      await this.#poll(offsets, request.waitMs);
-      return await this.#reader.read(offsets, consumer);
+      return await this.#fetch(offsets, request.waitMs, consumer);
     } catch (error) {
       return { type: 'error', reason: 'failed', detail: messageOf(error) };
     } finally {
@@ -108,6 +109,16 @@ export class FeedOrigin {
       this.#newEpoch = undefined;
     });
     return this.#newEpoch;
+  }
+
+  async #fetch(from: Offsets, waitMs: number, consumer: Consumer): Promise<FeedResult> {
+    // Another site's gateways, perhaps behind a slow link, never slow this site's devices.
+    const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
+    backlog?.requested(from, waitMs);
+    await this.#poll(from, waitMs);
+    const batch = await this.#reader.read(from, consumer);
+    backlog?.served(from, batch);
+    return batch;
   }
 
   #poll(from: Offsets, waitMs: number): Promise<void> | undefined {

@@ -12,6 +12,8 @@ import {
 
 export type Offsets = readonly (readonly [shard: number, offset: number])[];
 
+export type Batch = Extract<FeedResult, { type: 'batch' }>;
+
 export interface ReadOptions {
   /** Of topics and payloads. A batch ends with the record that reaches it. */
   bytesMax: number;
@@ -22,6 +24,8 @@ export interface ReadOptions {
 const READ_BYTES = 256 * 1_024;
 /** Limits the work for one request when few messages are wanted. */
 const SCAN_BYTES_MAX = 4 * 1_024 * 1_024;
+/** A gateway decodes a batch in one turn of the event loop, which under `serve` is also the broker's. */
+const BATCH_MESSAGES = 4_096;
 const RECENT_MARKS_MAX = 64;
 
 /**
@@ -50,7 +54,7 @@ export class FeedReader {
     return this.#oldest;
   }
 
-  async read(from: Offsets, options: ReadOptions): Promise<FeedResult> {
+  async read(from: Offsets, options: ReadOptions): Promise<Batch> {
     const start = this.#markBefore(from) ?? (await this.oldest());
     const head = this.#head();
     const scan = new Scan(from, start, options);
@@ -122,6 +126,7 @@ class Scan implements ReceiptVisitor {
   }
 
   get isFull(): boolean {
+    if (this.messages.length >= BATCH_MESSAGES) return true;
     return this.#bytes >= this.#options.bytesMax || this.#scannedBytes >= SCAN_BYTES_MAX;
   }
 

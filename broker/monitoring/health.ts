@@ -28,6 +28,7 @@ export interface HealthSources {
   loopBusy: () => number;
   isDraining: () => boolean;
   problems: () => NonNullable<BrokerHealth['problems']>;
+  intake: () => BrokerHealth['intake'];
   /** Where clients reach the broker. */
   urls: () => string[];
   limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
@@ -45,6 +46,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
   for (const { queue } of store.state.sessions.values()) queued += queue.size;
   const isDraining = sources.isDraining();
   const problems = sources.problems();
+  const intake = sources.intake();
   const commitP99Ms = counters.commitP99Ms();
   const weight = weightOf({
     connections: server.connections,
@@ -75,6 +77,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     journalBytes: store.log.bytes,
     ...(store.fault === undefined ? {} : { journalFault: store.fault }),
     ...(problems.length > 0 && { problems }),
+    ...(intake && { intake }),
     commitP99Ms,
     urls: sources.urls(),
     weight: isDraining ? 0 : weight,

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../federation/port.ts';
-import type { MessageRouter } from '../mqtt/server/index.ts';
+import type { LinkPacer, MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
 import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
 import {
@@ -22,6 +22,8 @@ export interface BrokerFederationPortOptions {
   renewIncarnation: () => Promise<string>;
   store: BrokerStore;
   messageRouter: MessageRouter;
+  /** Holds batches back for subscribers that are behind. Default: none is held. */
+  pacer?: LinkPacer;
   /** Chooses members here for what comes for a share. */
   shares: ShareRouter<Session>;
   noteGap: (to: string, cause: string, count: number) => void;
@@ -44,6 +46,7 @@ export class BrokerFederationPort implements FederationPort {
   #incarnation: string;
   readonly #store: BrokerStore;
   readonly #messageRouter: MessageRouter;
+  readonly #pacer: LinkPacer | undefined;
   readonly #shares: ShareRouter<Session>;
   readonly #filterCallbacks = new Set<(filter: string, isWanted: boolean) => void>();
   readonly #volatileCallbacks = new Set<(message: FederatedMessage) => void>();
@@ -59,6 +62,7 @@ export class BrokerFederationPort implements FederationPort {
     this.#renewIncarnation = renewIncarnation;
     this.#store = store;
     this.#messageRouter = messageRouter;
+    this.#pacer = options.pacer;
     this.#shares = shares;
     // What stood in the journal before was not looked at.
     this.#unwantedFrom = store.log.nextPosition;
@@ -136,7 +140,9 @@ export class BrokerFederationPort implements FederationPort {
     const link: LinkOrigin = { peer: origin, incarnation, position: until - 1, previous: intake.position };
     intake.position = until - 1;
     const batch = messages.map((message) => this.#batchMessageOf(message));
-    await this.#commit({ kind: 'batch', stampMs: 0, messages: batch, link }, intake, origin);
+    const commit = (): Promise<void> =>
+      this.#commit({ kind: 'batch', stampMs: 0, messages: batch, link }, intake, origin);
+    await (this.#pacer?.admit(origin, batch, commit) ?? commit());
   }
 
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void {

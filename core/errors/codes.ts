@@ -124,6 +124,11 @@ export const ERROR_CODES = {
     what: 'The buffer reached its size or age limit (buffer.atBound, buffer.ageMsMax); readings were dropped and recorded as gaps.',
     remedy: 'Bring the store back online, or raise buffer.bytesMax or buffer.ageMsMax.',
   },
+  FEED_BACKLOG: {
+    what: "Messages have waited in a broker's journal for over 10 s. They are safe, but their alerts are delayed.",
+    remedy:
+      'Check that the gateways run and have disk space, and slow down the busiest device. It clears once they have caught up.',
+  },
   FEED_MESSAGES_LOST: {
     what: "Messages left a broker's journal, at its disk limit or through corruption, before a gateway read them.",
     remedy: "Keep the gateways running or raise the journal's limit, then acknowledge the gap.",

@@ -91,6 +91,20 @@ export const bridgeStateSchema = z.object({
 });
 export type BridgeState = z.infer<typeof bridgeStateSchema>;
 
+/** The messages that wait for this site's gateways, and the clients that are throttled for their sake. */
+const intakeStateSchema = z.object({
+  backlogMessages: count,
+  backlogAgeMs: count,
+  /** The busiest device, if one has over 1,000 messages in the backlog. */
+  backlogDevice: z.string().optional(),
+  /** Times that a connection was paused, since the start of this process. */
+  pausesTotal: count,
+  throttledClients: count,
+  /** The first ten of them. `device` is that of the client's last message. */
+  throttled: z.array(z.object({ device: z.string(), clientId: z.string(), account: z.string(), forMs: count })),
+});
+export type IntakeState = z.infer<typeof intakeStateSchema>;
+
 export const brokerHealthSchema = z.object({
   kind: z.literal('broker'),
   node: meshName,
@@ -117,6 +131,8 @@ export const brokerHealthSchema = z.object({
   journalFault: z.string().max(64).optional(),
   /** Other faults that need an operator, such as a loss from a damaged file. */
   problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
+  /** Omitted by older brokers, and by one whose feed no gateway has used. */
+  intake: intakeStateSchema.optional(),
   /** p99 of the last minute, ms from arrival to sync. */
   commitP99Ms: count,
   /** Where clients reach it. Defaults here and below: brokers of before, and health in buffers of before, do not say it. */

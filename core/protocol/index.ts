@@ -119,6 +119,7 @@ export {
   HEALTH_INTERVAL_MS,
   type Health,
   healthSchema,
+  type IntakeState,
   type LinkState,
   linkStateSchema,
   type StreamState,

@@ -21,6 +21,13 @@ const BROKER: Row<BrokerHealth>[] = [
   ['refused_total', 'Rejected packets and connections', ({ refusedTotal }) => refusedTotal],
   ['dropped_total', 'Messages dropped at a limit', ({ droppedTotal }) => droppedTotal],
   ['queued', 'Messages queued for offline or slow sessions', ({ queued }) => queued],
+  ['feed_backlog', 'Messages that no gateway has fetched yet', ({ intake }) => intake?.backlogMessages ?? 0],
+  ['feed_backlog_age_ms', 'Age of the oldest of those messages', ({ intake }) => intake?.backlogAgeMs ?? 0],
+  [
+    'throttled_clients',
+    'Clients that publish faster than the gateways ingest',
+    ({ intake }) => intake?.throttledClients ?? 0,
+  ],
   ['journal_bytes', 'Bytes of the journal on disk', ({ journalBytes }) => journalBytes],
   ['commit_p99_ms', 'Latency from arrival to fsync, p99 of the last minute', ({ commitP99Ms }) => commitP99Ms],
   ['weight', 'Spare capacity for load balancing, 0 to 1', ({ weight }) => weight],

@@ -1,6 +1,6 @@
 import { isKey } from '../../../core/bytes/index.ts';
-import type { ReceiptContext } from '../../persistence/state/index.ts';
-import { findProperty, PROPERTY, varintEnd } from '../../properties/index.ts';
+import { NO_SHARD, type ReceiptContext } from '../../persistence/state/index.ts';
+import { findProperty, PROPERTY, propertiesEnd, varintEnd } from '../../properties/index.ts';
 import { TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastPathHandler } from '../server/index.ts';
 import { checkProperties, type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
@@ -120,10 +120,16 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     // A batch does not record publishers, which No Local needs.
     if (this.connection.sender.session.subscriptions.hasNoLocal(route.topic)) return false;
     this.hasPublished = true;
-    if (isQos1) return this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd);
-    // It must not overtake what the same client published before it [MQTT-4.6.0-6].
-    if (this.connection.pendingPublishes > 0) return false;
-    return this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
+    // QoS 0 must not overtake what the same client published before it [MQTT-4.6.0-6].
+    if (!isQos1 && this.connection.pendingPublishes > 0) return false;
+    const isTaken = isQos1
+      ? this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd)
+      : this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
+    if (isTaken && route.shard !== NO_SHARD) {
+      const payloadAt = this.connection.mqtt5 === undefined ? propertiesAt : propertiesEnd(bytes, propertiesAt);
+      this.connection.share?.charge(route.shard, route.topic, end - payloadAt);
+    }
+    return isTaken;
   }
 
   #publishAliased(aliased: Buffer, isQos1: boolean): boolean {

@@ -1,6 +1,7 @@
 import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { IntakeShare } from '../../feed/index.ts';
 import type { ClientCertificate, Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
@@ -18,6 +19,8 @@ export interface Connection {
   identity: Identity | undefined;
   permissions: Permissions | undefined;
   sender: SessionSender | undefined;
+  /** Charged for each message that enters the feed. */
+  share: IntakeShare | undefined;
   /** Publishes of this client that wait for the journal; what came after them must not overtake them. */
   pendingPublishes: number;
   /** The properties of CONNECT; undefined for MQTT 3. */
@@ -54,6 +57,7 @@ export class Connections {
       identity: undefined,
       permissions: undefined,
       sender: undefined,
+      share: undefined,
       pendingPublishes: 0,
       mqtt5: undefined,
       aliases: undefined,

@@ -1,6 +1,7 @@
 export type { Connection } from './connection.ts';
 export type { DeviceObserver, ObservedMessage, RefusedClient } from './device-observer.ts';
 export { type BridgedMessage, HOLD_MS, Ingress } from './ingress.ts';
+export { LinkPacer } from './link-pacer.ts';
 export { type Listeners, openListeners } from './listeners.ts';
 export { type CleanReceiver, MessageRouter, type SessionConsumer } from './message-router.ts';
 export { type FastPathHandler, MqttServer } from './mqtt-server.ts';

@@ -19,6 +19,7 @@ import {
   NO_SHARD,
   type PublishRecord,
   type Qos,
+  type Receipt,
   type Session,
   type ShareTarget,
   type VolatileMessage,
@@ -277,7 +278,9 @@ export class Ingress {
     // Seals this client's earlier messages into the journal first.
     if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
     const account = connection.identity?.username ?? '';
-    this.#options.observer.received(packet, account, this.#options.recorder.record(message, account));
+    const receipt = this.#options.recorder.record(message, account);
+    charge(connection, packet, receipt);
+    this.#options.observer.received(packet, account, receipt);
     if (connection.pendingPublishes === 0) {
       route();
       return;
@@ -302,6 +305,7 @@ export class Ingress {
       record.will = true;
       record.connection = connection.number;
     }
+    charge(connection, packet, record.receipt);
     connection.pendingPublishes += 1;
     store.commitWith(
       record,
@@ -401,4 +405,8 @@ export class Ingress {
     if (remote.length > 0) onVolatile(message, remote);
     else if (isWantedElsewhere(topic)) onVolatile(message);
   }
+}
+
+function charge({ share }: Connection, { topic, payload }: IncomingPacket, receipt: Receipt | undefined): void {
+  if (receipt !== undefined && receipt.shard !== NO_SHARD) share?.charge(receipt.shard, topic, payload.length);
 }

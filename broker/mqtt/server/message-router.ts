@@ -2,6 +2,7 @@ import { filterMatches } from '../../../core/protocol/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   type Applied,
+  type BatchMessage,
   type Delivery,
   lesserQos,
   type Message,
@@ -65,6 +66,8 @@ export class MessageRouter {
   readonly #system = new Map<string, Buffer>();
   /** Messages dropped at the bound of a session's queue. */
   dropped = 0;
+  /** Connected sessions whose queue may be backed up. `LinkPacer` removes those that are empty. */
+  readonly backedUp = new Set<Session>();
   /** What other brokers are told of the members of shared subscriptions. */
   readonly advertised: AdvertisedShares<Session>;
   /** Told of a message for a member of a shared subscription who is not here. */
@@ -99,6 +102,7 @@ export class MessageRouter {
 
   attach(sender: SessionConsumer): void {
     this.#senders.set(sender.session, sender);
+    this.backedUp.add(sender.session);
     this.#refreshShares(sender.session);
     this.#connects += 1;
   }
@@ -118,7 +122,16 @@ export class MessageRouter {
       for (const filter of session.subscriptions.keys()) this.clean.remove(filter, session);
       session.subscriptions.clear();
     }
-    if (!this.isConnected(session)) this.onDetached(session, isKept);
+    if (this.isConnected(session)) return;
+    this.backedUp.delete(session);
+    this.onDetached(session, isKept);
+  }
+
+  isRecipient(session: Session, { topic, shares }: BatchMessage): boolean {
+    const matches = (index: SubscriptionIndex<Session>): boolean =>
+      index.match(topic).some(({ subscriber }) => subscriber === session);
+    if (shares?.some(({ clientId }) => clientId === session.clientId)) return true;
+    return matches(this.clean) || matches(this.#store.state.index);
   }
 
   recipientsOf(topic: string): Recipients {
@@ -192,6 +205,7 @@ export class MessageRouter {
     for (const session of woken) {
       if (dropped > 0 && session.queue.dropped > 0) this.onDropped(session, session.queue.dropped);
       this.#senders.get(session)?.wake();
+      if (session.queue.isBackedUp && this.isConnected(session)) this.backedUp.add(session);
     }
     for (const { session, message, topic, share } of volatile) {
       if (share !== undefined) this.#sendShared(message, { filter: share, clientId: session.clientId });
@@ -200,6 +214,7 @@ export class MessageRouter {
   }
 
   #countDrops({ session }: SessionConsumer, dropped: number): void {
+    if (session.queue.isBackedUp) this.backedUp.add(session);
     if (dropped === 0) return;
     this.dropped += dropped;
     this.onDropped(session, session.queue.dropped);

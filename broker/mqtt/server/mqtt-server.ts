@@ -5,6 +5,7 @@ import type { Authenticator } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
+import type { FairIntake } from '../../feed/index.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
@@ -25,6 +26,7 @@ import { Presence } from './presence.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
+import { throttle } from './throttle.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
 /** Takes packets of a connection before Aedes does. It is told when Aedes has finished with one of those that it left. */
@@ -38,6 +40,7 @@ export interface MqttServerOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
+  intake: FairIntake;
   observer: DeviceObserver;
   roaming: Roaming;
   isDraining: () => boolean;
@@ -181,6 +184,7 @@ export class MqttServer {
       disconnect(connection, reasonCode);
       done();
     };
+    throttle(connection, this.#options.intake);
     const fastPath = this.#options.openFastPath?.(connection, stream);
     new PacketPump({
       connection,

@@ -29,6 +29,9 @@ export interface StrictStream extends Duplex {
   useInterceptor(interceptor: PacketInterceptor): void;
   /** Reads on after the lane has wanted no more. */
   readOn(): void;
+  /** How many bytes may be scanned before it is asked again. After 0, nothing is read until `unthrottle` is called. */
+  allowedBytes: () => number;
+  unthrottle(): void;
   /** Undefined before a valid CONNECT. */
   readonly connect: ConnectSummary | undefined;
   /** Makes the packet that is sent in place of the CONNACK written to the stream, from its return or reason code. */
@@ -50,6 +53,8 @@ export interface ViolationContext {
 /** How long a client has to read the last packet, before and after authentication. */
 const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
+/** After this many packets, a connection waits for the next turn of the event loop. Node would read up to 2 MiB in one. */
+const PACKETS_PER_TURN = 1_000;
 
 /**
  * Stands between a client's socket and the broker. What the broker reads are whole packets that MQTT allows;
@@ -75,6 +80,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   readonly outbox: Outbox;
   replaceConnack: ((code: number) => Buffer) | undefined;
   isAccepted = false;
+  allowedBytes = (): number => Number.POSITIVE_INFINITY;
   readonly #socket: Duplex;
   readonly #clock: Clock;
   readonly #scanner: PacketScanner;
@@ -88,8 +94,10 @@ class StrictDuplex extends Duplex implements StrictStream {
   #awaitsConnack = false;
   /** The first bytes that the broker wrote, until they make a CONNACK; then undefined. */
   #connack: Buffer | undefined = Buffer.alloc(0);
-  /** What came behind CONNECT in the same chunk. */
+  /** The rest of a chunk: what came behind CONNECT, or beyond the allowed bytes. */
   #held: Buffer | undefined;
+  #isYielding = false;
+  #yieldAtPackets = PACKETS_PER_TURN;
   #pendingWrite: ((error?: Error | null) => void) | undefined;
   #socketEnded = false;
   #refused = false;
@@ -141,6 +149,11 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#resumeIfWanted();
   }
 
+  unthrottle(): void {
+    // In a turn of its own: the caller may be resuming many connections, or be busy with this one's messages.
+    setImmediate(() => this.#takeHeld());
+  }
+
   #onPassing(chunk: Buffer): void {
     this.#isPassing = true;
     if (this.#refused === false) this.#onData(chunk);
@@ -148,25 +161,45 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   readonly #onData = (chunk: Buffer): void => {
+    let at = 0;
+    while (at < chunk.length && !this.#awaitsConnack && !this.destroyed) {
+      const allowed = this.isAccepted ? this.allowedBytes() : chunk.length;
+      if (allowed === 0) break;
+      at += this.#scan(at === 0 && allowed >= chunk.length ? chunk : chunk.subarray(at, at + allowed));
+    }
+    if (this.destroyed) return;
+    if (at < chunk.length) this.#held = this.#isPassing ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
+    if (this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
+    if (!this.#wantsMore) this.#socket.pause();
+  };
+
+  /** Returns how many bytes were taken. */
+  #scan(chunk: Buffer): number {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
     for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
     if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
-    if (this.destroyed) return;
-    if (violation !== undefined) {
-      this.violate(violation);
-      return;
-    }
-    if (this.#scanner.connect !== undefined && !this.#connectSeen) {
+    if (violation !== undefined) this.violate(violation);
+    else if (this.#scanner.connect !== undefined && !this.#connectSeen) {
       this.#connectSeen = true;
       this.#awaitsConnack = true;
       this.#connectTimer?.cancel();
     }
-    if (consumed < chunk.length) {
-      const rest = chunk.subarray(consumed);
-      this.#held = this.#isPassing ? Buffer.from(rest) : rest;
-    }
-    if (!this.#readerWantsMore || !this.#interceptorWantsMore || this.#awaitsConnack) this.#socket.pause();
-  };
+    return consumed;
+  }
+
+  #yield(): void {
+    this.#yieldAtPackets = this.#scanner.packets + PACKETS_PER_TURN;
+    this.#isYielding = true;
+    setImmediate(() => {
+      this.#isYielding = false;
+      this.#resumeIfWanted();
+    });
+  }
+
+  get #wantsMore(): boolean {
+    if (this.#held !== undefined || this.#isYielding || this.#awaitsConnack) return false;
+    return this.#readerWantsMore && this.#interceptorWantsMore;
+  }
 
   readonly #onEnd = (): void => {
     this.#socketEnded = true;
@@ -190,8 +223,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   #resumeIfWanted(): void {
-    const isWanted = this.#readerWantsMore && this.#interceptorWantsMore;
-    if (isWanted && !this.#awaitsConnack && !this.#refused && this.#socket.isPaused()) this.#socket.resume();
+    if (this.#wantsMore && !this.#refused && this.#socket.isPaused()) this.#socket.resume();
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
@@ -259,11 +291,16 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#awaitsConnack = false;
     this.#onAccepted?.();
     this.#socket.resume();
+    this.#takeHeld();
+  }
+
+  #takeHeld(): void {
     const held = this.#held;
     if (held === undefined) return;
     this.#held = undefined;
     this.#onData(held);
-    if (this.#socketEnded && !this.#refused && !this.destroyed) this.push(null);
+    if (this.#socketEnded && !this.destroyed) this.#onEnd();
+    this.#resumeIfWanted();
   }
 
   violate({ error, connackCode, username, reasonCode = REASON.malformedPacket }: Violation): void {

@@ -40,6 +40,8 @@ export class PacketScanner {
   #violation: Violation | undefined;
   /** Whether CONNECT asked for MQTT 5, even if it was invalid. */
   isMqtt5 = false;
+  /** Whole packets so far. */
+  packets = 0;
   /** Where packets are offered first, once the connection is open. */
   interceptor: PacketInterceptor | undefined;
 
@@ -163,6 +165,7 @@ export class PacketScanner {
   }
 
   #isTaken(bytes: Uint8Array, start: number): boolean {
+    this.packets += 1;
     if (this.interceptor === undefined || this.#phase !== 'open') return false;
     return this.interceptor.take(bytes, start, start + this.#headerBytes, start + this.#packetBytes);
   }

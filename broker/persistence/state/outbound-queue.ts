@@ -8,6 +8,8 @@ export interface QueueBounds {
   bytesMax: number;
 }
 
+const BACKED_UP_PART = 0.25;
+
 /**
  * What waits for one session: in flight first, in the order sent, then queued, in the order of arrival.
  *
@@ -27,6 +29,7 @@ export class OutboundQueue {
   #order = 0;
   #bytes = 0;
   #dropped = 0;
+  #taken = 0;
 
   constructor(bounds: QueueBounds) {
     this.#bounds = bounds;
@@ -50,6 +53,17 @@ export class OutboundQueue {
   /** How many were dropped at the bound since the session was made or loaded. */
   get dropped(): number {
     return this.#dropped;
+  }
+
+  /** Whether a quarter of either limit is in use. */
+  get isBackedUp(): boolean {
+    const { messagesMax, bytesMax } = this.#bounds;
+    return this.waiting > messagesMax * BACKED_UP_PART || this.#bytes > bytesMax * BACKED_UP_PART;
+  }
+
+  /** How much was taken out to be sent, in full queues. */
+  get taken(): number {
+    return this.#taken;
   }
 
   /** In the order sent; those left out that are in flight as packet ids alone. */
@@ -122,6 +136,7 @@ export class OutboundQueue {
     if (next === undefined) return undefined;
     (next.qos === 0 ? this.#volatile : this.#durable).shift();
     this.#bytes -= next.bytes;
+    this.#taken += Math.max(1 / this.#bounds.messagesMax, next.bytes / this.#bounds.bytesMax);
     if (messageId !== undefined) this.#fly(next, messageId);
     return next;
   }

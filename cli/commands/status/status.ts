@@ -26,6 +26,7 @@ import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { absences, agreementText } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
+import { intakeLines } from '../../views/intake-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
@@ -248,6 +249,7 @@ export function statusText(mesh: MeshStatus): string {
   return [
     table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
     ...retainedLines(mesh.brokers),
+    ...intakeLines(mesh.brokers),
     '',
     ...(links === undefined ? [] : [links, '']),
     table(['GATEWAY', 'STATE', 'DEVICES', 'SHARDS', 'STORED', 'BUFFERED', 'P50/P99 MS'], gateways),

@@ -1,0 +1,153 @@
+import type { Clock } from '../../core/time/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import { zeroPerShard } from '../persistence/state/index.ts';
+import type { Batch, Offsets } from './reader.ts';
+
+export interface FeedBacklogOptions {
+  site: string;
+  feed: Pick<BrokerStore['state']['feed'], 'received' | 'consumers'>;
+  clock: Clock;
+}
+
+export interface BacklogSummary {
+  messages: number;
+  /** Of the oldest message, to about a second. Time before the broker's start is not counted. */
+  ageMs: number;
+  /** The topic that most of the largest shard's backlog came on, if there is one. */
+  topic: string | undefined;
+}
+
+interface Shard {
+  /** The offset up to which a gateway has fetched. */
+  fetched: number;
+  cost: number;
+  activeUntilMs: number;
+  isActive: boolean;
+  /** Boyer-Moore majority vote. */
+  topic: string;
+  votes: number;
+}
+
+/** The fixed work of ingesting a message, in payload bytes that take about as long. */
+const MESSAGE_COST = 128;
+/** A gateway that has not fetched for this long counts as down. */
+export const GATEWAY_SILENCE_MS = 5_000;
+const WINDOW = { costMin: 512 * 1_024, ms: 1_000 };
+const MARKS_MAX = 128;
+const VOTES_MIN = 1_000;
+
+export const ingestCost = (topic: string, payloadBytes: number): number => MESSAGE_COST + topic.length + payloadBytes;
+
+/**
+ * The messages that the gateways of this site have yet to fetch. Only shards that a gateway is fetching count against the window:
+ * for the others, the journal is the outage buffer.
+ */
+export class FeedBacklog {
+  /** Called after each batch, with its cost. */
+  onProgress: (cost: number) => void = () => {};
+  readonly #options: FeedBacklogOptions;
+  readonly #shards: Shard[];
+  /** The received offsets at past updates, while some message before them is not fetched. */
+  #marks: { atMs: number; offsets: number[] }[] = [];
+  #activeCost = 0;
+  /** The cost of the batches of about the last `WINDOW.ms`. */
+  #recent = { cost: 0, atMs: 0 };
+
+  constructor(options: FeedBacklogOptions) {
+    this.#options = options;
+    const cursors = options.feed.consumers.get(options.site);
+    // After a restart, devices may reconnect before the gateways do.
+    const isActive = cursors !== undefined;
+    const activeUntilMs = isActive ? options.clock.monotonicMs() + GATEWAY_SILENCE_MS : Number.NEGATIVE_INFINITY;
+    this.#shards = zeroPerShard().map((_, shard) => {
+      return { fetched: cursors?.[shard]?.offset ?? 0, cost: 0, activeUntilMs, isActive, topic: '', votes: 0 };
+    });
+  }
+
+  /** The cost that fits before the backlog takes the gateways more than about a second; negative beyond that. */
+  get room(): number {
+    return Math.max(WINDOW.costMin, this.#recent.cost) - this.#activeCost;
+  }
+
+  /** Counts a message on its way into the journal. Returns whether a gateway is fetching its shard. */
+  add(index: number, topic: string, cost: number): boolean {
+    const shard = this.#shards[index] as Shard;
+    shard.cost += cost;
+    if (shard.votes === 0) shard.topic = topic;
+    shard.votes += shard.topic === topic ? 1 : -1;
+    if (shard.isActive) this.#activeCost += cost;
+    return shard.isActive;
+  }
+
+  /** A gateway waits up to `waitMs` for the messages from these offsets on. */
+  requested(from: Offsets, waitMs: number): void {
+    const activeUntilMs = this.#options.clock.monotonicMs() + waitMs + GATEWAY_SILENCE_MS;
+    for (const [index, fetched] of from) Object.assign(this.#shards[index] as Shard, { fetched, activeUntilMs });
+    this.#recount();
+  }
+
+  served(from: Offsets, { advances, messages }: Batch): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    let total = 0;
+    for (const [index] of from) (this.#shards[index] as Shard).activeUntilMs = nowMs + GATEWAY_SILENCE_MS;
+    for (const { shard, next } of advances) (this.#shards[shard] as Shard).fetched = next;
+    for (const { shard: index, topic, payload } of messages) {
+      const shard = this.#shards[index] as Shard;
+      const cost = ingestCost(topic, payload.length);
+      shard.cost = Math.max(0, shard.cost - cost);
+      total += cost;
+    }
+    const remaining = this.#recent.cost * Math.exp((this.#recent.atMs - nowMs) / WINDOW.ms);
+    this.#recent = { cost: remaining + total, atMs: nowMs };
+    this.#recount();
+    this.onProgress(total);
+  }
+
+  /** Call about once a second. */
+  update(): void {
+    const { site, feed, clock } = this.#options;
+    if (!feed.consumers.has(site)) return;
+    for (const [index, shard] of this.#shards.entries()) {
+      // Also forgets the cost of messages that the disk refused or the journal dropped.
+      if (this.#waiting(index) === 0) shard.cost = shard.votes = 0;
+    }
+    this.#recount();
+    if (this.#marks.length >= MARKS_MAX) this.#marks = this.#marks.filter((_, at) => at % 2 === 0);
+    this.#marks.push({ atMs: clock.monotonicMs(), offsets: [...feed.received] });
+    this.#dropFetchedMarks();
+  }
+
+  /** Undefined until a gateway of the site has used the feed. */
+  summary(): BacklogSummary | undefined {
+    const { site, feed, clock } = this.#options;
+    if (!feed.consumers.has(site)) return undefined;
+    this.#dropFetchedMarks();
+    const nowMs = clock.monotonicMs();
+    const waiting = this.#shards.map((_, index) => this.#waiting(index));
+    const most = Math.max(...waiting);
+    const { topic, votes } = this.#shards[waiting.indexOf(most)] as Shard;
+    return {
+      messages: waiting.reduce((sum, each) => sum + each),
+      ageMs: Math.round(nowMs - (this.#marks[0]?.atMs ?? nowMs)),
+      topic: Math.min(votes, most) >= VOTES_MIN ? topic : undefined,
+    };
+  }
+
+  #waiting(index: number): number {
+    return Math.max(0, this.#options.feed.received[index]! - (this.#shards[index] as Shard).fetched);
+  }
+
+  #dropFetchedMarks(): void {
+    this.#marks = this.#marks.filter(({ offsets }) => offsets.some((end, index) => end > this.#shards[index]!.fetched));
+  }
+
+  #recount(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#activeCost = 0;
+    for (const [index, shard] of this.#shards.entries()) {
+      shard.isActive = nowMs < shard.activeUntilMs;
+      // The offsets also cover messages that `add` has not seen: those of bridges, and those from before a restart.
+      if (shard.isActive) this.#activeCost += Math.max(shard.cost, this.#waiting(index) * MESSAGE_COST);
+    }
+  }
+}

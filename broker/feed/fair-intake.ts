@@ -1,0 +1,146 @@
+import type { Clock, Timer } from '../../core/time/index.ts';
+import { type FeedBacklog, ingestCost } from './backlog.ts';
+
+/** A client's connection, as far as throttling needs it. */
+export interface Publisher {
+  describe(): { account: string; clientId: string };
+  /** Reads on after `allowedBytes` has returned 0. */
+  resume(): void;
+  /** Called while it is paused: its PINGREQs are not read either. */
+  keepAlive(): void;
+}
+
+export interface ThrottledPublisher {
+  account: string;
+  clientId: string;
+  /** Of its last message. */
+  topic: string;
+  forMs: number;
+}
+
+/** What every connection may publish however large the backlog is, in `ingestCost`: about 150 readings, then 70 a second. */
+const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
+/** The part of each batch that paused connections may refill. The rest drains a backlog that exceeds the window. */
+const REFILL_SHARE = 0.5;
+/** The shortest messages cost several times their bytes. */
+const COST_PER_BYTE = 4;
+const READ_BYTES_MIN = 1_024;
+const TICK_MS = 250;
+/** A connection is reported once it has been paused again and again for `afterMs`, and until it has not been for `quietMs`. */
+const REPORT = { afterMs: 1_000, quietMs: 2_000 };
+
+/**
+ * Shares the gateways' capacity between connections, by backpressure. The feed is first in, first out, so one client's backlog
+ * delays everyone's readings and alerts. While the backlog fills its window, a connection that has used up its credit is not
+ * read. Each batch that a gateway fetches makes room, which the paused connections share equally.
+ *
+ * The unit is the connection and not the account, since the devices of a home often share one login.
+ */
+export class FairIntake {
+  /** Pauses since the start. */
+  pauses = 0;
+  readonly backlog: FeedBacklog;
+  readonly clock: Clock;
+  readonly #paused = new Set<IntakeShare>();
+  readonly #recent = new Map<IntakeShare, { firstMs: number; lastMs: number }>();
+  #timer: Timer | undefined;
+
+  constructor(backlog: FeedBacklog, clock: Clock) {
+    this.backlog = backlog;
+    this.clock = clock;
+    backlog.onProgress = (cost) => this.#grant(Math.max(backlog.room, cost * REFILL_SHARE));
+  }
+
+  open(publisher: Publisher): IntakeShare {
+    return new IntakeShare(this, publisher);
+  }
+
+  close(share: IntakeShare): void {
+    this.#paused.delete(share);
+    this.#recent.delete(share);
+  }
+
+  /** The longest throttled first. */
+  throttled(): ThrottledPublisher[] {
+    const nowMs = this.clock.monotonicMs();
+    return [...this.#recent].flatMap(([{ publisher, topic }, { firstMs, lastMs }]) => {
+      if (lastMs - firstMs < REPORT.afterMs || nowMs - lastMs > REPORT.quietMs) return [];
+      return { ...publisher.describe(), topic, forMs: Math.round(lastMs - firstMs) };
+    });
+  }
+
+  pause(share: IntakeShare): void {
+    const nowMs = this.clock.monotonicMs();
+    const recent = this.#recent.get(share);
+    if (recent !== undefined && nowMs - recent.lastMs <= REPORT.quietMs) recent.lastMs = nowMs;
+    else this.#recent.set(share, { firstMs: nowMs, lastMs: nowMs });
+    if (!this.#paused.has(share)) this.pauses += 1;
+    this.#paused.add(share);
+    share.publisher.keepAlive();
+    this.#timer ??= this.clock.setTimer(TICK_MS, () => {
+      this.#timer = undefined;
+      this.#grant(Math.max(0, this.backlog.room));
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #grant(cost: number): void {
+    const paused = [...this.#paused];
+    // The first may also take what is free in the window, so they take turns.
+    paused.push(...paused.splice(0, 1));
+    for (const share of paused) share.credit += cost / paused.length;
+    for (const share of paused) {
+      if (share.available() <= 0) this.pause(share);
+      else if (this.#paused.delete(share)) share.publisher.resume();
+    }
+  }
+}
+
+/** One connection's share of the intake. */
+export class IntakeShare {
+  readonly publisher: Publisher;
+  /** In `ingestCost`. A large message makes it negative. */
+  credit = GUARANTEED.burst;
+  topic = '';
+  readonly #intake: FairIntake;
+  #refilledMs: number;
+
+  constructor(intake: FairIntake, publisher: Publisher) {
+    this.#intake = intake;
+    this.publisher = publisher;
+    this.#refilledMs = intake.clock.monotonicMs();
+  }
+
+  /** Call for each message that enters the feed. */
+  charge(shard: number, topic: string, payloadBytes: number): void {
+    const cost = ingestCost(topic, payloadBytes);
+    if (!this.#intake.backlog.add(shard, topic, cost)) return;
+    this.credit -= cost;
+    this.topic = topic;
+  }
+
+  /** How many bytes to read before asking again. After 0, the publisher is resumed later. */
+  allowedBytes(): number {
+    const available = this.available();
+    if (available > 0) return Math.max(READ_BYTES_MIN, Math.floor(available / COST_PER_BYTE));
+    this.#intake.pause(this);
+    return 0;
+  }
+
+  /** The cost that the connection may add now. */
+  available(): number {
+    const { backlog, clock } = this.#intake;
+    const { room } = backlog;
+    // What fitted in the window is not owed.
+    if (room > 0) this.credit = Math.max(0, this.credit);
+    else if (this.credit <= 0) {
+      const nowMs = clock.monotonicMs();
+      this.credit += Math.min(GUARANTEED.burst, (nowMs - this.#refilledMs) * GUARANTEED.perMs);
+      this.#refilledMs = nowMs;
+    }
+    return Math.max(this.credit, room);
+  }
+}

@@ -1,0 +1,79 @@
+import type { Logger } from 'pino';
+import { count, duration } from '../../core/command/output.ts';
+import type { InputRouter } from '../../core/inputs/index.ts';
+import { type BrokerHealth, deviceId, type IntakeState, parseMeshTopic } from '../../core/protocol/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+import type { FairIntake } from './fair-intake.ts';
+
+export interface IntakeMonitorOptions {
+  intake: FairIntake;
+  routeOf: InputRouter;
+  clock: Clock;
+  log: Logger;
+}
+
+const INTERVAL_MS = 1_000;
+/** Longer than a gateway's failover. */
+const BACKLOG_AGE_MS_MAX = 10_000;
+const THROTTLED_LISTED_MAX = 10;
+const NAME_CHARS_MAX = 128;
+
+/** Reports the feed's backlog and the throttled clients in the broker's health and log. */
+export class IntakeMonitor {
+  readonly #options: IntakeMonitorOptions;
+  #timer: Timer | undefined;
+  #last = { isThrottling: false, isOld: false };
+
+  constructor(options: IntakeMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** `onChange` is called when throttling or an old backlog begins or ends. */
+  start(onChange: () => void): void {
+    const { intake, clock, log } = this.#options;
+    this.#timer = repeat(clock, INTERVAL_MS, () => {
+      intake.backlog.update();
+      const [throttled] = intake.throttled();
+      const now = { isThrottling: throttled !== undefined, isOld: this.problems().length > 0 };
+      if (now.isThrottling && !this.#last.isThrottling)
+        log.warn({ ...throttled }, 'throttling a client that publishes faster than the gateways ingest');
+      const hasChanged = now.isThrottling !== this.#last.isThrottling || now.isOld !== this.#last.isOld;
+      this.#last = now;
+      if (hasChanged) onChange();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  state(): IntakeState | undefined {
+    const { intake } = this.#options;
+    const backlog = intake.backlog.summary();
+    if (backlog === undefined) return undefined;
+    const throttled = intake.throttled();
+    return {
+      backlogMessages: backlog.messages,
+      backlogAgeMs: backlog.ageMs,
+      ...(backlog.topic !== undefined && { backlogDevice: this.#deviceOf(backlog.topic) }),
+      pausesTotal: intake.pauses,
+      throttledClients: throttled.length,
+      throttled: throttled.slice(0, THROTTLED_LISTED_MAX).map(({ topic, clientId, ...rest }) => {
+        return { device: this.#deviceOf(topic), clientId: clientId.slice(0, NAME_CHARS_MAX), ...rest };
+      }),
+    };
+  }
+
+  problems(): NonNullable<BrokerHealth['problems']> {
+    const { messages = 0, ageMs = 0, topic } = this.#options.intake.backlog.summary() ?? {};
+    if (ageMs < BACKLOG_AGE_MS_MAX) return [];
+    const sender = topic === undefined ? '' : `; the busiest device is ${this.#deviceOf(topic)}`;
+    const reason = `${count(messages)} messages wait for a gateway, the oldest for ${duration(ageMs)}${sender}. Their alerts are delayed.`;
+    return [{ code: 'FEED_BACKLOG', reason }];
+  }
+
+  #deviceOf(topic: string): string {
+    const key = parseMeshTopic(topic)?.device ?? this.#options.routeOf(topic)?.key;
+    return key === undefined ? topic.slice(0, NAME_CHARS_MAX) : deviceId(key);
+  }
+}

@@ -1,0 +1,123 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { BatchMessage, Session } from '../../persistence/state/index.ts';
+import type { MessageRouter } from './message-router.ts';
+
+export interface LinkPacerOptions {
+  messageRouter: Pick<MessageRouter, 'backedUp' | 'isConnected' | 'isRecipient'>;
+  clock: Clock;
+  /** Of a session's queue. */
+  queueMessagesMax: number;
+}
+
+interface Batch {
+  messages: readonly BatchMessage[];
+  start: () => void;
+}
+
+/** A subscriber's progress since its queue first held up a stream. */
+interface Pace {
+  sinceMs: number;
+  periodStartMs: number;
+  takenAtStart: number;
+  isFast: boolean;
+}
+
+/** A fast subscriber takes this part of its queue's limit in each period: 2,500 messages a second by default. */
+const FAST = { part: 0.05, periodMs: 2_000 };
+/** The longest that one subscriber slows streams before its queue has been empty again. */
+export const PACING_MS_MAX = 30_000;
+/** Of a queue's limit: the messages that may be syncing, and so are in no queue yet. */
+const SYNCING_PART = 0.25;
+const POLL_MS = 10;
+
+/**
+ * Backpressure on the streams from other brokers. A stream that catches up is faster than any subscriber, and would overflow its
+ * queue. So a batch for a backed-up subscriber waits here, unacknowledged, and the rest of the stream in the origin's journal.
+ * Other subscribers wait too, so only a connected and fast one is waited for. A stream's window limits the batches that wait.
+ */
+export class LinkPacer {
+  readonly #options: LinkPacerOptions;
+  readonly #waiting = new Map<string, Batch[]>();
+  readonly #paces = new WeakMap<Session, Pace>();
+  #syncing = 0;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(options: LinkPacerOptions) {
+    this.#options = options;
+  }
+
+  /** Calls `commit` once the subscribers have room, in the order of each origin's batches. */
+  admit(origin: string, messages: readonly BatchMessage[], commit: () => Promise<void>): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const start = (): void => {
+      this.#syncing += messages.length;
+      const committed = commit().finally(() => {
+        this.#syncing -= messages.length;
+        this.#release();
+      });
+      resolve(committed);
+    };
+    getOrCreate(this.#waiting, origin, () => []).push({ messages, start });
+    this.#release();
+    return promise;
+  }
+
+  /** Holds nothing back from now on. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#release();
+  }
+
+  #release(): void {
+    const { clock, messageRouter } = this.#options;
+    const awaited = [...messageRouter.backedUp].filter((session) => this.#isAwaited(session));
+    for (const [origin, batches] of [...this.#waiting]) {
+      const before = batches.length;
+      while (batches[0] !== undefined && this.#mayStart(batches[0], awaited)) batches.shift()?.start();
+      if (batches.length === before) continue;
+      // The origins take turns.
+      this.#waiting.delete(origin);
+      if (batches.length > 0) this.#waiting.set(origin, batches);
+    }
+    if (this.#waiting.size === 0 || awaited.length === 0) return;
+    this.#timer ??= clock.setTimer(POLL_MS, () => {
+      this.#timer = undefined;
+      this.#release();
+    });
+  }
+
+  #mayStart({ messages }: Batch, awaited: readonly Session[]): boolean {
+    const { messageRouter, queueMessagesMax } = this.#options;
+    if (this.#isStopped) return true;
+    if (this.#syncing >= queueMessagesMax * SYNCING_PART) return false;
+    return !awaited.some((session) => messages.some((message) => messageRouter.isRecipient(session, message)));
+  }
+
+  #isAwaited(session: Session): boolean {
+    const { clock, messageRouter } = this.#options;
+    const { queue } = session;
+    if (queue.waiting === 0) {
+      messageRouter.backedUp.delete(session);
+      this.#paces.delete(session);
+    }
+    if (!queue.isBackedUp || !messageRouter.isConnected(session)) return false;
+    const nowMs = clock.monotonicMs();
+    const pace = this.#paces.get(session) ?? {
+      sinceMs: nowMs,
+      periodStartMs: nowMs,
+      takenAtStart: queue.taken,
+      isFast: true,
+    };
+    this.#paces.set(session, pace);
+    const periods = (nowMs - pace.periodStartMs) / FAST.periodMs;
+    if (periods >= 1) {
+      pace.isFast = queue.taken - pace.takenAtStart >= FAST.part * periods;
+      pace.periodStartMs = nowMs;
+      pace.takenAtStart = queue.taken;
+    }
+    return pace.isFast && nowMs - pace.sinceMs < PACING_MS_MAX;
+  }
+}
