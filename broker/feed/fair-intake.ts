@@ -23,11 +23,13 @@ const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
 /** The part of each batch that paused connections may refill. The rest drains a backlog that exceeds the window. */
 const REFILL_SHARE = 0.5;
 /** The shortest messages cost several times their bytes. */
-const COST_PER_BYTE = 4;
+const COST_PER_BYTE = 8;
 const READ_BYTES_MIN = 1_024;
 const TICK_MS = 250;
+/** For this long after the window was full, room is only granted, or the first connection to resume would take it all. */
+const CONTENDED_MS = 1_000;
 /** A connection is reported once it has been paused again and again for `afterMs`, and until it has not been for `quietMs`. */
-const REPORT = { afterMs: 1_000, quietMs: 2_000 };
+const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
 
 /**
  * Shares the gateways' capacity between connections, by backpressure. The feed is first in, first out, so one client's backlog
@@ -42,7 +44,9 @@ export class FairIntake {
   readonly backlog: FeedBacklog;
   readonly clock: Clock;
   readonly #paused = new Set<IntakeShare>();
-  readonly #recent = new Map<IntakeShare, { firstMs: number; lastMs: number }>();
+  readonly #recent = new Map<IntakeShare, { firstMs: number; lastMs: number; chargedBefore: number }>();
+  #fullMs = Number.NEGATIVE_INFINITY;
+  #isContended = false;
   #timer: Timer | undefined;
 
   constructor(backlog: FeedBacklog, clock: Clock) {
@@ -60,20 +64,31 @@ export class FairIntake {
     this.#recent.delete(share);
   }
 
-  /** The longest throttled first. */
+  /** The room that any connection may take. */
+  get freeRoom(): number {
+    return this.#isContended ? 0 : this.backlog.room;
+  }
+
+  /** The fastest first. A moderate client beside a flood is paused briefly too, and is not listed. */
   throttled(): ThrottledPublisher[] {
     const nowMs = this.clock.monotonicMs();
-    return [...this.#recent].flatMap(([{ publisher, topic }, { firstMs, lastMs }]) => {
-      if (lastMs - firstMs < REPORT.afterMs || nowMs - lastMs > REPORT.quietMs) return [];
-      return { ...publisher.describe(), topic, forMs: Math.round(lastMs - firstMs) };
-    });
+    const ranked = [...this.#recent]
+      .filter(([, { firstMs, lastMs }]) => lastMs - firstMs >= REPORT.afterMs && nowMs - lastMs <= REPORT.quietMs)
+      .map(([share, { firstMs, lastMs, chargedBefore }]) => {
+        return { share, forMs: Math.round(lastMs - firstMs), rate: (share.charged - chargedBefore) / (nowMs - firstMs) };
+      })
+      .sort((one, other) => other.rate - one.rate);
+    return ranked
+      .filter(({ rate }) => rate >= (ranked[0]?.rate ?? 0) * REPORT.rateShare)
+      .map(({ share, forMs }) => ({ ...share.publisher.describe(), topic: share.topic, forMs }));
   }
 
   pause(share: IntakeShare): void {
     const nowMs = this.clock.monotonicMs();
     const recent = this.#recent.get(share);
     if (recent !== undefined && nowMs - recent.lastMs <= REPORT.quietMs) recent.lastMs = nowMs;
-    else this.#recent.set(share, { firstMs: nowMs, lastMs: nowMs });
+    else this.#recent.set(share, { firstMs: nowMs, lastMs: nowMs, chargedBefore: share.charged });
+    if (this.backlog.room <= 0) this.#fullMs = nowMs;
     if (!this.#paused.has(share)) this.pauses += 1;
     this.#paused.add(share);
     share.publisher.keepAlive();
@@ -89,8 +104,7 @@ export class FairIntake {
 
   #grant(cost: number): void {
     const paused = [...this.#paused];
-    // The first may also take what is free in the window, so they take turns.
-    paused.push(...paused.splice(0, 1));
+    this.#isContended = this.clock.monotonicMs() - this.#fullMs < CONTENDED_MS;
     for (const share of paused) share.credit += cost / paused.length;
     for (const share of paused) {
       if (share.available() <= 0) this.pause(share);
@@ -104,6 +118,7 @@ export class IntakeShare {
   readonly publisher: Publisher;
   /** In `ingestCost`. A large message makes it negative. */
   credit = GUARANTEED.burst;
+  charged = 0;
   topic = '';
   readonly #intake: FairIntake;
   #refilledMs: number;
@@ -119,6 +134,7 @@ export class IntakeShare {
     const cost = ingestCost(topic, payloadBytes);
     if (!this.#intake.backlog.add(shard, topic, cost)) return;
     this.credit -= cost;
+    this.charged += cost;
     this.topic = topic;
   }
 
@@ -132,8 +148,7 @@ export class IntakeShare {
 
   /** The cost that the connection may add now. */
   available(): number {
-    const { backlog, clock } = this.#intake;
-    const { room } = backlog;
+    const { freeRoom: room, clock } = this.#intake;
     // What fitted in the window is not owed.
     if (room > 0) this.credit = Math.max(0, this.credit);
     else if (this.credit <= 0) {
