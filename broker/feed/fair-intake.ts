@@ -75,7 +75,11 @@ export class FairIntake {
     const ranked = [...this.#recent]
       .filter(([, { firstMs, lastMs }]) => lastMs - firstMs >= REPORT.afterMs && nowMs - lastMs <= REPORT.quietMs)
       .map(([share, { firstMs, lastMs, chargedBefore }]) => {
-        return { share, forMs: Math.round(lastMs - firstMs), rate: (share.charged - chargedBefore) / (nowMs - firstMs) };
+        return {
+          share,
+          forMs: Math.round(lastMs - firstMs),
+          rate: (share.charged - chargedBefore) / (nowMs - firstMs),
+        };
       })
       .sort((one, other) => other.rate - one.rate);
     return ranked
