@@ -184,6 +184,7 @@ class Gateway {
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
     await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed });
     await this.#fleet.open();
+    this.#fleet.followClockSteps(this.#readings.registry);
     await this.#openShards();
     this.#site.duties?.start();
     this.#alerts = createAlerts({

@@ -70,7 +70,7 @@ export class Roster {
       }
       const health = brokerHealthOf(topic, payload);
       const isCurrent =
-        before !== undefined || (health !== undefined && clock.wallMs() - health.atMs <= HEALTH_AGE_MS_MAX);
+        before !== undefined || (health !== undefined && Math.abs(clock.wallMs() - health.atMs) <= HEALTH_AGE_MS_MAX);
       found.set(topic, { payload, health, heardMs: isCurrent ? clock.monotonicMs() : undefined });
     }
     this.#seen = found;

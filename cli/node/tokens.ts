@@ -8,6 +8,8 @@ import type { Clock } from '../../core/time/index.ts';
 import { readJson, writeJson } from './folder.ts';
 
 const TOKENS_MAX = 256;
+/** A clock may be set back this far without ending the tokens that it timed. */
+const SET_BACK_MS_MAX = 600_000;
 
 const tokenSchema = z.object({
   /** The node that issued it, and that node's API as host:port. */
@@ -44,7 +46,12 @@ export function isLocalToken({ at }: JoinToken): boolean {
   return at.every((address) => isLoopback(hostOf(`https://${address}`)));
 }
 
-const issuedSchema = z.object({ hash: z.string(), expiresMs: z.number(), usedBy: z.string().optional() });
+const issuedSchema = z.object({
+  hash: z.string(),
+  issuedMs: z.number().optional(),
+  expiresMs: z.number(),
+  usedBy: z.string().optional(),
+});
 type Issued = z.infer<typeof issuedSchema>;
 
 /** The hashes of the tokens that this node has issued; the oldest give way. Calls must not overlap. */
@@ -59,8 +66,9 @@ export class TokenStore {
 
   async create(ttlMs: number): Promise<{ secret: string; expiresMs: number }> {
     const secret = generatePassword();
-    const expiresMs = Math.round(this.#clock.wallMs()) + ttlMs;
-    const tokens = [...(await this.#read()), { hash: hashOf(secret), expiresMs }].slice(-TOKENS_MAX);
+    const issuedMs = Math.round(this.#clock.wallMs());
+    const expiresMs = issuedMs + ttlMs;
+    const tokens = [...(await this.#read()), { hash: hashOf(secret), issuedMs, expiresMs }].slice(-TOKENS_MAX);
     await writeJson(this.#path, { tokens });
     return { secret, expiresMs };
   }
@@ -75,6 +83,9 @@ export class TokenStore {
     }
     if (this.#clock.wallMs() >= token.expiresMs) {
       throw new LatticeError('TOKEN_EXPIRED', `This join token expired at ${new Date(token.expiresMs).toISOString()}.`);
+    }
+    if ((token.issuedMs ?? 0) > this.#clock.wallMs() + SET_BACK_MS_MAX) {
+      throw new LatticeError('TOKEN_EXPIRED', 'This join token was issued before the clock was set back.');
     }
     const admitted = await admit();
     token.usedBy = admitted.name;

@@ -15,6 +15,7 @@ export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined)
   const rows = new Map(clockRows(asked).map((row) => [row.id, cellsOf(row)]));
   return [
     nowLine(asked, now),
+    ...pinnedLines(asked),
     ...referenceLines(masterOf(asked)?.time.reference),
     '',
     table(
@@ -33,6 +34,11 @@ function nowLine(asked: readonly AskedClock[], now: MeshNow | undefined): string
   if (now === undefined) return `Mesh time  unknown (${by}${round})`;
   const shown = new Date(now.ms).toISOString();
   return `Mesh time  ${shown} ± ${shortDuration(now.uncertaintyMs)}, ${now.kind} (${by}${round})`;
+}
+
+function pinnedLines(clocks: Parameters<typeof clockRows>[0]): string[] {
+  const text = clockRows(clocks).find(({ pinned }) => pinned !== undefined)?.pinned;
+  return text === undefined ? [] : [`${text}.`];
 }
 
 function referenceLines(reference: unknown): string[] {
@@ -95,8 +101,6 @@ function cellsOf(row: ClockRow): string[] {
 export function clockLines(clocks: Parameters<typeof clockRows>[0]): string | undefined {
   const rows = clockRows(clocks);
   if (rows.length === 0) return undefined;
-  return table(
-    ['CLOCK', 'ROLE', 'KIND', 'BEHIND', '±'],
-    rows.map((row) => cellsOf(row).slice(0, 5)),
-  );
+  const cells = rows.map((row) => cellsOf(row).slice(0, 5));
+  return [table(['CLOCK', 'ROLE', 'KIND', 'BEHIND', '±'], cells), ...pinnedLines(clocks)].join('\n');
 }

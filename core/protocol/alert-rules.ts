@@ -93,6 +93,8 @@ export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
 
 export const alertSilenceSchema = z.object({
   device: z.string(),
+  /** When it was set; absent in those of 0.2.0. */
+  sinceMs: z.number().optional(),
   untilMs: z.number(),
   by: z.string(),
   reason: z.string().optional(),

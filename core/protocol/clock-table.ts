@@ -1,4 +1,5 @@
 import type { ClockMemberStatus, ClockStatus } from './clock-status.ts';
+import { pinnedText, wrongTimeText } from './wrong-time.ts';
 
 /** A gateway with what it tells of its clock; nothing when it takes no part, as one of an older version. */
 export interface NamedClock {
@@ -20,6 +21,8 @@ export interface ClockRow extends Measured {
   uncertaintyMs: number | undefined;
   frequencyPpm: number;
   isAlarmed: boolean;
+  /** Says that an operator set mesh time, if one did; without a full stop. */
+  pinned?: string;
   /** By reason, of those that are not 0: what it refused, and what the master could not use of its probes. */
   refused: Record<string, number>;
 }
@@ -51,6 +54,7 @@ export function clockRows(clocks: readonly NamedClock[]): ClockRow[] {
       frequencyPpm: time.frequencyPpm,
       isAlarmed: time.isAlarmed,
       refused: notNought({ ...time.refused, impossible, contradictions }),
+      ...(time.isPinned && { pinned: pinnedText(id, time) }),
       ...(path && { path }),
       ...(verdict && { verdict }),
       ...(roundTripMsMin !== undefined && { roundTripMsMin }),
@@ -61,13 +65,21 @@ export function clockRows(clocks: readonly NamedClock[]): ClockRow[] {
 
 export interface ClockFault {
   id: string;
-  fault: 'unsynchronised' | 'alarmed' | 'apart';
+  fault: 'unsynchronised' | 'alarmed' | 'apart' | 'wrong';
   /** For a person, without a full stop. */
   text: string;
 }
 
 /** What is wrong with the clocks of those that take part. */
 export function clockFaults(clocks: readonly NamedClock[]): ClockFault[] {
+  const wrong = withTime(clocks).flatMap(({ id, time }): ClockFault[] => {
+    const text = wrongTimeText(id, time);
+    return text === undefined ? [] : [{ id, fault: 'wrong', text }];
+  });
+  return [...wrong, ...syncFaults(clocks)];
+}
+
+function syncFaults(clocks: readonly NamedClock[]): ClockFault[] {
   const limits = new Map(withTime(clocks).map(({ id, time }) => [id, time.uncertaintyMsMax]));
   return clockRows(clocks).flatMap(({ id, kind, isAlarmed, uncertaintyMs, verdict }) => {
     if (kind === 'none') return [{ id, fault: 'unsynchronised', text: `${id}'s clock is not synchronized` }];

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { backoffMs, type Clock, delay } from '../../core/time/index.ts';
+import { backoffMs, type Clock, type TimeTrust, delay } from '../../core/time/index.ts';
 import { DeliveryError } from './channels/index.ts';
 import type { Change, Committer } from './committer.ts';
 import type { Mirror } from './mirror.ts';
@@ -19,6 +19,7 @@ export interface DispatcherOptions {
   targets: Pick<Targets, 'send' | 'labelOf'>;
   /** Its wall time is mesh time. */
   clock: Clock;
+  trust?: Pick<TimeTrust, 'doubt'> | undefined;
   random: Random;
   log: Logger;
 }
@@ -69,8 +70,9 @@ export class Dispatcher {
     } catch (error) {
       if (signal.aborted) return;
       const { attempts = 0 } = this.#failing.get(lane) ?? {};
-      const isFinal =
-        (error instanceof DeliveryError && error.isFinal) || clock.wallMs() - event.queuedMs > RETRY_FOR_MS;
+      // NTP steps the clock just when the network returns, which must not end the retries.
+      const isExpired = clock.wallMs() - event.queuedMs > RETRY_FOR_MS && this.#options.trust?.doubt() !== 'stepped';
+      const isFinal = (error instanceof DeliveryError && error.isFinal) || isExpired;
       const waitMs = backoffMs(attempts, random, BACKOFF);
       if (isFinal) this.#failing.delete(lane);
       else this.#failing.set(lane, { attempts: attempts + 1, nextMs: clock.monotonicMs() + waitMs });

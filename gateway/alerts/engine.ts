@@ -3,14 +3,15 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { AlertsStatus } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, type ClockStep, delay, type TimeTrust } from '../../core/time/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
+import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
 import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
-import { isAboutDevices, type Report, type Rule, type SiteView } from './core/index.ts';
+import { CLOCK_STEP_MS, isAboutDevices, type Report, type Rule, type SiteView } from './core/index.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Evaluator } from './evaluator.ts';
 import { InboxWriter } from './inbox-writer.ts';
@@ -42,6 +43,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
   /** Its wall time is mesh time. */
   clock: Clock;
+  trust?: TimeTrust | undefined;
   random: Random;
   log: Logger;
 }
@@ -65,7 +67,8 @@ export class Engine {
   #tenure: AbortController | undefined;
   #seenMs = new Map<string, number>();
   #isCaughtUp = false;
-  #startedMs = 0;
+  /** Until then, by the monotonic clock, the site's state is not judged. */
+  #warmMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EngineOptions) {
@@ -82,7 +85,7 @@ export class Engine {
     this.quorum = new QuorumAlarm({ site, mirror, targets, clock });
     this.#evaluator = new Evaluator({ site, mirror, committer, stores: stores.length, nowMs: () => clock.wallMs() });
     this.#outage = new BrokerOutage(options.keys);
-    this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, random, log });
+    this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, trust: options.trust, random, log });
   }
 
   get signal(): AbortSignal {
@@ -90,11 +93,12 @@ export class Engine {
   }
 
   start(): void {
-    const { agreement, clock } = this.#options;
+    const { agreement, clock, trust } = this.#options;
     const { signal } = this;
-    this.#startedMs = clock.monotonicMs();
+    this.#warmMs = clock.monotonicMs() + WARM_UP_MS;
     this.#stops = [
       this.reports.listen(),
+      ...(trust === undefined ? [] : [trust.onStep((step) => this.#onStep(step))]),
       agreement.onMembers((names) => {
         if (names.length > 0) this.gateways = names;
       }),
@@ -176,20 +180,32 @@ export class Engine {
     this.#dispatcher.poll(signal);
   }
 
+  #onStep(step: ClockStep): void {
+    const { clock, seenLagMs } = this.#options;
+    if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
+    this.#evaluator.clockStep = step;
+    // The owners of the devices are about to move the last-seen times.
+    this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
+    this.#seenMs.clear();
+  }
+
   #siteView(): SiteView {
     const { site, devices, seenLagMs, clock } = this.#options;
     const { rules, states } = this.mirror;
     const isNeeded = [...rules.values()].some(
       ({ name, condition }) => condition.kind === 'silent' || (isAboutDevices(condition) && states.has(name)),
     );
+    const isWarm = clock.monotonicMs() >= this.#warmMs;
+    const nowMs = clock.wallMs();
     const seenMs = new Map<string, number>();
     // A backfill can set the shared time back, and so can a step of mesh time; only the second must count.
-    for (const [device, atMs] of isNeeded ? devices.lastSeen(site) : []) {
-      const knownMs = this.#seenMs.get(device) ?? 0;
-      seenMs.set(device, knownMs > clock.wallMs() ? atMs : Math.max(atMs, knownMs));
+    for (const [device, atMs] of isNeeded && isWarm ? devices.lastSeen(site) : []) {
+      const knownMs = this.#seenMs.get(device);
+      // A time in the future is from a wrong clock: the device counts as seen when that is first noticed.
+      if (atMs > nowMs + CLOCK_STEP_MS) seenMs.set(device, Math.min(knownMs ?? nowMs, nowMs));
+      else seenMs.set(device, knownMs === undefined || knownMs > nowMs ? atMs : Math.max(atMs, knownMs));
     }
     this.#seenMs = seenMs;
-    const isWarm = clock.monotonicMs() - this.#startedMs >= WARM_UP_MS;
     const reports = this.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
     const isCovered = (rule: Rule): boolean => this.#outage.covers(rule, clock.wallMs());

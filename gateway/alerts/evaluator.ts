@@ -1,5 +1,6 @@
 import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
+import type { ClockStep } from '../../core/time/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { Committer } from './committer.ts';
 import {
@@ -43,6 +44,8 @@ export interface EvaluatorOptions {
 export class Evaluator {
   /** Breaches of rules that are at their limit of alerts. */
   untracked = 0;
+  /** The last large step of mesh time. */
+  clockStep: ClockStep | undefined;
   readonly #options: EvaluatorOptions;
 
   constructor(options: EvaluatorOptions) {
@@ -91,7 +94,8 @@ export class Evaluator {
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;
-    const { alerts, transitions, untracked } = step(rule, before, { nowMs, observations, isSettled: isCurrent });
+    const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
+    const { alerts, transitions, untracked } = step(rule, before, input);
     this.untracked += untracked;
     const events = transitions.map((transition) => this.#event(rule, transition, head));
     return [...consumed, ...stateWrites(rule, before, alerts), ...events];

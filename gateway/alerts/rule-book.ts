@@ -6,7 +6,7 @@ import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import { describeDestinations, encryptDestinations } from './channels/index.ts';
-import { type RuleRecord, settingsOf } from './core/index.ts';
+import { isInForce, type RuleRecord, settingsOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { put, ruleKey } from './records.ts';
 
@@ -65,10 +65,10 @@ export class RuleBook {
 
   silence(name: string, { forMs, device = '*', reason }: AlertSilenceRequest, by: string): Promise<RuleRecord> {
     const nowMs = Math.floor(this.#options.clock.wallMs());
-    const silence = { device, untilMs: nowMs + forMs, by, ...(reason !== undefined && { reason }) };
+    const silence = { device, sinceMs: nowMs, untilMs: nowMs + forMs, by, ...(reason !== undefined && { reason }) };
     return this.#change(name, { act: 'alert.silence', details: silence }, (known) => {
       const rule = existing(name, known);
-      const others = rule.silences.filter((each) => each.untilMs > nowMs && each.device !== device);
+      const others = rule.silences.filter((each) => isInForce(each, nowMs) && each.device !== device);
       if (others.length >= SILENCES_MAX)
         throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
       return { ...rule, silences: [...others, silence] };

@@ -1,5 +1,5 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
-import { isSilenced, matches, type Rule } from './core/index.ts';
+import { isInForce, isSilenced, matches, type Rule } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 
 /* The mirror in the API's terms. Fields are picked by name, so that a rule's secret cannot slip through. */
@@ -13,7 +13,7 @@ export interface HistoryQuery {
 
 export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
   const { name, when, forMs, device, hysteresis, destinations, createdBy, createdAtMs } = rule;
-  const silences = rule.silences.filter(({ untilMs }) => untilMs > nowMs);
+  const silences = rule.silences.filter((silence) => isInForce(silence, nowMs));
   return { name, when, forMs, device, hysteresis, destinations, silences, createdBy, createdAtMs, warnings };
 }
 

@@ -89,7 +89,11 @@ export class ClockService {
     const answers = { name: own.name, clock, meshAt: (monotonicMs: number) => this.meshAt(monotonicMs) };
     const { listen } = config.devices;
     this.#deviceAnswers = listen && new UdpResponder({ ...answers, siteKey, previousSiteKeys, listen });
-    this.#requests = new MqttResponder({ ...answers, gateways: options.gateways });
+    this.#requests = new MqttResponder({
+      ...answers,
+      gateways: options.gateways,
+      meshAt: (monotonicMs) => this.#servedAt(monotonicMs),
+    });
     this.#system = new SystemClockWatch({ clock, uptimeMs: options.uptimeMs, onJump: (jump) => this.#onJump(jump) });
     this.#role = new RoleWatch(agreement, own.name, clock, (role) => this.#onRole(role));
   }
@@ -322,8 +326,15 @@ export class ClockService {
       .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock state'));
   }
 
+  /** A device is better off without a time than with one in 1970: it keeps its own, or timestamps its readings later. */
+  #servedAt(monotonicMs: number): MeshReading {
+    const reading = this.meshAt(monotonicMs);
+    if (this.#node?.doubt(monotonicMs) !== 'implausible') return reading;
+    return { ms: reading.ms, uncertaintyMs: Number.POSITIVE_INFINITY, kind: 'none' };
+  }
+
   #ntpReading(monotonicMs: number) {
-    const { ms, uncertaintyMs, kind } = this.meshAt(monotonicMs);
+    const { ms, uncertaintyMs, kind } = this.#servedAt(monotonicMs);
     if (kind === 'none') return { kind };
     const referenceStratum = this.#reference?.state().stratum ?? STRATUM_UNKNOWN;
     return kind === 'absolute' ? { kind, ms, uncertaintyMs, referenceStratum } : { kind, ms, uncertaintyMs };

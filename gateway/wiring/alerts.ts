@@ -33,6 +33,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     ...{ site: config.site, gateway: config.id, keys: config, agreement, author, publish, stores },
     ...{ clock, random: deps.random.fork('alerts'), log: deps.log, devices: fleet.state.devices },
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
+    trust: site.timeTrust,
     detector: () => readings.alerts.detector,
     report: async () => {
       const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');

@@ -15,7 +15,7 @@ import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FleetState, SiteLink } from '../devices/live-state/index.ts';
-import type { DeviceEntry } from '../devices/registry/index.ts';
+import { type DeviceEntry, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
 import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import type { GatewayDeps } from './deps.ts';
@@ -41,6 +41,7 @@ export interface FleetPartsOptions {
 export class FleetParts implements DeviceNotes {
   readonly #options: FleetPartsOptions;
   readonly #siteLink: SiteLink;
+  readonly #stopped = new AbortController();
   #state: FleetState | undefined;
   #shadows: ShadowService | undefined;
   #gatherer: Gatherer | undefined;
@@ -99,8 +100,20 @@ export class FleetParts implements DeviceNotes {
     this.#startRollouts(this.#state);
   }
 
+  /** Keeps the last-seen times of this gateway's own devices right when mesh time steps. */
+  followClockSteps(registry: Pick<DeviceRegistry, 'entries'>): void {
+    shiftLastSeenOnSteps({
+      trust: this.#options.site.timeTrust,
+      clock: this.#options.deps.clock,
+      entries: () => registry.entries(),
+      onShifted: ({ site, device }, seenMs) => this.noteReading(site, device, {}, seenMs),
+      signal: this.#stopped.signal,
+    });
+  }
+
   /** The agreement has to be stopped afterwards. */
   async stop(): Promise<void> {
+    this.#stopped.abort();
     await this.#rollouts?.stop();
     await this.#shadows?.stop();
     this.#gatherer?.stop();

@@ -1,4 +1,5 @@
 import { count } from '../../../core/command/output.ts';
+import { clockFaults } from '../../../core/protocol/index.ts';
 import type { MeshStatus } from './status.ts';
 
 /** The faults that brokers and gateways report of themselves. */
@@ -19,6 +20,7 @@ export function findingsOf({
       journalFault === undefined ? [] : [`${id} cannot write its journal (${journalFault}); check its disk.`],
     ),
     ...problemsOf({ brokers, gateways }),
+    ...clockFaults(gateways).flatMap(({ fault, text }) => (fault === 'wrong' ? [`${text}.`] : [])),
   ];
   if (delivery === undefined) return findings;
   const { origins, gaps, counts } = delivery;

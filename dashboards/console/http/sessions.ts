@@ -56,7 +56,9 @@ export class Sessions {
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) continue;
       const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
       if (session.credential !== this.#credentialOf(session.username)) continue;
-      if (session.expiresMs > this.#clock.wallMs()) return { username: session.username, mac };
+      const leftMs = session.expiresMs - this.#clock.wallMs();
+      // One that was opened while the clock was far ahead would last that much longer.
+      if (leftMs > 0 && leftMs <= 2 * SESSION_MS) return { username: session.username, mac };
     }
     return undefined;
   }

@@ -29,6 +29,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ...parts.brokers.flatMap(({ id, health }) =>
       (health?.problems ?? []).map((reason) => `${named('broker', id)} is unhealthy: ${reason}`),
     ),
+    ...clockWords(parts, 'wrong'),
     ...clockWords(parts, 'alarmed'),
     ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
   ];

@@ -1,5 +1,6 @@
+import type { ClockStep } from '../../../core/time/index.ts';
 import type { Level } from './condition.ts';
-import { isSilenced, type Rule } from './rule.ts';
+import { CLOCK_STEP_MS, isSilenced, type Rule } from './rule.ts';
 
 /*
  * The alerts of one rule, as a pure state machine. Each device goes through
@@ -59,6 +60,8 @@ export interface Step {
   observations: readonly Observation[];
   /** False while readings may be waiting that would cancel a pending alert, as during a failover. */
   isSettled: boolean;
+  /** The last large step of mesh time, which is no time that a condition has held. */
+  clockStep?: ClockStep | undefined;
 }
 
 type Member = [device: string, alert: Alert];
@@ -70,8 +73,6 @@ const GROUP_MIN = { silent: 3, other: 10 };
 /** A group stays open this long for devices that fire late, and waits this long for further recoveries. */
 const GROUP_WINDOW_MS = 60_000;
 const OVER_KEPT_MS = 300_000;
-/** A timestamp this far ahead was made before mesh time was set back. */
-const CLOCK_STEP_MS = 60_000;
 
 /** Unchanged alerts keep their identity. `untracked` counts the breaches beyond ALERTS_PER_RULE_MAX. */
 export function step(
@@ -83,21 +84,44 @@ export function step(
   let untracked = 0;
   for (const observation of input.observations) {
     const known = alerts.get(observation.device);
-    const next = observe(rule, known, observation, input.nowMs);
+    const next = observe(rule, known, observation, input);
     if (next === undefined) continue;
     if (known === undefined && alerts.size >= ALERTS_PER_RULE_MAX) untracked++;
     else alerts.set(observation.device, next);
   }
   for (const [device, alert] of alerts) {
     if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > OVER_KEPT_MS) alerts.delete(device);
-    else if (alert.phase === 'pending' && alert.sinceMs > input.nowMs + CLOCK_STEP_MS)
-      alerts.set(device, { ...alert, sinceMs: input.nowMs });
+    else alerts.set(device, withoutFutureTimes(alert, input.nowMs));
   }
   const transitions = [...fire(rule, alerts, input), ...remind(rule, alerts, input.nowMs)];
   return { alerts, transitions: [...transitions, ...resolve(alerts, input.nowMs)], untracked };
 }
 
-function observe(rule: Rule, known: Alert | undefined, seen: Observation, nowMs: number): Alert | undefined {
+/** Times from before mesh time was set back become the present. Other alerts are returned as they are. */
+function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
+  const { phase, sinceMs, firedAtMs, group, end } = alert;
+  const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
+  if (phase === 'over' || ![sinceMs, firedAtMs, group, end?.atMs].some(isFuture)) return alert;
+  return {
+    ...alert,
+    sinceMs: Math.min(sinceMs, nowMs),
+    ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
+    // Its window is over, so that it takes in no new alert.
+    ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
+    ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
+  };
+}
+
+/** How long a condition has held, without a forward step in between. The last-seen times of silent devices move with a step. */
+function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockStep | undefined): number {
+  if (step === undefined || step.byMs < 0 || condition.kind === 'silent') return atMs - sinceMs;
+  const marginMs = CLOCK_STEP_MS / 2;
+  const isAcross = sinceMs < step.toMs - step.byMs + marginMs && atMs > step.toMs - marginMs;
+  return Math.max(0, atMs - sinceMs - (isAcross ? step.byMs : 0));
+}
+
+function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
+  const { nowMs, clockStep } = input;
   const { level, atMs, value, detail } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   if (known === undefined || known.phase === 'over') {
@@ -108,15 +132,15 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, nowMs:
   const { end, ...open } = known;
   if (level === 'breach') return end === undefined ? undefined : { ...open, lastMs: atMs };
   if (end !== undefined) return undefined;
-  const hasHeld = atMs - known.sinceMs >= rule.forMs && level !== 'gone' && !seen.isLate;
+  const hasHeld = heldMs(rule, known.sinceMs, atMs, clockStep) >= rule.forMs && level !== 'gone' && !seen.isLate;
   if (known.phase === 'pending' && !hasHeld) return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs };
   if (level === 'band') return undefined;
   return { ...open, lastMs: atMs, end: { atMs, value, isGone: level === 'gone' } };
 }
 
-function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
+function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
   const isDue = ({ phase, end, sinceMs }: Alert): boolean =>
-    phase === 'pending' && (end !== undefined || rule.forMs === 0 || (isSettled && nowMs - sinceMs >= rule.forMs));
+    phase === 'pending' && (end !== undefined || rule.forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= rule.forMs));
   const due = [...alerts].filter(([, alert]) => isDue(alert));
   if (due.length === 0) return [];
   const groups = new Set([...alerts.values()].flatMap(({ group, isMuted }) => (isMuted ? [] : (group ?? []))));

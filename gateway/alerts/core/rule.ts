@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AlertRule } from '../../../core/protocol/index.ts';
+import type { AlertRule, AlertSilence } from '../../../core/protocol/index.ts';
 import { type Condition, isEquality, parseCondition } from './condition.ts';
 
 /** A rule in the KV store. */
@@ -23,6 +23,8 @@ const FOR_MS: Partial<Record<Condition['kind'], number>> = {
 const HYSTERESIS = new Map(Object.entries({ temperature: 0.5, humidity: 2, pressure: 1, co2: 50 }));
 const DISK_HYSTERESIS = 2;
 const SILENT_MS_MIN = 1_000;
+/** A timestamp this far ahead was made before mesh time was set back. */
+export const CLOCK_STEP_MS = 60_000;
 
 /** Checks a condition and fills in its defaults. Throws ALERT_RULE_INVALID. */
 export function settingsOf(given: {
@@ -70,5 +72,10 @@ export function matches(pattern: string, name: string): boolean {
 }
 
 export function isSilenced({ silences }: Pick<Rule, 'silences'>, device: string, nowMs: number): boolean {
-  return silences.some((silence) => nowMs < silence.untilMs && matches(silence.device, device));
+  return silences.some((silence) => isInForce(silence, nowMs) && matches(silence.device, device));
+}
+
+/** A silence that was set while the clock was a year ahead must not mute its rule for a year. */
+export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number): boolean {
+  return nowMs < untilMs && sinceMs < nowMs + CLOCK_STEP_MS;
 }

@@ -119,7 +119,7 @@ export function nodeLevels(
   if (condition.kind === 'readings dropped') {
     const losses = reports.flatMap((report) => report.losses);
     return each([...nodes, ...losses.map(({ node }) => node)], (name) => {
-      const loss = losses.find(({ node, atMs }) => node === name && nowMs - atMs < LOSS_RECENT_MS);
+      const loss = losses.find(({ node, atMs }) => node === name && Math.abs(nowMs - atMs) < LOSS_RECENT_MS);
       return { level: loss === undefined ? 'clear' : 'breach', detail: loss?.cause };
     });
   }

@@ -28,6 +28,8 @@ import { windowOf } from './windows.ts';
 /** Between two versions of the cells; a gateway that dies leaves so much to others to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
+/** A mark this far ahead of a receive time dates from before mesh time was set back. */
+const SET_BACK_MS = 3_600_000;
 const LATE_MS = 60_000;
 /** Metrics of all sites together; above the default `state.metricNamesMax`, so that no device can crowd out another's. */
 const SERIES_MAX = 5_000;
@@ -127,7 +129,9 @@ export class Gatherer {
   #noteThrough(reading: StampedReading, receivedMs: number): void {
     const shard = shardOfReading(reading);
     const { throughMs } = this.#counted;
-    if (this.#options.owns(shard)) throughMs[shard] = Math.max(receivedMs, throughMs[shard] ?? 0);
+    if (!this.#options.owns(shard)) return;
+    const knownMs = throughMs[shard] ?? 0;
+    throughMs[shard] = knownMs - receivedMs > SET_BACK_MS ? receivedMs : Math.max(receivedMs, knownMs);
   }
 
   /** A reading that was in the buffer before the gateway was stopped, and that it has not told of. */

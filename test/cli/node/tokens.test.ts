@@ -38,6 +38,8 @@ describe('join tokens', () => {
     const { secret } = await at(0).create(1_000);
     expect(readFileSync(path, 'utf8')).not.toContain(secret);
     await expect(at(1_000).redeem(secret, admit)).rejects.toMatchObject({ code: 'TOKEN_EXPIRED' });
+    const ofWrongClock = await at(365 * 86_400_000).create(1_000);
+    await expect(at(0).redeem(ofWrongClock.secret, admit)).rejects.toMatchObject({ code: 'TOKEN_EXPIRED' });
     await expect(at(1).redeem(secret, () => Promise.reject(new Error('no quorum')))).rejects.toThrow('no quorum');
     await at(999).redeem(secret, admit);
     await expect(at(999).redeem(secret, admit)).rejects.toThrow('already used by node-2');

@@ -253,4 +253,12 @@ describe('what guards the console', () => {
     clock.advance(12 * 3_600_000);
     expect(sessions.usernameOf(cookie)).toBeUndefined();
   });
+
+  it('forgets a session that was opened while the clock was a year ahead', () => {
+    const clock = new VirtualClock();
+    const sessions = new Sessions({ secret: SITE_KEY, clock, users: new Map() });
+    const cookie = sessions.open('ada').split(';')[0] as string;
+    clock.setWallMs(clock.wallMs() - 365 * 86_400_000);
+    expect(sessions.usernameOf(cookie)).toBeUndefined();
+  });
 });

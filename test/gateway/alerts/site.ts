@@ -12,13 +12,13 @@ import {
   type StampedReading,
 } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { StepLog, VirtualClock } from '../../../core/time/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
-import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../gateway/devices/registry/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
 const STEP_MS = 250;
@@ -47,11 +47,22 @@ export class Site {
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
+  readonly #trust = new StepLog(
+    () => this.clock.monotonicMs(),
+    () => undefined,
+  );
   #boots = 0;
 
   static async start(): Promise<Site> {
     const site = new Site();
     await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
+    shiftLastSeenOnSteps({
+      trust: site.#trust,
+      clock: site.clock,
+      entries: () => site.devices.values(),
+      onShifted: () => {},
+      signal: new AbortController().signal,
+    });
     for (const name of NAMES) site.boot(name);
     await site.pass(20_000);
     return site;
@@ -100,6 +111,11 @@ export class Site {
     service.engine.watcher.note(reading, isBackfill ? undefined : receivedMs);
     detector.note(reading);
     service.engine.watcher.noteDetected(reading);
+  }
+
+  stepClock(byMs: number): void {
+    this.clock.setWallMs(this.clock.wallMs() + byMs);
+    this.#trust.record({ byMs, toMs: this.clock.wallMs(), cause: 'correction' });
   }
 
   async pass(ms: number): Promise<void> {
@@ -156,6 +172,7 @@ export class Site {
         seenLagMs: 1_000,
       },
       ...{ clock: this.clock, random: seededRandom(`${name}-${++this.#boots}`), detector: () => detector },
+      trust: this.#trust,
       log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
       agreement: {
         coordinator,

@@ -15,7 +15,7 @@ const HELP = `The clocks of a site's gateways, in virtual time: how far apart th
   --json           the result as JSON on standard output
   --help
 
-Each seed also checks that clocks never go backwards, keep their rates, and that the truth lies within what they say. Ends with 1 when
+Each seed also checks that clocks step only where the design allows, keep their rates, and that the truth lies within what they say. Ends with 1 when
 a seed fails, or a spread is beyond its goal.
 
 Example:

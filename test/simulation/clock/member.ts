@@ -26,6 +26,7 @@ export interface Lie {
 
 /** A year before every world begins. */
 const PLAUSIBLE_SINCE_MS = 1_704_067_200_000;
+const JUMP_MS_MIN = 500;
 const TICK = 0;
 const BOOT_RANDOM = 1_000_000_000;
 
@@ -43,11 +44,13 @@ export class SimMember implements Program<Wire> {
   notes: string[] = [];
   #probes = new Map<number, ProcessId>();
   #nextTimer = 1;
+  #wallAheadMs: number;
 
   constructor(machine: Machine<Wire, SavedClock>, disk: DiskContents<SavedClock>, lie: Lie | undefined) {
     this.#machine = machine;
     this.#lie = lie;
     this.boot = bootOf(machine.random);
+    this.#wallAheadMs = machine.wallMs() - machine.monotonicMs();
     const saved = disk.checkpoint?.isIntact ? disk.checkpoint.value : undefined;
     const start = { monotonicMs: machine.monotonicMs(), wallMs: machine.wallMs(), saved };
     const own = { name: nameOf(machine.id), boot: this.boot, plausibleSinceMs: PLAUSIBLE_SINCE_MS };
@@ -81,8 +84,17 @@ export class SimMember implements Program<Wire> {
       return;
     }
     const nowMs = this.#machine.monotonicMs();
+    this.#watchSystemClock(nowMs);
     if (nowMs >= this.node.nextDueMs) this.do({ type: 'tick' });
     this.#machine.setTimer(Math.max(0.1, Math.min(this.node.nextDueMs - nowMs, 250)), TICK);
+  }
+
+  /** As SystemClockWatch does. */
+  #watchSystemClock(nowMs: number): void {
+    const wallMs = this.#machine.wallMs();
+    const byMs = wallMs - nowMs - this.#wallAheadMs;
+    this.#wallAheadMs += byMs;
+    if (Math.abs(byMs) >= JUMP_MS_MIN) this.do({ type: 'system', wallMs, isSuspend: false });
   }
 
   #onMessage(from: ProcessId, message: Wire): void {

@@ -20,6 +20,8 @@ export interface ClockScenario {
   referenceMs: number | undefined;
   /** When the references are lost; undefined: never. */
   referenceEndMs: number | undefined;
+  /** The machines boot with wrong system clocks; see system-steps.ts. */
+  hasWrongClocks: boolean;
   faults: FaultProfile;
   endMs: number;
   /** Spreads count from then on. */
@@ -37,6 +39,7 @@ export const SCENARIOS = [
   'masterKilled',
   'reference',
   'faults',
+  'systemSteps',
 ] as const;
 export type ScenarioName = (typeof SCENARIOS)[number];
 
@@ -53,6 +56,7 @@ const BASE: Omit<ClockScenario, 'name'> = {
   restartMs: 3_000,
   referenceMs: undefined,
   referenceEndMs: undefined,
+  hasWrongClocks: false,
   faults: 'calm',
   endMs: 260_000,
   settledMs: 210_000,
@@ -83,6 +87,11 @@ export function scenarioOf(name: ScenarioName, random: Random): ClockScenario {
       return { ...BASE, name, killEveryMs: 10_000, spreadGoalMs: 0.5 };
     case 'reference':
       return { ...BASE, name, referenceMs: 5, referenceEndMs: random.next() < 0.5 ? 150_000 : undefined };
+    case 'systemSteps': {
+      const killEveryMs = random.next() < 0.5 ? 25_000 : undefined;
+      const gateways = random.next() < 0.7 ? 3 : 5;
+      return { ...BASE, name, gateways, hasWrongClocks: true, killEveryMs, spreadGoalMs: 0.5 };
+    }
     case 'faults':
       return { ...BASE, name, faults: 'everything', referenceMs: random.next() < 0.3 ? 5 : undefined };
   }

@@ -37,6 +37,13 @@ it('accepts the forward step on the first sample of a reference', () => {
   expect(violation).toBeUndefined();
 });
 
+it('does not step a gateway that kept running when the others restart and step to the reference', () => {
+  const lines: string[] = [];
+  const { violation } = simulateClock({ seed: 325, scenario: 'faults', onLine: (line) => lines.push(line) });
+  expect(lines.some((line) => line.includes('"cause":"reference"'))).toBe(true);
+  expect(violation).toBeUndefined();
+});
+
 it('goes the same way twice from the same seed', () => {
   const lines: string[] = [];
   const first = simulateClock({ seed: 7, scenario: 'masterKilled', onLine: (line) => lines.push(line) });

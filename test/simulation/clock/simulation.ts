@@ -7,6 +7,7 @@ import { type Fault, faultSchedule, scheduleFaults } from '../world/faults/index
 import { World } from '../world/index.ts';
 import { type Lie, memberBoot, nameOf, type SimMember, type Wire } from './member.ts';
 import { type ClockScenario, SCENARIOS, type ScenarioName, scenarioOf } from './scenario.ts';
+import { SystemSteps } from './system-steps.ts';
 
 /*
  * Gateways that agree on time, in a world of drifting crystals. Truth is the world's own time, which nobody in it sees. The leader is
@@ -86,6 +87,7 @@ class SimulatedSite {
   readonly #options: ClockRunOptions;
   readonly #members = new Map<number, SimMember>();
   readonly #watched = new Map<number, Watched>();
+  readonly #systemSteps: SystemSteps | undefined;
   #leader = 0;
   #leaderLife: SimMember | undefined;
   #candidate: { process: number; sinceMs: number } | undefined;
@@ -107,6 +109,7 @@ class SimulatedSite {
       process.crash('kill');
       process.start();
     }
+    this.#systemSteps = scenario.hasWrongClocks ? new SystemSteps(world) : undefined;
     if (scenario.asymmetryMs > 0) {
       const { delay } = scenario;
       const slow = { ...delay, minMs: delay.minMs + scenario.asymmetryMs, meanMs: delay.meanMs + scenario.asymmetryMs };
@@ -202,6 +205,9 @@ class SimulatedSite {
       const member = this.#members.get(id) as SimMember;
       const { ms, uncertaintyMs } = member.at();
       if (!Number.isFinite(uncertaintyMs)) continue;
+      // Until the correction has reached every gateway, the clocks step and differ.
+      if (this.#systemSteps?.isCorrecting) continue;
+      this.#systemSteps?.check(id, ms - (WALL_START_MS + this.#world.nowMs));
       this.#checkSteady(id, member, ms);
       readings.push({ id, ms, uncertaintyMs, truth: `${member.node.clock.kind} ${member.node.epoch}` });
       this.#world.trace.mark(ms, uncertaintyMs);

@@ -58,12 +58,15 @@ export function Clocks({ overview: { time } }: { overview: Overview }) {
 
 function State({ fault }: { fault: TimeOverview['faults'][number]['fault'] | undefined }) {
   if (fault === undefined) return <Badge tone="ok">Synchronized</Badge>;
+  if (fault === 'wrong') return <Badge tone="bad">Wrong time</Badge>;
   if (fault === 'alarmed') return <Badge tone="bad">Too uncertain</Badge>;
   return <Badge tone="warn">{fault === 'apart' ? 'Outlier' : 'Not synchronized'}</Badge>;
 }
 
-function hintOf({ master, reference }: TimeOverview): string {
+function hintOf({ master, reference, rows }: TimeOverview): string {
   const who = master === null ? 'No time master' : `Time master ${master.id}`;
+  const pinned = rows.find(({ isMaster }) => isMaster)?.pinned;
+  if (pinned !== undefined) return `${who} · ${pinned}`;
   if (reference === null) return who;
   const { kind, servers, lastSample, fault } = reference;
   const selected = servers.filter(({ status }) => status === 'selected').length;

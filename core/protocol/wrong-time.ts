@@ -1,0 +1,34 @@
+import { DISAGREEMENT_MS } from '../time/index.ts';
+import type { ClockStatus } from './clock-status.ts';
+
+const UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const;
+
+/** Why a gateway's mesh time or system clock is wrong, with the remedy and without a full stop; undefined if nothing shows it. */
+export function wrongTimeText(id: string, { ms, aheadOfWallMs, doubt, isPinned }: ClockStatus): string | undefined {
+  // A gateway of 0.2.0 does not say whether an operator set its time.
+  if (isPinned !== false) return undefined;
+  const shows = `${id}'s clock shows ${new Date(ms).toISOString().slice(0, 16)}Z`;
+  const wrongTimes = 'so readings get wrong timestamps; set the system clock';
+  if (doubt === 'implausible') return `${shows}, which is before this release, ${wrongTimes}`;
+  if (doubt === 'behind') {
+    return `${shows}, which is before a time it recorded earlier, ${wrongTimes}, or confirm it with \`lattice time set --to wall --yes\``;
+  }
+  if (Math.abs(aheadOfWallMs) > DISAGREEMENT_MS) {
+    return `Mesh time is ${offsetText(aheadOfWallMs)} ${id}'s system clock; check NTP on every machine`;
+  }
+  return doubt === 'disagrees' ? `${id} has no majority of system clocks for its mesh time` : undefined;
+}
+
+export function pinnedText(id: string, { aheadOfWallMs }: ClockStatus): string {
+  return `An operator set mesh time, ${offsetText(aheadOfWallMs)} ${id}'s system clock; to follow the system clocks, run \`lattice time set --to wall --yes\``;
+}
+
+/** Such as `3 h behind` or `365 d ahead of`. */
+function offsetText(aheadMs: number): string {
+  const [unit, unitMs] = UNITS.find(([, ms]) => Math.abs(aheadMs) >= 2 * ms) ?? ['s', 1_000];
+  return `${Math.round(Math.abs(aheadMs) / unitMs)} ${unit} ${aheadMs < 0 ? 'behind' : 'ahead of'}`;
+}
