@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { backoffMs, type Clock, type TimeTrust, delay } from '../../core/time/index.ts';
+import { backoffMs, type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
 import { DeliveryError } from './channels/index.ts';
 import type { Change, Committer } from './committer.ts';
 import type { Mirror } from './mirror.ts';

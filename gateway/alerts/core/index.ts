@@ -8,7 +8,16 @@ export {
   step,
   type Transition,
 } from './machine.ts';
-export { CLOCK_STEP_MS, isAboutDevices, isInForce, isSilenced, matches, type Rule, type RuleRecord, settingsOf } from './rule.ts';
+export {
+  CLOCK_STEP_MS,
+  isAboutDevices,
+  isInForce,
+  isSilenced,
+  matches,
+  type Rule,
+  type RuleRecord,
+  settingsOf,
+} from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export { nodeLevels, type Report, reportSchema, type SiteView, siteLevels } from './site-levels.ts';
 export { notificationOf } from './summary.ts';

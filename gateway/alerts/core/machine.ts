@@ -140,7 +140,8 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
 
 function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
   const isDue = ({ phase, end, sinceMs }: Alert): boolean =>
-    phase === 'pending' && (end !== undefined || rule.forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= rule.forMs));
+    phase === 'pending' &&
+    (end !== undefined || rule.forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= rule.forMs));
   const due = [...alerts].filter(([, alert]) => isDue(alert));
   if (due.length === 0) return [];
   const groups = new Set([...alerts.values()].flatMap(({ group, isMuted }) => (isMuted ? [] : (group ?? []))));
