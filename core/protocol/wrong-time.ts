@@ -1,6 +1,7 @@
 import { DISAGREEMENT_MS } from '../time/index.ts';
 import type { ClockStatus } from './clock-status.ts';
 
+const UTC = { dateStyle: 'medium', timeStyle: 'short', timeZone: 'UTC' } as const;
 const UNITS = [
   ['d', 86_400_000],
   ['h', 3_600_000],
@@ -11,11 +12,11 @@ const UNITS = [
 export function wrongTimeText(id: string, { ms, aheadOfWallMs, doubt, isPinned }: ClockStatus): string | undefined {
   // A gateway of 0.2.0 does not say whether an operator set its time.
   if (isPinned !== false) return undefined;
-  const shows = `${id}'s clock shows ${new Date(ms).toISOString().slice(0, 16)}Z`;
+  const shows = (): string => `${id}'s clock shows ${new Intl.DateTimeFormat('en-GB', UTC).format(ms)} UTC`;
   const wrongTimes = 'so readings get wrong timestamps; set the system clock';
-  if (doubt === 'implausible') return `${shows}, which is before this release, ${wrongTimes}`;
+  if (doubt === 'implausible') return `${shows()}, which is before this release, ${wrongTimes}`;
   if (doubt === 'behind') {
-    return `${shows}, which is before a time it recorded earlier, ${wrongTimes}, or confirm it with \`lattice time set --to wall --yes\``;
+    return `${shows()}, which is before a time it recorded earlier, ${wrongTimes}, or confirm it with \`lattice time set --to wall --yes\``;
   }
   if (Math.abs(aheadOfWallMs) > DISAGREEMENT_MS) {
     return `Mesh time is ${offsetText(aheadOfWallMs)} ${id}'s system clock; check NTP on every machine`;

@@ -7,7 +7,7 @@ const clocksOf = (fields: Partial<ClockStatus>) => [{ id: 'g1', time: clockStatu
 it.each([
   [{ aheadOfWallMs: -10_800_000 }, "Mesh time is 3 h behind g1's system clock"],
   [{ aheadOfWallMs: 6_000 }, "Mesh time is 6 s ahead of g1's system clock"],
-  [{ ms: 3_600_000, doubt: 'implausible' }, "g1's clock shows 1970-01-01T01:00Z, which is before this release"],
+  [{ ms: 3_600_000, doubt: 'implausible' }, "g1's clock shows 1 Jan 1970, 01:00 UTC, which is before this release"],
   [{ doubt: 'behind' }, 'before a time it recorded earlier'],
   [{ doubt: 'disagrees' }, 'no majority of system clocks'],
 ])('reports a wrong time: %o', (fields, text) => {
