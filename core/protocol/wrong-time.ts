@@ -1,6 +1,7 @@
-import { DISAGREEMENT_MS } from '../time/index.ts';
 import type { ClockStatus } from './clock-status.ts';
 
+/** As in core/time/trust.ts, which this layer cannot import. */
+const DISAGREEMENT_MS = 5_000;
 const UTC = { dateStyle: 'medium', timeStyle: 'short', timeZone: 'UTC' } as const;
 const UNITS = [
   ['d', 86_400_000],

@@ -153,7 +153,6 @@ export class Master {
     const isFirst = this.#time === undefined;
     if (this.#time === undefined && !this.#begin(measured, nowMs)) return [];
     const { name, boot } = this.#options;
-    // A person may have set a time before there was one.
     this.epoch ??= `${name} ${boot} ${this.term}`;
     this.#time = reanchored(this.#time as Line, nowMs);
     const isJustSet = this.round <= this.#setInRound + SET_ROUNDS;
@@ -172,6 +171,8 @@ export class Master {
   set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
     this.stepCount += 1;
     this.#stepCause = cause;
+    // A member that has not stepped yet is not to be compared with the new time.
+    this.epoch = `${this.#options.name} ${this.#options.boot} ${this.term} ${this.stepCount}`;
     this.#outvotedRounds = 0;
     this.#setInRound = this.round;
     this.#time = { atMs: nowMs, shownMs, rate: this.#time?.rate ?? this.#own.target.rate };

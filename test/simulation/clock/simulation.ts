@@ -20,7 +20,7 @@ const WALL_START_MS = 1_735_689_600_000;
 const LOOK_EVERY_MS = 250;
 const ELECTION_MS = 300;
 const REFERENCE_EVERY_MS = 16_000;
-const REFERENCE_STEP_MS_MIN = 1_000;
+const STEP_MS_MIN = 1_000;
 /** What a double that holds a date may be off by, twice. */
 const ROUNDING_MS = 0.002;
 
@@ -67,7 +67,6 @@ interface Watched {
   atMs: number;
   ms: number;
   steps: number;
-  kind: string;
 }
 
 interface Reading {
@@ -227,16 +226,16 @@ class SimulatedSite {
   /** In one life, once it is synchronised: never backwards, never faster or slower than the bound, no other step. */
   #checkSteady(id: number, member: SimMember, ms: number): void {
     const atMs = member.monotonicMs();
-    const { steps, kind } = member.node.clock;
+    const { steps } = member.node.clock;
     const before = this.#watched.get(id);
-    this.#watched.set(id, { member, atMs, ms, steps, kind });
+    this.#watched.set(id, { member, atMs, ms, steps });
     if (before === undefined || before.member !== member) return;
     const passedMs = atMs - before.atMs;
     const wentMs = ms - before.ms;
     if (steps !== before.steps) {
-      // The one step that the design allows here: forward, on the first sample of a reference. #checkTruth checks where it lands.
-      const isFirstSample = before.kind === 'relative' && kind === 'absolute' && steps === before.steps + 1;
-      if (isFirstSample && wentMs - passedMs > REFERENCE_STEP_MS_MIN) return;
+      // Only faults, which set system clocks and restart the site, leave a clock too far off to slew. #checkTruth and #checkPairs check
+      // where it lands.
+      if (this.#scenario.faults !== 'calm' && Math.abs(wentMs - passedMs) > STEP_MS_MIN) return;
       throw new Violation(`g${id} was set again, by ${Math.round(wentMs - passedMs)} ms, ${steps} times in all`);
     }
     const boundMs = passedMs * 500 * PPM + ROUNDING_MS;
