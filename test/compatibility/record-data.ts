@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -9,6 +8,7 @@ import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
 import { isRunning, TestMesh } from '../support/mesh.ts';
+import { archiveData } from './releases.ts';
 import {
   ARTIFACT,
   command,
@@ -27,8 +27,6 @@ import {
 
 const TIMEOUT_MS = 60_000;
 const ISSUED_SINCE_S = 1_700_000_000;
-/** Rewritten at each start, or specific to the recording machine. */
-const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];
 const READ_COMMANDS = ['kv get app/ --prefix', 'shadow get pump', 'artifact ls', 'dead-letter list', 'audit list'];
 
 /** Runs the checkout's mesh and shim, kills them with readings at every hop, and archives the data folder. Needs GNU tar. */
@@ -58,16 +56,7 @@ export async function recordData(checkout: string, archive: string): Promise<voi
     await fillShim(mesh, recorded);
 
     writeFileSync(join(mesh.dataDir, 'recorded.json'), JSON.stringify(recorded, null, 2));
-    const neutral = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0'];
-    execFileSync('tar', [
-      '-czf',
-      archive,
-      ...neutral,
-      ...EXCLUDED.map((name) => `--exclude=${name}`),
-      '-C',
-      mesh.dataDir,
-      '.',
-    ]);
+    archiveData(mesh.dataDir, archive);
   } finally {
     await mesh.destroy();
   }

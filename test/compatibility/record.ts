@@ -1,13 +1,20 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { Outputs } from './outputs.ts';
 import { recordData } from './record-data.ts';
-import { fixturePath } from './releases.ts';
+import { extractData, fixturePath, RELEASES } from './releases.ts';
+import { prepareNode, recordedSite, recordServe } from './serve-scenario.ts';
 import { type Modules, surfaceOf } from './surface.ts';
 
 const USAGE = `Usage: node test/compatibility/record.ts CHECKOUT
 
-Records the fixtures of a release from its git checkout, after npm ci there. Existing fixtures are kept.`;
+Records the fixtures of a release from its git checkout, after npm ci there. Add the release to releases.ts first.
+Existing fixtures are kept.`;
+
+/** Longer than the interval of health reports. */
+const SETTLE_MS = 6_000;
 
 const [folder] = process.argv.slice(2);
 if (folder === undefined || folder.startsWith('-')) {
@@ -38,10 +45,37 @@ async function recordSurface(file: string): Promise<void> {
   writeFileSync(file, `${JSON.stringify(surface, null, 2)}\n`);
 }
 
-const release = git('rev-parse', '--short=7', 'HEAD');
+/** Only what two runs have in common, since some fields depend on timing. */
+async function recordOutputs(release: string, file: string): Promise<void> {
+  const runs: Set<string>[] = [];
+  while (runs.length < 2) {
+    const node = await prepareNode(join(checkout, 'lattice.ts'));
+    try {
+      extractData(release, node.dataDir, 'serve.tar.gz');
+      await node.up();
+      const outputs = new Outputs(node);
+      await setTimeout(SETTLE_MS);
+      const stop = await outputs.listen(recordedSite(release, 'serve.tar.gz'));
+      await setTimeout(SETTLE_MS);
+      await stop();
+      await outputs.sample();
+      runs.push(outputs.lines);
+    } finally {
+      await node.destroy();
+    }
+  }
+  writeFileSync(file, `${JSON.stringify([...runs[0]!.intersection(runs[1]!)].sort(), null, 2)}\n`);
+}
+
+const release = Object.keys(RELEASES).find((version) => git('rev-parse', 'HEAD').startsWith(RELEASES[version]!));
+if (release === undefined) throw new Error(`releases.ts does not list the commit of ${checkout}.`);
 const archive = fixturePath(release, 'data.tar.gz');
 const snapshot = fixturePath(release, 'surface.json');
 mkdirSync(dirname(archive), { recursive: true });
 console.log(`Recording ${release} into ${dirname(archive)}`);
 if (!existsSync(snapshot)) await recordSurface(snapshot);
 if (!existsSync(archive)) await recordData(checkout, archive);
+if (!existsSync(fixturePath(release, 'serve.tar.gz'))) await recordServe(checkout, release, false);
+if (!existsSync(fixturePath(release, 'serve-encrypted.tar.gz'))) await recordServe(checkout, release, true);
+const outputs = fixturePath(release, 'outputs.json');
+if (!existsSync(outputs)) await recordOutputs(release, outputs);

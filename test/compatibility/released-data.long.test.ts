@@ -35,7 +35,8 @@ function rowsOf(device: Device): unknown[][] {
   ]);
 }
 
-const CASES = releases().flatMap((release) => ['plain', 'encrypted'].map((mode) => [release, mode] as const));
+/** Later releases have a folder that they encrypted themselves; see released-serve.long.test.ts. */
+const CASES = [...releases().map((release) => [release, 'plain']), ['0.1.0', 'encrypted']] as [string, string][];
 
 describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release, mode) => {
   const encryptionKeyFile = mode === 'encrypted' ? newKeyFile(afterAll) : undefined;

@@ -21,3 +21,4 @@ export type {
 } from '../../device-sim/index.ts';
 export type { RunShimOptions, Shim, ShimConfig } from '../../firmware-shim/index.ts';
 export type { GatewayConfig } from '../../gateway/index.ts';
+export type { StoreService } from '../../store/index.ts';

@@ -1,19 +1,36 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
-const FOLDER = join(import.meta.dirname, 'releases');
+/** The commit of each release, oldest first. */
+export const RELEASES: Record<string, string> = {
+  '0.1.0': '2870be8',
+  '0.2.0': 'ed01b6fe',
+};
 
-/** The commits of the recorded releases. */
-export function releases(): string[] {
-  return readdirSync(FOLDER);
+type Archive = 'data.tar.gz' | 'serve.tar.gz' | 'serve-encrypted.tar.gz';
+type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup';
+
+/** Rewritten at each start, or specific to the recording machine. */
+const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];
+
+/** The releases that have this fixture. */
+export function releases(file: Fixture = 'data.tar.gz'): string[] {
+  return Object.keys(RELEASES).filter((release) => existsSync(fixturePath(release, file)));
 }
 
-export function fixturePath(release: string, file: 'data.tar.gz' | 'surface.json'): string {
-  return join(FOLDER, release, file);
+export function fixturePath(release: string, file: Fixture): string {
+  return join(import.meta.dirname, 'releases', release, file);
 }
 
 /** Extracts the release's data folder into an existing directory. */
-export function extractData(release: string, directory: string): void {
-  execFileSync('tar', ['-xmzf', fixturePath(release, 'data.tar.gz'), '-C', directory]);
+export function extractData(release: string, directory: string, file: Archive = 'data.tar.gz'): void {
+  execFileSync('tar', ['-xmzf', fixturePath(release, file), '-C', directory]);
+}
+
+/** Needs GNU tar. */
+export function archiveData(directory: string, archive: string): void {
+  const neutral = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0'];
+  const excluded = EXCLUDED.map((name) => `--exclude=${name}`);
+  execFileSync('tar', ['-czf', archive, ...neutral, ...excluded, '-C', directory, '.']);
 }

@@ -9,7 +9,7 @@ import { fillMetrics } from '../../device-sim/summary/metrics.ts';
 import * as shim from '../../firmware-shim/index.ts';
 import { fillRepairMetrics } from '../../gateway/api/store-metrics.ts';
 import * as gateway from '../../gateway/index.ts';
-import { storeConfigSchema } from '../../store/config.ts';
+import * as store from '../../store/index.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { fixturePath, releases } from './releases.ts';
 import { breaks, type Surface, surfaceOf } from './surface.ts';
@@ -17,10 +17,10 @@ import { breaks, type Surface, surfaceOf } from './surface.ts';
 let current: Surface;
 
 beforeAll(async () => {
-  const parts = { broker, gateway, dashboards, 'device-sim': sim, 'firmware-shim': shim };
+  const parts = { broker, gateway, dashboards, 'device-sim': sim, 'firmware-shim': shim, store };
   current = await surfaceOf(ENTRY, {
     parts,
-    storeConfigSchema,
+    storeConfigSchema: store.storeConfigSchema,
     errors,
     fillRepairMetrics,
     sensorMetrics: METRICS,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Registry } from 'prom-client';
 import type { z } from 'zod';
 import type * as errors from '../../core/errors/index.ts';
@@ -55,9 +55,17 @@ export async function surfaceOf(entry: string, modules: Modules): Promise<Surfac
       ...metricsIn('sim', await simMetricsPage(modules)),
       ...Object.entries(sensorMetrics).map(([name, { unit }]) => `sensor ${name} ${unit}`),
     ],
+    topics: documentedTopics(dirname(entry)),
     exports: Object.entries(parts).flatMap(([part, module]) => Object.keys(module).map((name) => `${part} ${name}`)),
   };
   return Object.fromEntries(Object.entries(surface).map(([name, lines]) => [name, [...new Set(lines)].sort()]));
+}
+
+/** The topics and topic kinds of the generated reference; outputs.ts has those that a running site publishes. */
+function documentedTopics(checkout: string): string[] {
+  const page = readFileSync(join(checkout, 'docs/reference/mqtt.md'), 'utf8');
+  const tables = page.slice(0, page.indexOf('## Sensor metrics'));
+  return [...tables.matchAll(/^\| `(.+?)` \|(?!.*Internal)/gm)].map(([, topic]) => topic!);
 }
 
 /** Every key with its types or allowed values, and the keys that an object requires. */

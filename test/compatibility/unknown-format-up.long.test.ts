@@ -30,7 +30,7 @@ describe('lattice up on data of an unknown format', () => {
   });
 
   it('names the process and the file, and exits with 4', async () => {
-    extractData('2870be8', mesh.dataDir);
+    extractData('0.1.0', mesh.dataDir);
     const folder = join(mesh.dataDir, 'broker-2');
     await checkpointHead('"version":1', '"version":9')(join(folder, 'checkpoint'));
     const before = digests(folder);

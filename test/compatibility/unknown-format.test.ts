@@ -27,7 +27,7 @@ let dataDir: string;
 
 beforeEach(() => {
   dataDir = mkdtempSync(join(tmpdir(), 'lattice-format-'));
-  extractData('2870be8', dataDir);
+  extractData('0.1.0', dataDir);
 });
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
