@@ -28,6 +28,8 @@ export interface AedesClient extends Omit<Client, 'disconnect' | 'clean'> {
   _nextBatch: (error?: Error) => void;
   resume(): void;
   _keepaliveTimer: NodeJS.Timeout | null;
+  /** One and a half times the keep-alive, in ms; -1 without one. */
+  _keepaliveInterval: number;
 }
 
 /** What the broker replaces on its own instance of Aedes: routing and retained messages, which it does itself. */

@@ -146,7 +146,8 @@ class StrictDuplex extends Duplex implements StrictStream {
 
   readOn(): void {
     this.#interceptorWantsMore = true;
-    this.#resumeIfWanted();
+    if (this.#held !== undefined && this.isAccepted) this.unthrottle();
+    else this.#resumeIfWanted();
   }
 
   unthrottle(): void {
@@ -167,6 +168,7 @@ class StrictDuplex extends Duplex implements StrictStream {
       if (allowed === 0) break;
       at += this.#scan(at === 0 && allowed >= chunk.length ? chunk : chunk.subarray(at, at + allowed));
     }
+    if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
     if (this.destroyed) return;
     if (at < chunk.length) this.#held = this.#isPassing ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
     if (this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
@@ -177,7 +179,6 @@ class StrictDuplex extends Duplex implements StrictStream {
   #scan(chunk: Buffer): number {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
     for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
-    if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
     if (violation !== undefined) this.violate(violation);
     else if (this.#scanner.connect !== undefined && !this.#connectSeen) {
       this.#connectSeen = true;
@@ -296,7 +297,7 @@ class StrictDuplex extends Duplex implements StrictStream {
 
   #takeHeld(): void {
     const held = this.#held;
-    if (held === undefined) return;
+    if (held === undefined || !this.#interceptorWantsMore) return;
     this.#held = undefined;
     this.#onData(held);
     if (this.#socketEnded && !this.destroyed) this.#onEnd();

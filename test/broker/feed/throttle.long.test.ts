@@ -111,18 +111,21 @@ describe('a flooding client', () => {
     const { port } = await startBroker({}, { clock });
     const fetch = await gatewayAt(port);
     const health = await healthAt(port);
-    const flooder = await connect(port, { keepalive: 1 });
-    // The client's own timeout is not under test.
+    const flooder = await connect(port, { keepalive: 2 });
+    // Its own timeout runs on real time, so the packets that would reset it are counted instead.
     flooder.mqtt.keepaliveManager.destroy();
+    let pingresps = 0;
+    flooder.mqtt.on('packetreceive', ({ cmd }) => cmd === 'pingresp' && pingresps++);
     const closed = once(flooder.mqtt, 'close');
     // It takes seconds to pay for this one, in which nothing is read.
     flooder.mqtt.publish(stateTopic(1), Buffer.alloc(1_000_000));
     flood(flooder, { qos: 1, protocolVersion: 4 });
-    for (let tick = 0; tick < 10; tick++) {
+    for (let tick = 0; tick < 17; tick++) {
       await Promise.race([delay(systemClock, 200), closed]);
       clock.advance(250);
     }
     expect(flooder.mqtt.connected).toBe(true);
+    await eventually(() => expect(pingresps).toBeGreaterThan(0));
     const findings = (): string[] => {
       clock.advance(1_000);
       return findingsOf({ brokers: [{ id: 'b1', up: true, ...health() }], gateways: [] });
