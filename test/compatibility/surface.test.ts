@@ -10,7 +10,7 @@ import * as shim from '../../firmware-shim/index.ts';
 import { fillRepairMetrics } from '../../gateway/api/store-metrics.ts';
 import * as gateway from '../../gateway/index.ts';
 import * as store from '../../store/index.ts';
-import { ENTRY } from '../support/mesh.ts';
+import { SOURCE_ENTRY } from '../support/mesh.ts';
 import { fixturePath, releases } from './releases.ts';
 import { breaks, type Surface, surfaceOf } from './surface.ts';
 
@@ -18,7 +18,7 @@ let current: Surface;
 
 beforeAll(async () => {
   const parts = { broker, gateway, dashboards, 'device-sim': sim, 'firmware-shim': shim, store };
-  current = await surfaceOf(ENTRY, {
+  current = await surfaceOf(SOURCE_ENTRY, {
     parts,
     storeConfigSchema: store.storeConfigSchema,
     errors,

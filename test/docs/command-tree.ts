@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import type { Option } from 'commander';
-import { ENTRY } from '../support/mesh.ts';
+import { SOURCE_ENTRY } from '../support/mesh.ts';
 
 export interface CommandNode {
   /** The name, then its aliases. */
@@ -17,5 +17,5 @@ export interface CommandNode {
 
 export function commandTree(): CommandNode {
   const probe = `--import=${new URL('command-probe.ts', import.meta.url)}`;
-  return JSON.parse(execFileSync(process.execPath, [probe, ENTRY, '--help'], { encoding: 'utf8' }));
+  return JSON.parse(execFileSync(process.execPath, [probe, SOURCE_ENTRY, '--help'], { encoding: 'utf8' }));
 }

@@ -5,10 +5,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts';
 import { freePortBase } from './free-port.ts';
 
-export const ENTRY = fileURLToPath(new URL('../../lattice.ts', import.meta.url));
+export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** For tests that hook into a dependency, which the bundle contains. */
+export const SOURCE_ENTRY = join(ROOT, 'lattice.ts');
+/** What the launcher would run: the bundle if it is up to date, which starts in half the time, and otherwise the source. */
+export const ENTRY = entryOf(ROOT);
 
 /** One run of the command line, to its end. */
 export async function lattice(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {

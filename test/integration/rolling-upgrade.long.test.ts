@@ -1,0 +1,98 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { fullStatus } from '../../cli/commands/status/status.ts';
+import { VERSION } from '../../core/version.ts';
+import { RELEASES } from '../compatibility/releases.ts';
+import { command, connectTo } from '../compatibility/scenario.ts';
+import { prepareNode } from '../compatibility/serve-scenario.ts';
+import { CountingDevices } from '../support/counting-devices.ts';
+import { eventually } from '../support/eventually.ts';
+import { ENTRY, ROOT, type TestMesh } from '../support/mesh.ts';
+import { WebhookReceiver } from '../support/webhook.ts';
+
+const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
+
+/** Unpacks the release from this repository's history. It shares the installed packages if it needs the same versions. */
+function checkOut(folder: string): string {
+  execFileSync('sh', ['-c', `git archive ${COMMIT} | tar -x --exclude=test -C "$0"`, folder], { cwd: ROOT });
+  const dependencies = (root: string) => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).dependencies;
+  const installed = dependencies(ROOT);
+  if (Object.entries(dependencies(folder)).every(([name, version]) => installed[name] === version)) {
+    symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+  } else execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: folder });
+  return join(folder, 'lattice.ts');
+}
+
+it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`, { timeout: 400_000 }, async ({
+  skip,
+}) => {
+  const hasCommit = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0;
+  skip(!hasCommit, `needs the git history of ${RELEASE}`);
+  const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
+  const released = checkOut(folder);
+  const nodes: TestMesh[] = [];
+  const webhook = await WebhookReceiver.start();
+  onTestFinished(async () => {
+    await Promise.all([...nodes.map((node) => node.destroy()), webhook.stop()]);
+    rmSync(folder, { recursive: true });
+  });
+  const json = async (node: TestMesh, line: string) =>
+    (await eventually(() => command(node, ...line.split(' ')), 60_000, 250))[0] as {
+      token: string;
+      password: string;
+      nodes: { raft: string }[];
+    };
+  const untilWhole = (node: TestMesh, versions: string[]) =>
+    eventually(
+      async () => {
+        const listed = (await json(node, 'node list')).nodes;
+        expect(listed).toMatchObject(versions.map((version) => ({ online: true, history: 'complete', version })));
+        expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);
+        const { gateways, brokersDown, gatewaysDown } = await fullStatus(node.dataDir);
+        expect([...brokersDown, ...gatewaysDown]).toEqual([]);
+        expect(gateways.map(({ shards }) => shards.length > 0)).toEqual([true, true, true]);
+      },
+      90_000,
+      500,
+    );
+
+  for (const index of [0, 1, 2]) {
+    const node = await prepareNode(released);
+    nodes.push(node);
+    await node.up(...(index === 0 ? [] : ['--join', (await json(nodes[0]!, 'token create')).token]));
+  }
+  const [first, , last] = nodes as [TestMesh, TestMesh, TestMesh];
+  const versions = nodes.map(() => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version);
+  await untilWhole(last, versions);
+  await json(first, `alert add thaw --when temperature>-15 --device freezer --webhook ${webhook.url}`);
+  const { password } = await json(first, 'device add freezer');
+  const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
+  const stops = fleets.map((fleet) => fleet.flow(100, 2));
+
+  for (const [index, node] of nodes.entries()) {
+    expect(await node.interrupt()).toBe(0);
+    node.entry = ENTRY;
+    await node.up();
+    versions[index] = VERSION;
+    await untilWhole(node, versions);
+    // Consensus works between the versions.
+    await json(node, `kv put upgraded ${index}`);
+    expect(await json(nodes[(index + 1) % 3]!, 'kv get upgraded')).toMatchObject({
+      keyValues: [{ value: `${index}` }],
+    });
+  }
+  await Promise.all(stops.map((stop) => stop()));
+
+  const { client } = await connectTo(last, { username: 'freezer', password }, 1);
+  await client.publishAsync('mesh/v1/home/freezer/state', '{"temperature":3}', { qos: 1 });
+  await client.endAsync();
+  await expect.poll(() => webhook.states).toContain('firing');
+  for (const fleet of fleets) {
+    expect(new Set(fleet.sent.filter((sent) => sent.acknowledgedMs).map((sent) => sent.broker)).size).toBe(3);
+    await eventually(async () => expect(await fleet.compare()).toMatchObject({ missing: [], twice: [], mistimed: [] }));
+  }
+  for (const node of nodes) await json(node, 'status');
+});
