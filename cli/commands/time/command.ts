@@ -28,8 +28,8 @@ Examples:
 BEHIND is the offset from mesh time as measured by the master, or else the remaining slew. ± is the error bound.
 KIND is NONE (unsynchronised), relative (to the other gateways) or absolute (UTC).
 
-Exit code 1 if a gateway is unreachable, unsynchronised, over its error limit or inconsistent with the others; 3 if
-none responds. With --watch, the last refresh counts.
+Exit code 1 if a gateway is unreachable, unsynchronised, over its error limit, inconsistent with the others or with its
+system clock, or evidently wrong; 3 if none responds. With --watch, the last refresh counts.
 
 Examples:
   $ lattice time
@@ -45,7 +45,7 @@ Examples:
       'after',
       `
 Steps every mesh clock instead of slewing it, which can reorder timestamps. Requires --yes (otherwise exit code 4).
-Recorded in the audit log.
+Recorded in the audit log. After a timestamp, mesh time ignores the system clocks until --to wall.
 
 Examples:
   $ lattice time set --to reference --yes
