@@ -14,6 +14,7 @@ import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/ind
 import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
 import { unknownRecordFormat } from '../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../session-migration/index.ts';
+import { AccountCopy } from './account-copy.ts';
 
 export interface BrokerDataDeps {
   clock: Clock;
@@ -43,7 +44,7 @@ export interface BrokerData {
 /** A record is a packet and a header of JSON, in which a topic may be escaped to several times its length. */
 const RECORD_BYTES_EXTRA = 512 * 1_024;
 
-/** Opens the data folder of a broker. Throws DATA_LOCKED, FORMAT_UNSUPPORTED or DISK_FAILED. */
+/** Opens the data folder of a broker. Throws DATA_LOCKED, DATA_DAMAGED, FORMAT_UNSUPPORTED or DISK_FAILED. */
 export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {
   const { clock, random, log } = deps;
   const { limits, journal } = config;
@@ -52,6 +53,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   await useEncryption(config);
   await checkCheckpointFormat(config.dataDir);
   await checkLogFormat(directory);
+  const accountCopy = new AccountCopy({ ...config, clock, log });
   const durableLog = await openJournal({
     directory,
     checkRecord: unknownRecordFormat,
@@ -75,6 +77,8 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
       accounts = followRetainedAccounts(state.retained, scope);
       restrictStoredSessions(state, scope);
     },
+    afterReplay: (state, hasLostState) => accountCopy.start(state.retained, hasLostState),
+    onClose: () => accountCopy.stop(),
     brokerId: config.id,
     directory: config.dataDir,
     log: durableLog,
@@ -95,6 +99,9 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     hlc,
     ackDelayMs: WRITE_DELAYS_MS[config.wear].ack,
     logger: log,
+  }).catch(async (error: unknown) => {
+    await durableLog.close();
+    throw error;
   });
   // A full disk must not keep the broker from starting; the next start tries again.
   await Promise.all(accounts?.upgrade().map((record) => store.commit(record)) ?? []).catch((error: unknown) =>

@@ -1,29 +1,16 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import querystring from 'node:querystring';
 import mqtt, { type MqttClient } from 'mqtt';
-import { z } from 'zod';
-import { ownLogin } from '../auth/index.ts';
-import { LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
-import {
-  isRefusedData,
-  jsonFields,
-  makePrivateDirectory,
-  readProtectedFileSync,
-  unknownVersion,
-  writeProtectedFile,
-} from '../files/index.ts';
-import { meshTopic } from '../protocol/index.ts';
+import { accountTopic, ownLogin } from '../auth/index.ts';
+import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
+import { AccountCacheWriter, type CachedMessages, readAccountCache } from './cache.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 
 const RETRY_MS = 500;
 const KEEPALIVE_S = 5;
 const CONNECT_TIMEOUT_MS = 5_000;
-const CACHE_FILE = 'accounts.json';
-/** Payloads in base64, by topic. */
-const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.string(), z.string()) });
 
 export interface FollowerOptions extends AccountScope {
   /** Broker URLs, tried in turn, and read again for each attempt. */
@@ -34,31 +21,32 @@ export interface FollowerOptions extends AccountScope {
   clock: Clock;
 }
 
-/** Loads the cached accounts; after start(), keeps the directory in sync with the brokers. Throws CONFIG_UNREADABLE, FORMAT_UNSUPPORTED. */
+/**
+ * Loads the cached accounts; after start(), keeps the directory in sync with the brokers. A cache that is damaged beyond repair
+ * leaves the directory incomplete until a broker has sent every record. Throws FORMAT_UNSUPPORTED.
+ */
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
   const { site, directory, dataDir, clock, log } = options;
-  const messages = dataDir === undefined ? {} : readCache(join(dataDir, CACHE_FILE));
-  for (const [topic, text] of Object.entries(messages))
-    applyAccountMessage(options, topic, Buffer.from(text, 'base64'), true);
+  const cache = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
+  const messages: CachedMessages = typeof cache === 'string' ? new Map() : cache;
+  directory.isComplete = cache !== 'damaged';
+  for (const [topic, payload] of messages) {
+    applyAccountMessage(options, topic, payload, true);
+    if (isIntact(options, topic)) continue;
+    directory.isComplete = false;
+    messages.delete(topic);
+  }
+  if (!directory.isComplete)
+    log?.warn({ dataDir }, 'the account cache is damaged; refusing logins until a broker answers');
+  const writer = dataDir === undefined ? undefined : new AccountCacheWriter(dataDir, messages, options);
   let client: MqttClient | undefined;
   let retry: Timer | undefined;
   let isStopped = false;
-  let isSaveQueued = false;
-  let saved = Promise.resolve();
 
   const apply = (topic: string, payload: Buffer): void => {
-    const text = payload.toString('base64');
-    if (isStopped || messages[topic] === text || !applyAccountMessage(options, topic, payload)) return;
-    messages[topic] = text;
-    if (dataDir === undefined || isSaveQueued) return;
-    isSaveQueued = true;
-    saved = saved
-      .then(async () => {
-        isSaveQueued = false;
-        await makePrivateDirectory(dataDir);
-        await writeProtectedFile(join(dataDir, CACHE_FILE), JSON.stringify({ version: 1, messages }));
-      })
-      .catch((error: unknown) => log?.warn({ reason: messageOf(error) }, 'could not save the account cache'));
+    if (isStopped || messages.get(topic)?.equals(payload) || !applyAccountMessage(options, topic, payload)) return;
+    messages.set(topic, Buffer.from(payload));
+    if (directory.isComplete) writer?.save();
   };
 
   const connect = (attempt: number): void => {
@@ -80,6 +68,9 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     current.once('connect', () => {
       readRetained(current, accountFilters(site)).then(() => {
         for (const topic of lifted) apply(topic, Buffer.alloc(0));
+        if (directory.isComplete || isStopped) return;
+        directory.isComplete = true;
+        writer?.save();
       }, drop);
     });
     current.once('close', () => {
@@ -88,26 +79,22 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   };
 
   return {
-    start: () => connect(0),
-    stop() {
+    start() {
+      if (directory.isComplete) writer?.repair();
+      connect(0);
+    },
+    async stop() {
       isStopped = true;
       retry?.cancel();
       client?.end(true);
-      return saved;
+      await writer?.stop();
     },
   };
 }
 
-function readCache(file: string): Record<string, string> {
-  try {
-    if (!existsSync(file)) return {};
-    const cache = jsonFields(readProtectedFileSync(file));
-    const unknown = unknownVersion(cache['version'] ?? 1, [1]);
-    if (unknown !== undefined) throw unsupportedFormat(file, unknown);
-    return cacheSchema.parse(cache).messages;
-  } catch (cause) {
-    if (isRefusedData(cause)) throw cause;
-    const detail = `${file} is not a readable account cache. Delete it to reload the accounts from the brokers.`;
-    throw new LatticeError('CONFIG_UNREADABLE', detail, { cause });
-  }
+/** Whether an applied message has given its account a record, or is a lock-out. */
+function isIntact({ site, directory }: AccountScope, topic: string): boolean {
+  const prefix = accountTopic(site, '');
+  if (!topic.startsWith(prefix)) return parseMeshTopic(topic)?.kind === 'access';
+  return directory.updatedMs(querystring.unescape(topic.slice(prefix.length))) > 0;
 }

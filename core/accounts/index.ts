@@ -1,7 +1,8 @@
+export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, readAccountCache } from './cache.ts';
 export { addDevice, firstIssue, nextIssue, removeDevice, rotateDevice } from './devices.ts';
 export { AccountEditor, assertName, isReservedName } from './editor.ts';
 export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
-export { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
+export { type AccountScope, accountFilters, applyAccountMessage, issuedSinceIn } from './messages.ts';
 export { readAccounts, writeAccount } from './records.ts';
 export { readRetained } from './retained.ts';

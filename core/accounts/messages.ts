@@ -39,7 +39,8 @@ export function applyAccountMessage(scope: AccountScope, topic: string, payload:
   return false;
 }
 
-function issuedSinceIn(payload: Buffer): number | undefined {
+/** The lowest issue number that a lock-out accepts; undefined if it was lifted. */
+export function issuedSinceIn(payload: Buffer): number | undefined {
   if (payload.length === 0) return undefined;
   try {
     return deviceAccessSchema.parse(JSON.parse(payload.toString('utf8'))).issuedSince;

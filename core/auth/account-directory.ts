@@ -12,6 +12,8 @@ export class AccountDirectory {
   readonly #listeners: Listener[] = [];
   /** Increases with every accepted record. */
   version = 0;
+  /** False while revocations may be missing; only the site's own processes can log in then. */
+  isComplete = true;
 
   constructor(configured: readonly Account[]) {
     this.#users = new Map(configured.map((account) => [account.username, account]));

@@ -84,12 +84,14 @@ export class Authenticator {
     const fitsPrevious = (key: PreviousSiteKey): boolean =>
       isInGrace(key, this.#clock.wallMs()) && couldIssue(key, username, releaseIssueOf(password)) && fits(key.siteKey);
     if (!(fits(siteKey) || previousSiteKeys.some(fitsPrevious)) || !isValid()) return false;
+    if (!this.directory.isComplete) return false;
     if (socket !== undefined) this.openLogins.add(socket, username, isValid);
     return true;
   }
 
   /** Whose credentials these are. */
   async login(login: Login): Promise<LoginResult> {
+    if (!this.directory.isComplete && !this.#isProcess(login)) return throttled(RETRY_MS_WHEN_FULL);
     const result = await this.#verify(login);
     if (result.outcome !== 'known') return result;
     const isValid = (): boolean => this.isCurrent(result.identity);
@@ -113,6 +115,10 @@ export class Authenticator {
     if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
     const [verified, current] = [this.#verifiedAgainst.get(identity), this.directory.users.get(username)];
     return verified?.passwordHash === current?.passwordHash && verified?.role === current?.role;
+  }
+
+  #isProcess({ username, password }: Login): boolean {
+    return (this.#machine(username, password)?.role ?? 'device') !== 'device';
   }
 
   #verify(login: Login): Promise<LoginResult> | LoginResult {

@@ -1,14 +1,19 @@
+import { createReadStream } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { codeOf, errnoOf, unsupportedFormat } from '../../../core/errors/index.ts';
 import {
   encryptStream,
   keyFor,
+  MIRROR_SUFFIX,
   onlyFormatErrors,
   streamProtectedFile,
+  syncDirectory,
   unknownKind,
   unknownVersion,
+  writeFileAtomic,
 } from '../../../core/files/index.ts';
 import type { BrokerState } from '../state/index.ts';
 import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/index.ts';
@@ -16,7 +21,8 @@ import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/ind
 /** How much is encoded before it is written, which lets the event loop go on in between. */
 const CHUNK_BYTES = 128 * 1_024;
 const FRAME_PREFIX_BYTES = 12;
-const NAME = 'checkpoint';
+export const CHECKPOINT = 'checkpoint';
+export const CHECKPOINT_MIRROR = CHECKPOINT + MIRROR_SUFFIX;
 const KINDS = Object.keys({
   head: true,
   retained: true,
@@ -35,7 +41,7 @@ const KINDS = Object.keys({
  */
 export async function writeCheckpoint(directory: string, state: BrokerState): Promise<number> {
   await mkdir(directory, { recursive: true });
-  const temporary = join(directory, `${NAME}.tmp`);
+  const temporary = join(directory, `${CHECKPOINT}.tmp`);
   const key = keyFor(directory);
   const fromPosition = state.position + 1;
   const file = await open(temporary, 'w', 0o600);
@@ -50,11 +56,40 @@ export async function writeCheckpoint(directory: string, state: BrokerState): Pr
     throw error;
   }
   await file.close();
-  await rename(temporary, join(directory, NAME));
-  const folder = await open(directory, 'r');
-  await folder.sync();
-  await folder.close();
+  await rename(temporary, join(directory, CHECKPOINT));
+  await syncDirectory(directory);
   return fromPosition;
+}
+
+/** Replaces the mirror by a copy of the checkpoint. If that fails there is none: the journal behind an older one gets trimmed. */
+export async function mirrorCheckpoint(directory: string): Promise<void> {
+  try {
+    await copy(join(directory, CHECKPOINT), join(directory, CHECKPOINT_MIRROR));
+  } catch (error) {
+    await rm(join(directory, CHECKPOINT_MIRROR), { force: true });
+    throw error;
+  }
+}
+
+/** Copies the intact one of the two files over the other, unless they are equal. */
+export async function repairCheckpoint(directory: string, intact: string): Promise<void> {
+  const [checkpoint, mirror] = [join(directory, CHECKPOINT), join(directory, CHECKPOINT_MIRROR)];
+  if (intact === CHECKPOINT_MIRROR) await copy(mirror, checkpoint);
+  else if ((await checksumOf(checkpoint)) !== (await checksumOf(mirror).catch(() => -1)))
+    await mirrorCheckpoint(directory);
+}
+
+async function copy(from: string, to: string): Promise<void> {
+  const source = await open(from, 'r');
+  await writeFileAtomic(to, source.createReadStream({ highWaterMark: CHUNK_BYTES, autoClose: false })).finally(() =>
+    source.close(),
+  );
+}
+
+async function checksumOf(path: string): Promise<number> {
+  let checksum = 0;
+  for await (const chunk of createReadStream(path)) checksum = crc32(chunk, checksum);
+  return checksum;
 }
 
 function* encodeChunks(state: BrokerState): Generator<Buffer> {
@@ -76,19 +111,44 @@ function* encodeChunks(state: BrokerState): Generator<Buffer> {
 export type CheckpointResult = 'loaded' | 'none' | 'damaged';
 
 /** Fills an empty state from the folder's checkpoint. Rejects with FORMAT_UNSUPPORTED. */
-export async function readCheckpoint(directory: string, state: BrokerState): Promise<CheckpointResult> {
+export async function readCheckpoint(
+  directory: string,
+  state: BrokerState,
+  name = CHECKPOINT,
+): Promise<CheckpointResult> {
   const loader = new SnapshotLoader(state);
-  const result = await readFrames(join(directory, NAME), (frame) => loader.add(frame));
+  const result = await readFrames(join(directory, name), (frame) => loader.add(frame));
   return result === 'loaded' && !loader.isComplete ? 'damaged' : result;
+}
+
+/** Takes the retained messages from the intact frames of a damaged checkpoint. Its sessions refer to other frames, and are lost. */
+export async function salvageRetained(directory: string, state: BrokerState): Promise<void> {
+  for (const name of [CHECKPOINT, CHECKPOINT_MIRROR]) {
+    await readFrames(
+      join(directory, name),
+      (frame) => {
+        if (frame.kind !== 'retained') return;
+        const { kind, ...retained } = frame;
+        state.retained.restore(retained);
+      },
+      true,
+    );
+  }
 }
 
 /** Rejects with FORMAT_UNSUPPORTED. */
 export function checkCheckpointFormat(directory: string): Promise<void> {
-  return onlyFormatErrors(() => readFrames(join(directory, NAME), () => {}));
+  return onlyFormatErrors(() => readFrames(join(directory, CHECKPOINT), () => {}));
 }
 
-async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void): Promise<CheckpointResult> {
-  const add = (frame: SnapshotFrame): void => {
+async function readFrames(
+  path: string,
+  onFrame: (frame: SnapshotFrame) => void,
+  skipsDamage = false,
+): Promise<CheckpointResult> {
+  const add = (frame: SnapshotFrame | undefined): void => {
+    if (frame === undefined && skipsDamage) return;
+    if (frame === undefined) throw new DamagedFrame();
     const unknown = frame.kind === 'head' ? unknownVersion(frame.version, [1, 2]) : unknownKind(frame.kind, KINDS);
     if (unknown !== undefined) throw unsupportedFormat(`A frame of ${path}`, unknown);
     onFrame(frame);
@@ -100,7 +160,7 @@ async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void)
     }
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return 'none';
-    if (error instanceof DamagedFrame || codeOf(error) === 'DATA_DAMAGED') return 'damaged';
+    if (error instanceof DamagedFrame || codeOf(error) === 'DATA_DAMAGED' || errnoOf(error) === 'EIO') return 'damaged';
     throw error;
   }
   return rest.length === 0 ? 'loaded' : 'damaged';
@@ -108,8 +168,8 @@ async function readFrames(path: string, onFrame: (frame: SnapshotFrame) => void)
 
 class DamagedFrame extends Error {}
 
-/** Hands every whole frame on and returns what is left over. */
-function addFrames(add: (frame: SnapshotFrame) => void, bytes: Buffer): Buffer {
+/** Hands every whole frame on, a damaged one as undefined, and returns what is left over. */
+function addFrames(add: (frame: SnapshotFrame | undefined) => void, bytes: Buffer): Buffer {
   let at = 0;
   while (bytes.length - at >= FRAME_PREFIX_BYTES) {
     const bodyBytes = bytes.readUInt32LE(at);
@@ -117,8 +177,7 @@ function addFrames(add: (frame: SnapshotFrame) => void, bytes: Buffer): Buffer {
     if (end > bytes.length) break;
     // A copy, so that one small payload does not keep the whole chunk in memory.
     const body = Buffer.from(bytes.subarray(at + FRAME_PREFIX_BYTES, end));
-    if (crc32(body) !== bytes.readUInt32LE(at + 4)) throw new DamagedFrame();
-    add(decodeFrame(body, bytes.readUInt32LE(at + 8)));
+    add(crc32(body) === bytes.readUInt32LE(at + 4) ? decodeFrame(body, bytes.readUInt32LE(at + 8)) : undefined);
     at = end;
   }
   return bytes.subarray(at);
@@ -139,7 +198,10 @@ function encodeFrame(frame: SnapshotFrame): Buffer {
 
 const CARRIES_PAYLOAD: ReadonlySet<string> = new Set(['retained', 'will', 'message']);
 
-function decodeFrame(body: Buffer, headerBytes: number): SnapshotFrame {
-  const frame = JSON.parse(body.toString('utf8', 0, headerBytes)) as SnapshotFrame;
+/** The CRC does not cover `headerBytes`, but no other length ends the JSON at its closing brace. */
+function decodeFrame(body: Buffer, headerBytes: number): SnapshotFrame | undefined {
+  const frame =
+    body[headerBytes - 1] === 0x7d ? tryParseJson<SnapshotFrame>(body.toString('utf8', 0, headerBytes)) : undefined;
+  if (frame === undefined) return undefined;
   return CARRIES_PAYLOAD.has(frame.kind) ? ({ ...frame, payload: body.subarray(headerBytes) } as SnapshotFrame) : frame;
 }

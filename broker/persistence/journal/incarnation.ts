@@ -1,6 +1,7 @@
-import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/errors/index.ts';
+import { loadMirrored, removeMirrored, syncDirectory, writeMirrored } from '../../../core/files/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 
 const INCARNATION = /^[0-9a-f]{32}$/;
@@ -13,26 +14,21 @@ const FILE = 'incarnation';
  */
 export async function openIncarnation(directory: string, random: Random, renew: boolean): Promise<string> {
   await mkdir(directory, { recursive: true });
-  try {
-    const text = (await readFile(join(directory, FILE), 'utf8')).trim();
-    if (!renew && INCARNATION.test(text)) return text;
-  } catch (error) {
-    if (errnoOf(error) !== 'ENOENT') throw error;
-  }
-  return renewIncarnation(directory, random);
+  const saved = renew ? undefined : await loadMirrored(join(directory, FILE), String, { isPlain: true });
+  return saved !== undefined && INCARNATION.test(saved.trim()) ? saved.trim() : renewIncarnation(directory, random);
 }
 
-/** Begins a new life of the data folder; durable once it resolves. */
+/** Begins a new life of the data folder. Once it resolves, no later start returns to an earlier one. */
 export async function renewIncarnation(directory: string, random: Random): Promise<string> {
   const path = join(directory, FILE);
   const incarnation = Array.from({ length: 32 }, () => random.below(16).toString(16)).join('');
-  const file = await open(`${path}.tmp`, 'w');
-  await file.writeFile(`${incarnation}\n`);
-  await file.sync();
-  await file.close();
-  await rename(`${path}.tmp`, path);
-  const folder = await open(directory, 'r');
-  await folder.sync();
-  await folder.close();
+  try {
+    await writeMirrored(path, `${incarnation}\n`, { isPlain: true });
+  } catch (error) {
+    if (codeOf(error) !== 'DISK_FULL') throw error;
+    // Without the file, the next start renews it again.
+    await removeMirrored(path);
+    await syncDirectory(directory);
+  }
   return incarnation;
 }

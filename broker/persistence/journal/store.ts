@@ -1,14 +1,15 @@
 import type { Logger } from 'pino';
 import { asBuffer } from '../../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { recordDamage } from '../../../core/files/index.ts';
 import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 import {
   type Applied,
   type BatchRecord,
   BRIDGE_SESSION_PREFIX,
   type BrokerRecord,
-  BrokerState,
+  type BrokerState,
   type DeliveryId,
   decodeRecord,
   encodeRecord,
@@ -19,12 +20,17 @@ import {
   shardsOf,
   visitIngested,
 } from '../state/index.ts';
-import { readCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
+import { mirrorCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
+import { checkpointLoss, journalLoss, loadCheckpoint } from './recovery.ts';
 
 export interface StoreOptions {
   /** Called with the checkpoint's state. */
   beforeReplay?: (state: BrokerState) => void;
+  /** Called before recovery makes the state final. If it rejects, the evidence of a loss stays on disk. */
+  afterReplay?: (state: BrokerState, hasLostState: boolean) => Promise<void>;
+  /** Called once the last change is applied. */
+  onClose?: () => Promise<void>;
   brokerId: string;
   /** Folder of the checkpoint. */
   directory: string;
@@ -64,6 +70,7 @@ export class BrokerStore {
   readonly #acks = new Map<string, DeliveryId[]>();
   /** Client ids whose sessions end as soon as that is synced. */
   readonly #ending = new Set<string>();
+  readonly #seenGaps = new Set<number>();
   #ackTimer: Timer | undefined;
   #retryTimer: Timer | undefined;
   #moveTimer: Timer | undefined;
@@ -99,16 +106,8 @@ export class BrokerStore {
 
   /** Loads the checkpoint and replays the journal behind it. */
   static async open(options: StoreOptions): Promise<BrokerStore> {
-    const { brokerId, directory, log, bounds, logger } = options;
-    let state = new BrokerState(brokerId, bounds);
-    const result = await readCheckpoint(directory, state);
-    if (result === 'damaged') {
-      logger.error(
-        { code: 'JOURNAL_DAMAGED', directory },
-        'checkpoint corrupt; rebuilding state from the remaining journal',
-      );
-      state = new BrokerState(brokerId, bounds);
-    }
+    const { directory, log, bounds, logger } = options;
+    const { state, isDamaged, isLost } = await loadCheckpoint(options);
     const isBehind = log.nextPosition <= state.position;
     if (isBehind) restartPositions(state, options);
     const firstWanted = state.position + 1;
@@ -121,11 +120,16 @@ export class BrokerStore {
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
     options.beforeReplay?.(state);
     const isWhole = await store.#replay(firstWanted);
+    const hasLostState = isLost || isBehind || !isWhole;
+    await options.afterReplay?.(state, hasLostState);
+    if (isLost) await recordDamage(directory, checkpointLoss(directory));
+    const gaps = store.#newGaps(Math.min(firstWanted, state.feed.neededFrom(state.position + 1)));
+    if (gaps.length > 0 || (hasLostState && !isLost)) await recordDamage(directory, journalLoss(directory, gaps));
     const { bytesMax = Number.POSITIVE_INFINITY } = bounds;
     const hasNewLimit = state.retained.bytesMax !== bytesMax;
     state.retained.bytesMax = bytesMax;
     // By the checkpoint on disk the next start would pass over what comes now.
-    if (state.classifySessions() || isBehind || !isWhole || hasNewLimit) await store.#requireCheckpoint();
+    if (state.classifySessions() || hasLostState || isDamaged || hasNewLimit) await store.#requireCheckpoint();
     await store.#takeUpStamps();
     const nowMs = options.clock.monotonicMs();
     for (const session of state.sessions.values()) {
@@ -232,6 +236,7 @@ export class BrokerStore {
     await this.#checkpoint;
     if (this.#bytesSinceCheckpoint > 0) await this.#writeCheckpoint();
     this.#retryTimer?.cancel();
+    await this.#options.onClose?.();
     await this.log.close();
   }
 
@@ -256,9 +261,24 @@ export class BrokerStore {
         this.state.feed.passed(position, encoded.length);
         this.onRecord();
         this.#checkpointIfDue();
+        if (this.log.gaps.length > 0) this.#reportGaps();
       },
       fail,
     );
+  }
+
+  /** Damage that a reader has met since the start. */
+  #reportGaps(): void {
+    const { directory } = this.#options;
+    const gaps = this.#newGaps(0);
+    if (gaps.length > 0) void recordDamage(directory, journalLoss(directory, gaps));
+  }
+
+  /** The damaged ranges from a position on that no earlier call has seen. */
+  #newGaps(fromPosition: number): LogGap[] {
+    const gaps = this.log.gaps.filter((gap) => gap.cause === 'damaged' && !this.#seenGaps.has(gap.toPosition));
+    for (const { toPosition } of gaps) this.#seenGaps.add(toPosition);
+    return gaps.filter(({ toPosition }) => toPosition >= fromPosition);
   }
 
   #checkpointIfDue(): void {
@@ -279,9 +299,21 @@ export class BrokerStore {
     const covered = this.#bytesSinceCheckpoint;
     try {
       const feedPosition = this.state.feed.neededFrom(this.state.position + 1);
-      this.#replayFrom = await writeCheckpoint(this.#options.directory, this.state);
+      const { directory, logger } = this.#options;
+      const replayFrom = await writeCheckpoint(directory, this.state);
+      const isMirrored = await mirrorCheckpoint(directory).then(
+        () => true,
+        () => false,
+      );
+      this.#replayFrom = replayFrom;
       this.#bytesSinceCheckpoint -= covered;
       await this.trim(feedPosition);
+      // Trimming may have made room.
+      if (!isMirrored) {
+        await mirrorCheckpoint(directory).catch((error: unknown) =>
+          logger.warn({ reason: messageOf(error) }, 'could not copy the checkpoint'),
+        );
+      }
     } catch (cause) {
       this.#options.logger.error({ error: messageOf(cause) }, 'checkpoint failed; retrying');
       this.#retryTimer = this.#options.clock.setTimer(CHECKPOINT_RETRY_MS, () => {

@@ -66,7 +66,7 @@ export class Login {
 
   /** The role is looked up for each request, so a session does not outlive a demotion. */
   #named(username: string | undefined): User | undefined {
-    if (username === undefined) return undefined;
+    if (username === undefined || !this.#options.authenticator.directory.isComplete) return undefined;
     const role = this.#options.authenticator.directory.users.get(username)?.role ?? BUILT_IN_ROLES.get(username);
     return role === 'operator' || role === 'reader' ? { username, role } : undefined;
   }

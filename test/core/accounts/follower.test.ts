@@ -1,12 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { followAccounts } from '../../../core/accounts/index.ts';
-import { AccountDirectory, accountTopic } from '../../../core/auth/index.ts';
+import { AccountDirectory, Authenticator, accountTopic } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { removeDevice } from '../../broker/support/accounts.ts';
-import { connect, SITE_KEY, startBroker } from '../../broker/support/harness.ts';
+import { connect, credentials, SITE_KEY, startBroker } from '../../broker/support/harness.ts';
+import { newFolder } from '../../broker/support/store.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 
@@ -43,6 +44,49 @@ it('fails over to a live broker, restarts from its cache, and catches up with a 
   expect(second.revoked()).toEqual(['removed', 'locked']);
   second.start();
   await eventually(() => expect(second.revoked()).toEqual(['removed']));
+});
+
+it.each([
+  ['emptied', () => ''],
+  ['changed in a record', (text: string) => text.replace('/removed"', '/remoted"')],
+])('refuses logins until a broker answers, if a cache without a mirror was %s', async (_, damage) => {
+  const [dataDir, { port }] = [await newFolder(), await startBroker()];
+  const open = () => {
+    const keys = { siteKey: SITE_KEY, clock: systemClock };
+    const authenticator = new Authenticator({ ...keys, accounts: [] });
+    const { directory } = authenticator;
+    const follower = followAccounts({
+      ...keys,
+      site: 'home',
+      directory,
+      brokers: [`mqtt://127.0.0.1:${port}`],
+      dataDir,
+    });
+    onTestFinished(follower.stop);
+    const logins = [
+      credentials('device', 'removed'),
+      credentials('device', 'kept'),
+      credentials('gateway', 'gateway-1'),
+    ];
+    const outcomes = () =>
+      Promise.all(logins.map(async (login) => (await authenticator.login({ ...login, address: '::1' })).outcome));
+    return { ...follower, directory, outcomes };
+  };
+  await removeDevice(port, 'removed');
+  const first = open();
+  first.start();
+  await expect.poll(() => first.directory.records.size).toBe(1);
+  await first.stop();
+  const file = join(dataDir, 'accounts.json');
+  rmSync(`${file}.mirror`);
+  writeFileSync(file, damage(readFileSync(file, 'utf8')));
+
+  const second = open();
+  expect(await second.outcomes()).toEqual(['throttled', 'throttled', 'known']);
+  second.start();
+  await expect.poll(second.outcomes).toEqual(['wrong', 'known', 'known']);
+  await second.stop();
+  expect(await open().outcomes()).toEqual(['wrong', 'known', 'known']);
 });
 
 it('hides account records from operators', async () => {

@@ -1,0 +1,135 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import type { Logger } from 'pino';
+import {
+  ACCOUNTS_FILE,
+  AccountCacheWriter,
+  type CachedMessages,
+  issuedSinceIn,
+  readAccountCache,
+} from '../../core/accounts/index.ts';
+import { accountTopic, allSiteKeys, decodeStoredAccount } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { parseMeshTopic } from '../../core/protocol/index.ts';
+import { type Clock, HLC_COUNTS } from '../../core/time/index.ts';
+import type { BrokerConfig } from '../config/config.ts';
+import type { Retained, RetainedStore } from '../persistence/state/index.ts';
+
+/*
+ * Account records and lock-outs are retained messages, so a damaged journal or checkpoint could undo a revocation. A broker
+ * therefore also keeps them in accounts.json, as the other parts do, and at each start puts back those that its state lacks.
+ */
+
+type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previousSiteKeys'> & {
+  clock: Clock;
+  log: Logger;
+};
+
+const FOLLOWER_FOLDER = /^((gateway|store)(-\d+)?|console|node)$/;
+
+/** A broker's saved accounts. One that has none yet, as after an upgrade, reads those of the other parts of its mesh. */
+export class AccountCopy {
+  readonly #scope: Scope;
+  readonly #own: CachedMessages | undefined;
+  readonly #others: CachedMessages[];
+  readonly #messages: CachedMessages = new Map();
+  readonly #writer: AccountCacheWriter;
+  #isStopped = false;
+
+  /** Only reads. Throws FORMAT_UNSUPPORTED. */
+  constructor(scope: Scope) {
+    const own = readAccountCache(scope.dataDir);
+    this.#scope = scope;
+    this.#own = typeof own === 'string' ? undefined : own;
+    this.#others = this.#own === undefined ? cachesBeside(scope.dataDir) : [];
+    this.#writer = new AccountCacheWriter(scope.dataDir, this.#messages, scope);
+  }
+
+  #assertRecoverable(): void {
+    if (this.#own !== undefined || this.#others.length > 0) return;
+    const { dataDir } = this.#scope;
+    const command = `echo '{"version":1,"messages":{}}' > '${join(dataDir, ACCOUNTS_FILE)}'`;
+    throw new LatticeError(
+      'DATA_DAMAGED',
+      `The journal or checkpoint in ${dataDir} is damaged, and may have held revocations.`,
+      {
+        remedy: `Copy ${ACCOUNTS_FILE} there from a gateway. Or, to accept that removed devices and old passwords may work again, run: ${command}`,
+      },
+    );
+  }
+
+  /** Merges the saved messages into the recovered state, and from then on saves each change. Throws DATA_DAMAGED if accounts may be lost. */
+  async start(retained: RetainedStore, hasLostState: boolean): Promise<void> {
+    if (hasLostState) this.#assertRecoverable();
+    const present = new Map<string, Retained>();
+    const note = (entry: Retained): boolean => {
+      const { topic, payload } = entry;
+      if (!this.#isRecord(topic) && !this.#isLockOut(topic)) return false;
+      present.set(topic, entry);
+      const saved = this.#messages.get(topic);
+      // A peer that has missed a change can send an older record; the directory ignores that too.
+      if (saved?.equals(payload) || (saved && this.#isRecord(topic) && this.#isNewer(topic, saved, payload)))
+        return false;
+      this.#messages.set(topic, Buffer.from(payload));
+      return true;
+    };
+    for (const entry of retained.entries()) note(entry);
+    retained.onChange((_, added) => added && !this.#isStopped && note(added) && this.#writer.save());
+    for (const [topic, payload] of [...(this.#own ?? []), ...this.#others.flatMap((cache) => [...cache])]) {
+      // The cache of a part that was offline can hold a lock-out that was lifted since.
+      const isTrusted = this.#isRecord(topic) || (this.#isLockOut(topic) && (this.#own !== undefined || hasLostState));
+      const entry = present.get(topic);
+      if (!isTrusted || entry?.payload.equals(payload) || !this.#isNewer(topic, payload, entry?.payload)) continue;
+      // The earliest timestamp that wins here, so that it cannot override a change that this broker has missed.
+      const stampMs = (entry?.stampMs ?? 1) + 1 / HLC_COUNTS;
+      retained.merge({ topic, payload, qos: 1, stampMs, stampBroker: this.#scope.id });
+      this.#scope.log.warn({ topic }, `restored an account from ${ACCOUNTS_FILE}`);
+    }
+    const isSaved = ([topic, payload]: [string, Buffer]): boolean => this.#own?.get(topic)?.equals(payload) === true;
+    if (this.#own !== undefined && [...this.#messages].every(isSaved)) this.#writer.repair();
+    else this.#writer.save();
+    await this.#writer.idle();
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#writer.stop();
+  }
+
+  #isRecord(topic: string): boolean {
+    return topic.startsWith('lattice/v1/') && topic.startsWith(accountTopic(this.#scope.site, ''));
+  }
+
+  #isLockOut(topic: string): boolean {
+    return topic.endsWith('/access') && parseMeshTopic(topic)?.site === this.#scope.site;
+  }
+
+  /** Lock-outs carry no order, so the stricter one counts as newer. */
+  #isNewer(topic: string, payload: Buffer, other: Buffer | undefined): boolean {
+    const rank = (bytes: Buffer | undefined): number =>
+      (bytes && (this.#isRecord(topic) ? this.#updatedMs(topic, bytes) : issuedSinceIn(bytes))) ?? -1;
+    return rank(payload) > rank(other);
+  }
+
+  #updatedMs(topic: string, payload: Buffer): number | undefined {
+    for (const siteKey of allSiteKeys(this.#scope)) {
+      try {
+        return decodeStoredAccount(siteKey, topic, payload).updatedMs;
+      } catch {
+        // Not this key's.
+      }
+    }
+    return undefined;
+  }
+}
+
+/** A part that has never seen an account has no cache. */
+function cachesBeside(dataDir: string): CachedMessages[] {
+  const meshDir = dirname(resolve(dataDir));
+  if (!existsSync(join(meshDir, 'secrets.json'))) return [];
+  const caches = readdirSync(meshDir)
+    .filter((name) => FOLLOWER_FOLDER.test(name))
+    .map((name) => readAccountCache(join(meshDir, name)));
+  const intact = caches.filter((cache) => typeof cache !== 'string');
+  return caches.length > 0 && caches.every((cache) => cache === 'missing') ? [new Map()] : intact;
+}

@@ -1,0 +1,89 @@
+import { dirname, join } from 'node:path';
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import { errnoOf, messageOf, unsupportedFormat } from '../errors/index.ts';
+import {
+  isRefusedData,
+  jsonFields,
+  loadMirrored,
+  makePrivateDirectory,
+  readMirrored,
+  unknownVersion,
+  writeMirrored,
+} from '../files/index.ts';
+import type { Clock, Timer } from '../time/index.ts';
+
+export const ACCOUNTS_FILE = 'accounts.json';
+const RETRY_MS = 5_000;
+/** Payloads in base64, by topic. */
+const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.string(), z.string()) });
+
+export type CachedMessages = Map<string, Buffer>;
+
+/** The account records and lock-outs that a part has saved, by topic. Throws only for a later format or a wrong key. */
+export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 'damaged' {
+  const file = join(dataDir, ACCOUNTS_FILE);
+  try {
+    const cache = jsonFields(readMirrored(file));
+    const unknown = unknownVersion(cache['version'] ?? 1, [1]);
+    if (unknown !== undefined) throw unsupportedFormat(file, unknown);
+    const { messages } = cacheSchema.parse(cache);
+    return new Map(Object.entries(messages).map(([topic, text]) => [topic, Buffer.from(text, 'base64')]));
+  } catch (error) {
+    if (isRefusedData(error)) throw error;
+    return errnoOf(error) === 'ENOENT' ? 'missing' : 'damaged';
+  }
+}
+
+/** Saves a part's account messages in the background, one write at a time, and retries on a full disk. */
+export class AccountCacheWriter {
+  readonly #file: string;
+  readonly #messages: CachedMessages;
+  readonly #clock: Clock;
+  readonly #log: Pick<Logger, 'warn'> | undefined;
+  #last: Promise<unknown> = Promise.resolve();
+  #isQueued = false;
+  #retry: Timer | undefined;
+
+  constructor(dataDir: string, messages: CachedMessages, deps: { clock: Clock; log?: Pick<Logger, 'warn'> }) {
+    this.#file = join(dataDir, ACCOUNTS_FILE);
+    this.#messages = messages;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+  }
+
+  /** Restores the file from its mirror, or the reverse. */
+  repair(): void {
+    this.#last = this.#last.then(() => loadMirrored(this.#file, String, { log: this.#log })).catch(() => {});
+  }
+
+  /** Call it after each change to the messages. */
+  save(): void {
+    if (this.#isQueued) return;
+    this.#isQueued = true;
+    this.#last = this.#last.then(() => this.#write());
+  }
+
+  /** Resolves once no write is pending. */
+  async idle(): Promise<void> {
+    await this.#last;
+  }
+
+  async stop(): Promise<void> {
+    await this.#last;
+    this.#retry?.cancel();
+  }
+
+  async #write(): Promise<void> {
+    this.#isQueued = false;
+    this.#retry?.cancel();
+    const messages = Object.fromEntries([...this.#messages].map(([topic, bytes]) => [topic, bytes.toString('base64')]));
+    try {
+      await makePrivateDirectory(dirname(this.#file));
+      await writeMirrored(this.#file, JSON.stringify({ version: 1, messages }));
+    } catch (error) {
+      this.#log?.warn({ reason: messageOf(error) }, 'could not save the account cache; retrying');
+      this.#retry = this.#clock.setTimer(RETRY_MS, () => this.save());
+    }
+  }
+}
