@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   certificateRenewer,
   type Endpoints,
@@ -59,6 +59,7 @@ export class SiteNode {
   #applied: Roster | undefined;
   #appliedKeys: string | undefined;
   #appliedSettings: NodeSetup['settings'] | undefined;
+  #hasUnsavedEndpoints = false;
 
   constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
     const read = (name: keyof Credentials): string => readCredential(setup.dataDir, name);
@@ -88,9 +89,13 @@ export class SiteNode {
 
   /** Throws NODE_REMOVED, and the error of a part that cannot start. */
   async start(): Promise<void> {
-    await this.#followAddress();
+    // The loop below saves these changes once there is room.
+    const unlessDiskFull = (error: unknown): void => {
+      if (codeOf(error) !== 'DISK_FULL') throw error;
+    };
+    await this.#followAddress().catch(unlessDiskFull);
     // The roster may have changed while this node was offline.
-    await waitAtMost(clock, INTERVAL_MS, this.#peers.exchange());
+    await waitAtMost(clock, INTERVAL_MS, this.#peers.exchange().catch(unlessDiskFull));
     await this.apply();
     void this.#loop('exchange the roster', async () => {
       await this.#followAddress();
@@ -141,7 +146,8 @@ export class SiteNode {
       const keyState = this.keys.state;
       const { settings } = this.setup;
       const isApplied = nodes === this.#applied && keyState === this.#appliedKeys && settings === this.#appliedSettings;
-      if (isApplied || this.#stopped.signal.aborted) return;
+      if (this.#stopped.signal.aborted) return;
+      if (isApplied) return this.#hasUnsavedEndpoints ? this.#saveEndpoints() : undefined;
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
       trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
@@ -149,9 +155,7 @@ export class SiteNode {
       this.#applied = nodes;
       this.#appliedKeys = keyState;
       this.#appliedSettings = settings;
-      await saveEndpoints(this.setup.dataDir, this.endpoints()).catch((error: unknown) =>
-        this.log.warn({ reason: messageOf(error) }, 'failed to save mesh.json'),
-      );
+      await this.#saveEndpoints();
     });
   }
 
@@ -206,6 +210,16 @@ export class SiteNode {
         history: status && roles.includes('store') ? history : undefined,
       };
     });
+  }
+
+  async #saveEndpoints(): Promise<void> {
+    try {
+      await saveEndpoints(this.setup.dataDir, this.endpoints());
+      this.#hasUnsavedEndpoints = false;
+    } catch (error) {
+      if (!this.#hasUnsavedEndpoints) this.log.warn({ reason: messageOf(error) }, 'failed to save mesh.json; retrying');
+      this.#hasUnsavedEndpoints = true;
+    }
   }
 
   #update(change: (state: NodeState) => NodeState): Promise<void> {

@@ -1,19 +1,15 @@
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import pino from 'pino';
-import { escapeControls } from '../../core/command/terminal.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { ChildMessage } from '../../core/process/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { storeConfigSchema } from '../../store/config.ts';
 import { startStore } from '../../store/service.ts';
+import { createNodeLog } from './log.ts';
 
 /* The store has its own thread, so that a query delays neither a PUBACK nor a heartbeat. Any message stops it. */
 const parent = parentPort as MessagePort;
-const log = pino(
-  { level: workerData.level, base: { part: 'store' }, hooks: { streamWrite: escapeControls } },
-  pino.destination(2),
-);
+const log = createNodeLog({ level: workerData.level, base: { part: 'store' } });
 const store = await startStore(storeConfigSchema.parse(workerData.config), { clock: systemClock, log }).catch(
   (error: unknown) => {
     parent.postMessage({ type: 'failed', code: codeOf(error), detail: messageOf(error) } satisfies ChildMessage);

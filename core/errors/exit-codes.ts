@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from './lattice-error.ts';
+import { codeOf, LatticeError, messageOf } from './lattice-error.ts';
 
 /** Exit codes of every command. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, unreachable: 3, refused: 4, lockLost: 5, unfinished: 5 } as const;
@@ -57,5 +57,10 @@ export function exitCodeOf(error: unknown): number {
 
 /** One line for a person: code, what happened, what to do. */
 export function errorLine(error: unknown): string {
+  const cause = error instanceof LatticeError ? error.cause : error;
+  // Also if it was reported as something else, such as an unusable folder.
+  if (!(cause instanceof LatticeError) && codeOf(cause) === 'DISK_FULL') {
+    return `DISK_FULL: ${messageOf(error).replace(/\.?$/, '.')} Free disk space, then repeat the command.`;
+  }
   return error instanceof LatticeError ? error.toLine() : `INTERNAL: ${messageOf(error)}`;
 }

@@ -29,7 +29,7 @@ export class LatticeError extends Error {
 /** The code of an error of ours, or of the system's where it has one of ours; else INTERNAL. */
 export function codeOf(error: unknown): ErrorCode {
   if (error instanceof LatticeError) return error.code;
-  return errnoOf(error) === 'ENOSPC' ? 'DISK_FULL' : 'INTERNAL';
+  return ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '') ? 'DISK_FULL' : 'INTERNAL';
 }
 
 /** The system's errno of an error of Node (ENOSPC, EADDRINUSE and so on), if it has one. */

@@ -1,12 +1,11 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import pino from 'pino';
-import { escapeControls } from '../../../core/command/terminal.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { codeOf, EXIT } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../node/api.ts';
 import { nodeFile } from '../../node/folder.ts';
+import { createNodeLog } from '../../node/log.ts';
 import { LOG_LEVEL } from '../../node/plan.ts';
 import { type NodeChoice, prepareNode } from '../../node/prepare.ts';
 import { nodeName } from '../../node/roster.ts';
@@ -28,6 +27,9 @@ const STOP_TIMEOUT_MS = 20_000;
 export async function serve(options: ServeOptions): Promise<number> {
   const dataDir = resolve(options.data);
   const existed = existsSync(dataDir);
+  // Output that is redirected to a full disk must not stop the node.
+  process.stdout.on('error', (error) => codeOf(error) === 'DISK_FULL' || process.exit());
+  process.stderr.on('error', () => {});
   try {
     await inDataFolder(dataDir, () => runNode(dataDir, options), options.encryptionKeyFile);
     return EXIT.ok;
@@ -43,11 +45,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const setup = await prepareNode(dataDir, options, (text) => process.stderr.write(`${text}\n`));
   const ended = Promise.withResolvers<unknown>();
   void untilToldToEnd().then(ended.resolve);
-  const node = new SiteNode(
-    setup,
-    pino({ level: LOG_LEVEL, base: null, hooks: { streamWrite: escapeControls } }, pino.destination(2)),
-    ended.resolve,
-  );
+  const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   const api = await startNodeApi(node);
   try {
     if (isJoining && !options.json)
