@@ -1,14 +1,13 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../../core/config/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   checkJsonVersion,
+  existsMirrored,
   makePrivateDirectory,
-  readProtectedFileSync,
-  writeFileAtomic,
-  writeProtectedFile,
+  readMirrored,
+  writeMirrored,
 } from '../../core/files/index.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';
 
@@ -38,13 +37,13 @@ export function nodeFile(dataDir: string, name: string): string {
 
 /** Undefined if the file does not exist. Throws CONFIG_UNREADABLE, FORMAT_UNSUPPORTED. */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
-  if (!existsSync(path)) return undefined;
+  if (!existsMirrored(path)) return undefined;
   await checkJsonVersion(path);
   return loadConfig(path, schema, 'CONFIG_UNREADABLE');
 }
 
 export function writeJson(path: string, value: object): Promise<void> {
-  return writeProtectedFile(path, `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`);
+  return writeMirrored(path, `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`);
 }
 
 export function readState(dataDir: string): Promise<NodeState | undefined> {
@@ -66,7 +65,7 @@ export function credentialFile(dataDir: string, name: keyof Credentials): string
 /** Throws CONFIG_UNREADABLE. */
 export function readCredential(dataDir: string, name: keyof Credentials): string {
   try {
-    return readProtectedFileSync(credentialFile(dataDir, name)).toString();
+    return readMirrored(credentialFile(dataDir, name)).toString();
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${messageOf(cause)}.`, { cause });
@@ -76,7 +75,7 @@ export function readCredential(dataDir: string, name: keyof Credentials): string
 export async function saveCredentials(dataDir: string, credentials: Credentials): Promise<void> {
   await makePrivateDirectory(nodeFile(dataDir, ''));
   for (const [name, file] of Object.entries(CREDENTIAL_FILES)) {
-    const write = file.endsWith('.key') ? writeProtectedFile : writeFileAtomic;
-    await write(nodeFile(dataDir, file), credentials[name as keyof Credentials]);
+    const isPlain = file.endsWith('.crt');
+    await writeMirrored(nodeFile(dataDir, file), credentials[name as keyof Credentials], { isPlain });
   }
 }

@@ -10,6 +10,7 @@ import {
   type NetworkChoice,
   readCounts,
   readSecrets,
+  repairSettings,
   saveCounts,
   saveNetwork,
   settleNetwork,
@@ -58,6 +59,7 @@ export async function prepareNode(
   else if (state !== saved) await saveState(dataDir, state);
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
   await saveNetwork(dataDir, network);
+  await repairSettings(dataDir, { warn: (_, message) => warn(message) });
   return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
 }
 

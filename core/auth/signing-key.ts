@@ -7,10 +7,11 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { link, stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { link } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { readProtectedFile, removeIfThere, syncDirectory, writeProtectedFile } from '../files/index.ts';
+import { loadMirrored, readProtectedFile, removeIfThere, syncDirectory, writeProtectedFile } from '../files/index.ts';
 
 /** An Ed25519 key (RFC 8032). */
 export interface SigningKey {
@@ -29,22 +30,24 @@ export function createSigningKey(): SigningKey {
  * REFUSED_FOR_SAFETY when others can read the file, with CONFIG_UNREADABLE when it holds no Ed25519 key; it is never
  * replaced then, since what the old key has signed would have no author. Concurrent callers get the same key.
  */
-export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> {
-  try {
-    const { mode } = await stat(file);
-    if ((mode & 0o077) !== 0) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
-    }
-    const key = createPrivateKey((await readProtectedFile(file)).toString());
-    if (key.asymmetricKeyType !== 'ed25519')
-      throw new Error(`the key type is ${key.asymmetricKeyType}, expected ed25519`);
-    return signingKey(key);
-  } catch (cause) {
-    if (cause instanceof LatticeError) throw cause;
-    if (errnoOf(cause) !== 'ENOENT') {
+export async function loadOrCreateSigningKey(file: string, { isMirrored = true } = {}): Promise<SigningKey> {
+  const load = async (): Promise<SigningKey | undefined> => {
+    try {
+      if (((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) {
+        throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
+      }
+      // Deleting the file is how a revoked key is replaced.
+      return isMirrored
+        ? await loadMirrored(file, parseKey, { isDeletable: true })
+        : parseKey(await readProtectedFile(file));
+    } catch (cause) {
+      if (cause instanceof LatticeError) throw cause;
+      if (errnoOf(cause) === 'ENOENT') return undefined;
       throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });
     }
-  }
+  };
+  const known = await load();
+  if (known !== undefined) return known;
   const { privateKey } = generateKeyPairSync('ed25519');
   const draft = `${file}.${randomUUID()}`;
   await writeProtectedFile(draft, privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -53,12 +56,18 @@ export async function loadOrCreateSigningKey(file: string): Promise<SigningKey> 
     await link(draft, file);
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
-    return signingKey(createPrivateKey((await readProtectedFile(file)).toString()));
   } finally {
     await removeIfThere(draft);
   }
   await syncDirectory(dirname(file));
-  return signingKey(privateKey);
+  return (await load()) ?? signingKey(privateKey);
+}
+
+function parseKey(pem: Buffer): SigningKey {
+  const key = createPrivateKey(pem.toString());
+  if (key.asymmetricKeyType !== 'ed25519')
+    throw new Error(`the key type is ${key.asymmetricKeyType}, expected ed25519`);
+  return signingKey(key);
 }
 
 /** False also when the public key is none. */

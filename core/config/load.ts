@@ -1,7 +1,7 @@
 import { parseDocument } from 'yaml';
 import type { z } from 'zod';
 import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
-import { readProtectedFileSync } from '../files/index.ts';
+import { type MirrorOptions, readMirrored } from '../files/index.ts';
 
 const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias contains itself.`;
 
@@ -9,10 +9,15 @@ const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias
  * Reads a YAML file and checks it against the schema of one process. Every fault is reported at once, each with its
  * path. Throws CONFIG_UNREADABLE or CONFIG_INVALID (or the code given).
  */
-export function loadConfig<Schema extends z.ZodType>(file: string, schema: Schema, code?: ErrorCode): z.output<Schema> {
+export function loadConfig<Schema extends z.ZodType>(
+  file: string,
+  schema: Schema,
+  code?: ErrorCode,
+  mirror?: MirrorOptions,
+): z.output<Schema> {
   let text: string;
   try {
-    text = readProtectedFileSync(file).toString();
+    text = readMirrored(file, mirror).toString();
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });

@@ -8,7 +8,9 @@ import {
   type EncryptionKey,
   findKeyNote,
   isEncrypted,
+  KEY_NOTE,
   keyFor,
+  loadMirrored,
   makePrivateDirectory,
   readKeyFile,
   removeIfThere,
@@ -49,6 +51,8 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
   for (const log of logs) if ((await plainSegments(nodeLogFs, log, key)).length > 0) plainLogs.push(log);
   const hasPlain = plainFiles.length + plainLogs.length > 0;
   const isNoteStale = note === undefined || (note.folder === dataDir && named !== undefined && named !== note.keyFile);
+  const repairNote = (): Promise<unknown> => loadMirrored(join(dataDir, KEY_NOTE), String, { isPlain: true });
+  if (!isNoteStale && note.folder === dataDir) await repairNote();
   if (!hasPlain && !isNoteStale) return true;
 
   const unlocks: (() => Promise<void>)[] = [];
@@ -57,7 +61,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
     for (const log of logs) unlocks.push(await nodeLogFs.lock(log));
     await makePrivateDirectory(dataDir);
     const keyId = key.id.toString('hex');
-    if (isNoteStale) await writeKeyNote({ folder: dataDir, keyId, ...(named && { keyFile: named }) });
+    if (isNoteStale) await writeKeyNote({ folder: dataDir, keyId, ...(named && { keyFile: named }) }).then(repairNote);
     if (hasPlain) options.onRewrite?.();
     for (const path of plainFiles.filter(isTemporary)) await removeIfThere(path);
     for (const path of plainFiles) if (!isTemporary(path)) await writeProtectedFile(path, createReadStream(path));

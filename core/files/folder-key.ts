@@ -3,8 +3,9 @@ import { dirname, join, resolve } from 'node:path';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { tryParseJson } from '../bytes/index.ts';
 import { codeOf, LatticeError, messageOf, unsupportedFormat } from '../errors/index.ts';
-import { writeFileAtomic } from './atomic-write.ts';
+import { removeIfThere, writeFileAtomic } from './atomic-write.ts';
 import { EncryptionKey, requireKey } from './encryption-key.ts';
+import { decodeMirror, isDamagedVersion, MIRROR_SUFFIX } from './mirror.ts';
 
 /*
  * Encryption is a property of a folder: a key note in it names the key of everything below. So whoever has a path has its key, in
@@ -79,18 +80,23 @@ export function keyFor(path: string): EncryptionKey | undefined {
 export function findKeyNote(path: string): KeyNote | undefined {
   for (let folder = resolve(path); ; folder = dirname(folder)) {
     // Anyone can put a file into a shared folder such as /tmp.
-    if (existsSync(join(folder, KEY_NOTE)) && (statSync(folder).mode & STICKY_BIT) === 0) return readKeyNote(folder);
+    const path = join(folder, KEY_NOTE);
+    const hasNote = existsSync(path) || (existsSync(path + MIRROR_SUFFIX) && mirrorOf(path) !== undefined);
+    if (hasNote && (statSync(folder).mode & STICKY_BIT) === 0) return readKeyNote(folder);
     if (folder === dirname(folder)) return undefined;
   }
 }
 
 function readKeyNote(folder: string): KeyNote {
   const path = join(folder, KEY_NOTE);
-  let text: string;
+  const mirrored = mirrorOf(path);
+  let text = mirrored ?? Buffer.alloc(0);
   try {
-    text = readFileSync(path, 'utf8');
+    const content = readFileSync(path);
+    if (mirrored === undefined || !isDamagedVersion(content, mirrored)) text = content;
   } catch (cause) {
-    throw new LatticeError('ENCRYPTION_KEY_MISSING', `${folder} is encrypted: ${messageOf(cause)}.`, { cause });
+    if (mirrored === undefined)
+      throw new LatticeError('ENCRYPTION_KEY_MISSING', `${folder} is encrypted: ${messageOf(cause)}.`, { cause });
   }
   const { version = 1, keyId, keyFile } = tryParseJson<Record<string, unknown> | null>(text) ?? {};
   if (version !== 1) throw unsupportedFormat(path, `version ${JSON.stringify(version)} (supported: 1)`);
@@ -100,9 +106,20 @@ function readKeyNote(folder: string): KeyNote {
   return { folder, keyId, ...(typeof keyFile === 'string' && { keyFile }) };
 }
 
-export function writeKeyNote({ folder, keyId, keyFile }: KeyNote): Promise<void> {
+/** Not readMirrored(), which needs the note to find a key. */
+function mirrorOf(path: string): Buffer | undefined {
+  try {
+    return decodeMirror(readFileSync(path + MIRROR_SUFFIX));
+  } catch {
+    return undefined;
+  }
+}
+
+/** useEncryption() adds its mirror. */
+export async function writeKeyNote({ folder, keyId, keyFile }: KeyNote): Promise<void> {
   if ((statSync(folder).mode & STICKY_BIT) !== 0) {
     throw new LatticeError('REFUSED_FOR_SAFETY', `${folder} is a shared folder; encrypt a folder of its own.`);
   }
-  return writeFileAtomic(join(folder, KEY_NOTE), `${JSON.stringify({ version: 1, keyId, keyFile }, null, 2)}\n`);
+  await removeIfThere(join(folder, KEY_NOTE + MIRROR_SUFFIX));
+  await writeFileAtomic(join(folder, KEY_NOTE), `${JSON.stringify({ version: 1, keyId, keyFile }, null, 2)}\n`);
 }

@@ -41,7 +41,14 @@ export {
 } from './format.ts';
 export { lockDirectory, machineBoot } from './lock.ts';
 export { MIRROR_SUFFIX, type SmallChange } from './mirror.ts';
-export { loadMirrored, type MirrorOptions, readMirrored, removeMirrored, writeMirrored } from './mirrored-file.ts';
+export {
+  existsMirrored,
+  loadMirrored,
+  type MirrorOptions,
+  readMirrored,
+  removeMirrored,
+  writeMirrored,
+} from './mirrored-file.ts';
 export {
   isRefusedData,
   readProtectedFile,

@@ -36,21 +36,33 @@ export interface SmallChange {
   isOneBit: boolean;
 }
 
-/** Whether a file is a damaged version of its mirror's content. `isEdit` can claim a small change for a user. */
-export function isDamagedVersion(file: Buffer, mirrored: Buffer, isEdit?: (change: SmallChange) => boolean): boolean {
+export interface EditRules {
+  /** For a file that users edit: whether a change that looks like damage is theirs. */
+  isEdit?: ((change: SmallChange) => boolean) | undefined;
+  /** Users write the whole file, so a syntax error that changes its length is theirs to fix. */
+  isHandWritten?: boolean | undefined;
+}
+
+/** Whether a file is a damaged version of its mirror's content. */
+export function isDamagedVersion(file: Buffer, mirrored: Buffer, { isEdit, isHandWritten }: EditRules = {}): boolean {
   if (file.equals(mirrored)) return false;
-  if (!hasSyntaxOf(file, mirrored)) return true;
   const changed = [...file.keys()].filter((at) => file[at] !== mirrored[at]);
+  const isResized = changed.length > 0 ? file.length !== mirrored.length : file.length > mirrored.length;
+  if (isResized && isHandWritten) return false;
+  if (!isText(file) || (!isHandWritten && !hasSyntaxOf(file, mirrored))) return true;
   const isOneBit = (at: number): boolean => Number.isInteger(Math.log2((file[at] ?? 0) ^ (mirrored[at] ?? 0)));
-  if (changed.length > 0 && file.length !== mirrored.length) return false;
-  if (changed.length > 1) return changed.every(isOneBit);
-  const at = changed[0] ?? file.length;
-  const [from, to] = [mirrored.toString('latin1', at, at + 1), file.toString('latin1', at, at + 1)];
-  return isEdit?.({ before: file.toString('utf8', 0, at), from, to, isOneBit: isOneBit(at) }) !== true;
+  if (isResized || (changed.length > 1 && !changed.every(isOneBit))) return false;
+  return (changed.length > 0 ? changed : [file.length]).some((at) => {
+    const [from, to] = [mirrored.toString('latin1', at, at + 1), file.toString('latin1', at, at + 1)];
+    return isEdit?.({ before: file.toString('utf8', 0, at), from, to, isOneBit: isOneBit(at) }) !== true;
+  });
+}
+
+function isText(file: Buffer): boolean {
+  return isUtf8(file) && file.every((byte) => byte >= 0x20 || WHITESPACE.includes(byte));
 }
 
 function hasSyntaxOf(file: Buffer, mirrored: Buffer): boolean {
-  if (!isUtf8(file) || file.some((byte) => byte < 0x20 && !WHITESPACE.includes(byte))) return false;
   if (PEM.test(mirrored.toString())) return PEM.test(file.toString());
   return typeof tryParseJson(mirrored) !== 'object' || tryParseJson(file) !== undefined;
 }

@@ -1,8 +1,8 @@
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { errnoOf, messageOf } from '../errors/index.ts';
 import { removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
-import { decodeMirror, encodeMirror, isDamagedVersion, MIRROR_SUFFIX, type SmallChange } from './mirror.ts';
+import { decodeMirror, type EditRules, encodeMirror, isDamagedVersion, MIRROR_SUFFIX } from './mirror.ts';
 import { isRefusedData, readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
 /*
@@ -11,13 +11,11 @@ import { isRefusedData, readProtectedFileSync, writeProtectedFile } from './prot
  * The file is written first. After a crash between the two writes, a reader gets the new content, or the old one if the change
  * looks like damage; either is right, since the write had not returned. Writes and loads of one path must not overlap.
  */
-export interface MirrorOptions {
+export interface MirrorOptions extends EditRules {
   /** Not encrypted in an encrypted folder. */
   isPlain?: boolean;
   /** Users are told to delete the file, so a missing one is not restored. */
   isDeletable?: boolean;
-  /** For a file that users edit: whether a change that looks like damage is theirs. Asked only if the file was written after its mirror. */
-  isEdit?: (change: SmallChange) => boolean;
   /** Told of repairs. */
   log?: { warn(fields: object, message: string): void } | undefined;
 }
@@ -59,14 +57,21 @@ export async function loadMirrored<T>(
   try {
     if (found.repair === 'mirror') await writeMirror(path, found.content, options);
     else {
-      const message = `${path} was damaged or missing; restoring it from ${path}${MIRROR_SUFFIX}`;
+      const message = `${path} was damaged or missing; restoring it from its mirror. To force an edit, delete ${path}${MIRROR_SUFFIX} first.`;
       options.log?.warn({ code: 'DATA_DAMAGED', file: path }, message);
       await writerOf(options)(path, found.content);
+      // Or the file would seem to have been edited since.
+      if (options.isEdit !== undefined) await writeMirror(path, found.content, options);
     }
   } catch (error) {
     options.log?.warn({ file: path, reason: messageOf(error) }, `could not repair ${path}`);
   }
   return value;
+}
+
+/** Whether there is a file, or a mirror to restore it from. */
+export function existsMirrored(path: string): boolean {
+  return existsSync(path) || readMirror(path + MIRROR_SUFFIX) !== undefined;
 }
 
 /** The mirror goes first, so that a crash cannot bring the file back. */
@@ -80,14 +85,16 @@ interface Inspection {
   repair?: 'file' | 'mirror';
 }
 
-function inspect(path: string, { isDeletable, isEdit }: MirrorOptions): Inspection {
+function inspect(path: string, { isDeletable, isEdit, isHandWritten }: MirrorOptions): Inspection {
   // In the reverse order of the writes, so that the file is never the older of the two.
   const mirrored = readMirror(path + MIRROR_SUFFIX);
   try {
     const content = readProtectedFileSync(path);
     if (mirrored?.equals(content)) return { content };
-    const wasWritten = (): boolean => statSync(path).mtimeMs >= statSync(path + MIRROR_SUFFIX).mtimeMs;
-    const isIntact = mirrored === undefined || !isDamagedVersion(content, mirrored, wasWritten() ? isEdit : undefined);
+    if (mirrored === undefined) return { content, repair: 'mirror' };
+    // Nobody has edited a file that is older than its mirror.
+    const wasWritten = isEdit !== undefined && statSync(path).mtimeMs >= statSync(path + MIRROR_SUFFIX).mtimeMs;
+    const isIntact = !isDamagedVersion(content, mirrored, { isHandWritten, isEdit: wasWritten ? isEdit : undefined });
     return isIntact ? { content, repair: 'mirror' } : { content: mirrored, repair: 'file' };
   } catch (error) {
     if (mirrored === undefined || isRefusedData(error) || (isDeletable && errnoOf(error) === 'ENOENT')) throw error;

@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { writeFileAtomic } from '../files/index.ts';
+import { readMirrored, writeMirrored } from '../files/index.ts';
 
 /*
  * The numbers of brokers, gateways and stores that a data folder was made with. Messages that were acknowledged wait in the folders
@@ -25,7 +24,7 @@ export const DEFAULT_COUNTS: MeshCounts = { brokers: 2, gateways: 3, stores: 1 }
 export function readCounts(dataDir: string): MeshCounts | undefined {
   const path = countsPath(dataDir);
   try {
-    return countsSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+    return countsSchema.parse(JSON.parse(readMirrored(path).toString()));
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') return undefined;
     throw new LatticeError('CONFIG_UNREADABLE', `${path}: ${messageOf(cause)}`, { cause });
@@ -36,7 +35,9 @@ export async function saveCounts(
   dataDir: string,
   { brokers, gateways, stores = 1 }: Omit<MeshCounts, 'stores'> & { stores?: number | undefined },
 ): Promise<void> {
-  await writeFileAtomic(countsPath(dataDir), `${JSON.stringify({ brokers, gateways, stores }, null, 2)}\n`);
+  await writeMirrored(countsPath(dataDir), `${JSON.stringify({ brokers, gateways, stores }, null, 2)}\n`, {
+    isPlain: true,
+  });
 }
 
 export interface WantedCounts {

@@ -1,8 +1,7 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
-import { writeProtectedFile } from '../files/index.ts';
+import { existsMirrored, writeMirrored } from '../files/index.ts';
 import { storeTargetSchema } from '../store-client/index.ts';
 
 export const ENGINES_FILE = 'engines.json';
@@ -31,11 +30,11 @@ export type SavedEngines = z.infer<typeof savedEnginesSchema>;
 /** Throws CONFIG_UNREADABLE. */
 export function readEngines(dataDir: string): SavedEngines {
   const path = join(dataDir, ENGINES_FILE);
-  return existsSync(path) ? loadConfig(path, savedEnginesSchema, 'CONFIG_UNREADABLE') : {};
+  return existsMirrored(path) ? loadConfig(path, savedEnginesSchema, 'CONFIG_UNREADABLE') : {};
 }
 
 export function saveEngines(dataDir: string, engines: SavedEngines): Promise<void> {
-  return writeProtectedFile(join(dataDir, ENGINES_FILE), `${JSON.stringify({ version: 1, ...engines }, null, 2)}\n`);
+  return writeMirrored(join(dataDir, ENGINES_FILE), `${JSON.stringify({ version: 1, ...engines }, null, 2)}\n`);
 }
 
 /** Keeps sites apart that share an etcd cluster, and a new or restored site from the keys of an old one. */

@@ -1,9 +1,8 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
 import { LatticeError, messageOf } from '../errors/index.ts';
-import { writeFileAtomic } from '../files/index.ts';
+import { existsMirrored, readMirrored, writeMirrored } from '../files/index.ts';
 import { type Machine, type MeshNetwork, type NetworkChoice, resolveNetwork, thisMachine } from './network.ts';
 
 const savedSchema = z.object({ listen: z.string(), advertise: z.string().optional() });
@@ -18,7 +17,7 @@ export async function settleNetwork(
   machine: Machine = thisMachine,
 ): Promise<MeshNetwork> {
   const path = networkPath(dataDir);
-  if (wanted.listen !== undefined || !existsSync(path)) return resolveNetwork(wanted, machine);
+  if (wanted.listen !== undefined || !existsMirrored(path)) return resolveNetwork(wanted, machine);
   const saved = await resolveNetwork(loadConfig(path, savedSchema), machine).catch((cause: unknown) => {
     throw new LatticeError('CONFIG_INVALID', `${path}: the saved ${messageOf(cause)}`, { cause });
   });
@@ -27,7 +26,11 @@ export async function settleNetwork(
 
 /** Remembers the options rather than their addresses, which may differ at the next start. */
 export async function saveNetwork(dataDir: string, { listen, advertise }: MeshNetwork): Promise<void> {
-  await writeFileAtomic(networkPath(dataDir), `${JSON.stringify({ listen, advertise }, null, 2)}\n`);
+  const path = networkPath(dataDir);
+  const text = `${JSON.stringify({ listen, advertise }, null, 2)}\n`;
+  // A start with the same options needs no disk space.
+  if (!existsMirrored(path) || readMirrored(path).toString() !== text)
+    await writeMirrored(path, text, { isPlain: true });
 }
 
 function networkPath(dataDir: string): string {

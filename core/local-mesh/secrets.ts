@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
+import { readMirrored, writeMirrored } from '../files/index.ts';
 import { systemClock } from '../time/index.ts';
+import { SECRETS_MIRROR } from './mirrors.ts';
 
 const accountSchema = z.object({
   username: z.string(),
@@ -33,7 +34,7 @@ export type MeshSecrets = z.infer<typeof secretsSchema>;
 export function readSecrets(dataDir: string): MeshSecrets | undefined {
   const path = secretsPath(dataDir);
   try {
-    return secretsSchema.parse(JSON.parse(readProtectedFileSync(path).toString()));
+    return secretsSchema.parse(JSON.parse(readMirrored(path, SECRETS_MIRROR).toString()));
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     if (errnoOf(cause) === 'ENOENT') return undefined;
@@ -75,7 +76,7 @@ export function newSiteKey(): string {
 
 /** Readable by the owner only. */
 export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
-  await writeProtectedFile(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+  await writeMirrored(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
 }
 
 async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {

@@ -7,6 +7,7 @@ import { keyFor } from '../files/index.ts';
 import { inputsSchema } from '../inputs/index.ts';
 import { type TlsSettings, tlsSettingsSchema } from '../tls/index.ts';
 import type { ProcessConfig } from './configs.ts';
+import { SETTINGS_MIRROR } from './mirrors.ts';
 import { readEngines, type SavedEngines } from './saved-engines.ts';
 
 type Settings = Record<string, unknown>;
@@ -74,7 +75,8 @@ function withMeshKey(meshDir: string, config: Settings): Settings {
 /** The sections of settings.yaml, if there is one. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
 export function readSettings(dataDir: string): z.output<typeof settingsSchema> {
   const file = join(dataDir, 'settings.yaml');
-  return existsSync(file) ? loadConfig(file, settingsSchema) : {};
+  if (!existsSync(file)) return {};
+  return loadConfig(file, settingsSchema, undefined, SETTINGS_MIRROR);
 }
 
 /** The `tls` section, with its paths relative to the data folder. */

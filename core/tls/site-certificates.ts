@@ -1,14 +1,14 @@
 import { X509Certificate } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import {
+  existsMirrored,
   isRefusedData,
   makePrivateDirectory,
+  readMirrored,
   readProtectedFileSync,
-  writeFileAtomic,
-  writeProtectedFile,
+  writeMirrored,
 } from '../files/index.ts';
 import { generateKeys, issueCertificate } from './certificates.ts';
 
@@ -23,7 +23,7 @@ export const serverFile = (siteDir: string): string => join(siteDir, 'server.pem
 
 /** The site's CA certificate and its key, as PEM. Throws CONFIG_UNREADABLE. */
 export function readSiteAuthority(siteDir: string): { ca: string; caKey: string } {
-  const read = (file: string): string => readProtectedFileSync(file).toString();
+  const read = (file: string): string => readMirrored(file).toString();
   try {
     return { ca: read(siteCaFile(siteDir)), caKey: read(siteCaKeyFile(siteDir)) };
   } catch (cause) {
@@ -41,7 +41,7 @@ export async function renewServerCertificate(
   hosts: readonly string[],
   nowMs: number,
 ): Promise<boolean> {
-  const saved = existsSync(siteCaFile(siteDir)) ? readSiteAuthority(siteDir) : undefined;
+  const saved = existsMirrored(siteCaFile(siteDir)) ? readSiteAuthority(siteDir) : undefined;
   if (saved !== undefined && isCurrent(serverFile(siteDir), saved.ca, hosts, nowMs)) return false;
   const authority = saved ?? { caKey: generateKeys().privateKey };
   const { publicKey, privateKey } = generateKeys();
@@ -56,10 +56,10 @@ export async function renewServerCertificate(
   if (saved === undefined) {
     await makePrivateDirectory(siteDir);
     // The certificate comes last, because it marks the CA as complete.
-    await writeProtectedFile(siteCaKeyFile(siteDir), authority.caKey);
-    await writeFileAtomic(siteCaFile(siteDir), ca);
+    await writeMirrored(siteCaKeyFile(siteDir), authority.caKey);
+    await writeMirrored(siteCaFile(siteDir), ca, { isPlain: true });
   }
-  await writeProtectedFile(serverFile(siteDir), `${cert}${ca.trim()}\n${privateKey}`);
+  await writeMirrored(serverFile(siteDir), `${cert}${ca.trim()}\n${privateKey}`);
   return true;
 }
 

@@ -1,6 +1,6 @@
 import tls from 'node:tls';
 import { LatticeError, messageOf } from '../errors/index.ts';
-import { readProtectedFileSync } from '../files/index.ts';
+import { readMirrored } from '../files/index.ts';
 import { hostOf, isLoopback } from '../net/index.ts';
 import type { TlsConfig } from './config.ts';
 import { siteCaFile } from './site-certificates.ts';
@@ -47,7 +47,7 @@ export function brokerUrlFor(config: TlsConfig | undefined, url: string): string
 /** Throws CERTIFICATE_INVALID. */
 export function readPem(file: string): string {
   try {
-    const text = readProtectedFileSync(file).toString();
+    const text = readMirrored(file).toString();
     if (!text.includes('-----BEGIN ')) throw new Error('it is not in PEM format');
     return text;
   } catch (cause) {

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { splitLines } from '../../core/bytes/index.ts';
 import { hashSchema } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { readProtectedFile } from '../../core/files/index.ts';
+import { readMirrored } from '../../core/files/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
@@ -67,7 +67,7 @@ export async function snapshotSite(sources: SnapshotSources): Promise<AsyncItera
   const retained = await openRetained(sources);
   return (async function* (): AsyncGenerator<SnapshotRecord> {
     for (const name of SITE_FILES.filter((each) => existsSync(join(meshDir, each)))) {
-      yield { type: 'file', name, data: (await readProtectedFile(join(meshDir, name))).toString('base64') };
+      yield { type: 'file', name, data: readMirrored(join(meshDir, name)).toString('base64') };
     }
     for await (const data of splitLines(retained)) yield { type: 'retained', data };
     for (const frame of state) yield { type: 'state', data: frame.toString('base64') };

@@ -36,7 +36,8 @@ export async function putArtifact(
   const named = partsOf(options.artifact);
   const { name } = named;
   const endpoints = loadEndpoints(resolve(data));
-  const key = options.key === undefined ? undefined : await loadOrCreateSigningKey(resolve(options.key));
+  const key =
+    options.key === undefined ? undefined : await loadOrCreateSigningKey(resolve(options.key), { isMirrored: false });
   const contents = await openContents(file);
   try {
     const { chunks, sizeBytes } = await hashesOf(contents, file);
@@ -123,7 +124,7 @@ export async function showArtifactKey(options: Options & { file?: string }): Pro
   const publicKey =
     options.file === undefined
       ? (await siteKeysOf(options.data).publicKeys()).artifacts
-      : (await loadOrCreateSigningKey(resolve(options.file))).publicKey;
+      : (await loadOrCreateSigningKey(resolve(options.file), { isMirrored: false })).publicKey;
   if (options.json) printJson({ publicKey });
   else process.stdout.write(`${publicKey}\n`);
   return EXIT.ok;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import { repairMeshFiles } from '../../../core/local-mesh/index.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 
 /** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED, and for a wrong or missing key. */
@@ -9,6 +10,7 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
   try {
     await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
+    await repairMeshFiles(dataDir, { warn: (_, message) => process.stderr.write(`${message}\n`) });
     return await work();
   } finally {
     await unlock();

@@ -1,6 +1,6 @@
 import { createSecureContext } from 'node:tls';
 import { LatticeError, messageOf } from '../../errors/index.ts';
-import { readProtectedFileSync } from '../../files/index.ts';
+import { readMirrored } from '../../files/index.ts';
 
 /** Paths of PEM files. */
 export interface TlsFiles {
@@ -34,7 +34,7 @@ export function readTlsFiles({ certFile, keyFile, caFile }: TlsFiles): TlsMateri
 
 function read(file: string): Buffer {
   try {
-    return readProtectedFileSync(file);
+    return readMirrored(file);
   } catch (cause) {
     throw new LatticeError('LINK_CERTIFICATE', `${file} cannot be read: ${messageOf(cause)}.`, { cause });
   }

@@ -25,10 +25,11 @@ it('makes a key once, for its owner alone, that signs what others can check', as
   expect(isSignedBy('00', 'text', signature)).toBe(false);
 });
 
-it('refuses a key that others can read, and never replaces a damaged one', async () => {
+it('refuses a key that others can read, and never replaces one that is beyond repair', async () => {
   await loadOrCreateSigningKey(file);
   await chmod(file, 0o644);
   await expect(loadOrCreateSigningKey(file)).rejects.toMatchObject({ code: 'REFUSED_FOR_SAFETY' });
+  await writeFile(`${file}.mirror`, 'damaged');
   await writeFile(file, 'damaged');
   await chmod(file, 0o600);
   await expect(loadOrCreateSigningKey(file)).rejects.toMatchObject({ code: 'CONFIG_UNREADABLE' });

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readCheckpoint as readBrokerCheckpoint } from '../../../broker/persistence/journal/checkpoint-file.ts';
@@ -6,7 +6,7 @@ import type { BrokerState } from '../../../broker/persistence/state/index.ts';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
 import { codeOf } from '../../../core/errors/index.ts';
-import { encryptBytes, KEY_NOTE, writeProtectedFile } from '../../../core/files/index.ts';
+import { encryptBytes, KEY_NOTE, removeMirrored, writeProtectedFile } from '../../../core/files/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
 import { readSnapshotFile } from '../../../gateway/cluster/consensus/storage/snapshot-file.ts';
 import { readCheckpoint } from '../../../gateway/cluster/crdt/storage/checkpoint.ts';
@@ -44,7 +44,7 @@ describe.each(READERS)('an encrypted %s', (_what, name, read, damaged) => {
 
   it('is not handled as damage when the key is missing', async () => {
     const folder = await written();
-    rmSync(join(folder, KEY_NOTE));
+    await removeMirrored(join(folder, KEY_NOTE));
     expect(await read(folder).catch(codeOf)).toBe('ENCRYPTION_KEY_MISSING');
     expect(existsSync(join(folder, name))).toBe(true);
   });

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { useEncryption } from '../../../core/encryption/index.ts';
@@ -94,9 +94,10 @@ it('leaves a file deleted if users may delete it, or its owner did', async () =>
 });
 
 it('removes a mirror that it cannot update', async () => {
-  const { path, mirror } = await mirrored();
-  // Folders in the way of the next temporary files.
-  for (let write = 0; write < 100; write++) mkdirSync(`${mirror}.${process.pid}-${write}.tmp`);
+  // Names end at 255 bytes: the file's temporary name fits, and the mirror's does not.
+  const path = join(await scratchFolder(), 'x'.repeat(255 - `.${process.pid}-999999.tmp`.length));
+  const mirror = `${path}.mirror`;
+  writeFileSync(mirror, 'outdated');
   await writeMirrored(path, '{}');
   expect([readFileSync(path, 'utf8'), existsSync(mirror)]).toEqual(['{}', false]);
 });

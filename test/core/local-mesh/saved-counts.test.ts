@@ -11,13 +11,15 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('the saved numbers of brokers and gateways', () => {
-  it('are read again, and a damaged file is refused', async () => {
+  it('are read again, and a damaged file without a mirror is refused', async () => {
     expect(readCounts(directory)).toBeUndefined();
     await saveCounts(directory, { brokers: 1, gateways: 5, stores: 3 });
     expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 3 });
     writeFileSync(join(directory, 'layout.json'), '{"brokers":1,"gateways":5}');
     expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 1 });
     writeFileSync(join(directory, 'layout.json'), '{"brokers":');
+    expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 1 });
+    writeFileSync(join(directory, 'layout.json.mirror'), '');
     expect(() => readCounts(directory)).toThrow(expect.objectContaining({ code: 'CONFIG_UNREADABLE' }));
   });
 
