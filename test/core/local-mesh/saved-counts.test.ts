@@ -18,7 +18,7 @@ describe('the saved numbers of brokers and gateways', () => {
     writeFileSync(join(directory, 'layout.json'), '{"brokers":1,"gateways":5}');
     expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 1 });
     writeFileSync(join(directory, 'layout.json'), '{"brokers":');
-    expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 1 });
+    expect(readCounts(directory)).toEqual({ brokers: 1, gateways: 5, stores: 3 });
     writeFileSync(join(directory, 'layout.json.mirror'), '');
     expect(() => readCounts(directory)).toThrow(expect.objectContaining({ code: 'CONFIG_UNREADABLE' }));
   });
