@@ -383,7 +383,7 @@ class Gateway {
       ...this.#status(),
       delivery: this.#readings.delivery(),
       // /health has only the faults that a restart may fix.
-      problems: [...this.#problems(), ...damageProblems(this.#config.dataDir)],
+      problems: [...this.#problems(), ...damageProblems(this.#config.dataDir), ...(this.#site.duties?.problems ?? [])],
       alerts: this.#alerts?.engine.status(),
     };
     if (agreement === undefined) return status;

@@ -432,6 +432,10 @@ export const ERROR_CODES = {
     what: 'The job does not exist or is disabled.',
     remedy: 'List jobs with `lattice jobs`; schedules are under `jobs` in the gateway configuration.',
   },
+  JOB_FAILING: {
+    what: 'A scheduled job has failed three times in a row.',
+    remedy: 'Fix the cause that `lattice jobs` shows. The job is retried by itself, or with `lattice jobs run`.',
+  },
   JOB_RUNNING: {
     what: 'The job is already running; runs cannot overlap.',
     remedy: 'Retry when `lattice jobs` shows that it has finished.',

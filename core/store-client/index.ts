@@ -25,4 +25,11 @@ export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema }
 export { queryOnce, resultSchema, type Series } from './query.ts';
 export { type EngineReader, hasPolicies, type MetricRange, type ReadTarget, rollupMeasurement } from './reader.ts';
 export { RetryLaterError, retryAfterMsOf } from './retry-after.ts';
+export {
+  ROLLUPS_PATH,
+  type RollupOutcome,
+  type RollupRequest,
+  rollupRequestSchema,
+  rollupResponseSchema,
+} from './rollups.ts';
 export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema, withoutLogin } from './target.ts';

@@ -20,7 +20,18 @@ export function union(some: readonly Span[], others: readonly Span[], spansMax =
 
 /** What is in one set and not in the other. */
 export function minus(spans: readonly Span[], others: readonly Span[]): Span[] {
-  return others.reduce<Span[]>((left, other) => without(left, other), [...spans]);
+  const holes = union(others, [], Number.POSITIVE_INFINITY);
+  const left: Span[] = [];
+  let first = 0;
+  for (let [fromMs, toMs] of spans) {
+    while (first < holes.length && holes[first]![1] <= fromMs) first++;
+    for (let at = first; at < holes.length && holes[at]![0] < toMs; at++) {
+      if (fromMs < holes[at]![0]) left.push([fromMs, holes[at]![0]]);
+      fromMs = holes[at]![1];
+    }
+    if (fromMs < toMs) left.push([fromMs, toMs]);
+  }
+  return left;
 }
 
 /** A set without one span. */

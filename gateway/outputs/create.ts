@@ -1,4 +1,4 @@
-import type { StoreConfig, StoreDeps } from '../../core/store-client/index.ts';
+import { hasPolicies, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/index.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket, InfluxStore } from './influx/index.ts';
@@ -45,6 +45,15 @@ export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
 /** InfluxDB 1.x ignores fencing tokens. Rollups can do without, since a deposed leader computes them from the same readings. */
 export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedStore | undefined {
   return config.driver === 'influx' && config.bucket === undefined ? new EmbeddedStoreClient(config, deps) : undefined;
+}
+
+export type RollupMember = Pick<EmbeddedStoreClient, 'query' | 'rollUp' | 'close'>;
+
+/** The stores that hold rollups, each by itself; none for an engine without retention policies. */
+export function rollupMembers(config: StoreConfig, deps: StoreDeps): RollupMember[] {
+  if (!hasPolicies(config)) return [];
+  const members = config.group?.members ?? [{ name: undefined, url: config.url }];
+  return members.map(({ name, url }) => new EmbeddedStoreClient({ ...config, url }, deps, name));
 }
 
 /** The store as a group that can be told which of its members lack readings; undefined when it is none. */

@@ -5,7 +5,16 @@ export {
   type StoreConfig,
   storeTargetSchema,
 } from '../../core/store-client/index.ts';
-export { asFencedStore, asGroup, copyTargets, createStore, influxRollupStore, repairSide } from './create.ts';
+export {
+  asFencedStore,
+  asGroup,
+  copyTargets,
+  createStore,
+  influxRollupStore,
+  type RollupMember,
+  repairSide,
+  rollupMembers,
+} from './create.ts';
 export { type Policy, readPolicies, settlePolicy } from './policies.ts';
 export { type RepairCounts, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';

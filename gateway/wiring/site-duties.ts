@@ -1,11 +1,11 @@
 import type { Registry } from 'prom-client';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, enrolAuthor, replaceAuditRoot, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { keepMsOf, retentionJob, rollupJob, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
+import { StoreUpkeep, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
   auditVerifyJob,
   fillJobMetrics,
@@ -21,7 +21,9 @@ import {
   asFencedStore,
   type FencedStore,
   influxRollupStore,
+  type RollupMember,
   repairPairs,
+  rollupMembers,
   type TimeSeriesStore,
 } from '../outputs/index.ts';
 import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
@@ -43,6 +45,8 @@ export interface SiteDutiesOptions extends GatewayDeps {
   missed: () => number;
   /** The time by which readings are stamped. */
   meshClock: Clock;
+  /** While it doubts that time, retention does not follow it. */
+  timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
 /** What this gateway does for its site as a whole while it leads it, and in whose name. */
@@ -54,6 +58,7 @@ export class SiteDuties {
   readonly #clients: readonly Pick<TimeSeriesStore, 'close'>[];
   /** Undefined for an engine without retention policies. */
   readonly #rollupStore: FencedStore | undefined;
+  readonly #rollupMembers: readonly RollupMember[];
   readonly #shards: MapReconciler;
   readonly #reporter: TouchReporter | undefined;
   readonly #stopped = new AbortController();
@@ -73,7 +78,8 @@ export class SiteDuties {
     const { pairs, sides } = repairPairs(config.store, config.copies, { clock });
     const influx = influxRollupStore(config.store, { clock });
     this.#rollupStore = asFencedStore(options.store) ?? influx;
-    this.#clients = [...sides, ...(influx ? [influx] : [])];
+    this.#rollupMembers = rollupMembers(config.store, { clock });
+    this.#clients = [...sides, ...this.#rollupMembers, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
     const { missed } = options;
     // What was rolled up without them is rolled up again.
@@ -114,6 +120,11 @@ export class SiteDuties {
     return this.#repairs?.status.filter(({ state }) => state !== 'waits') ?? [];
   }
 
+  /** The jobs that keep failing, while this gateway runs them. */
+  get problems(): NonNullable<GatewayStatus['problems']> {
+    return this.#runner.problems;
+  }
+
   fillMetrics(registry: Registry): void {
     fillJobMetrics(registry, this.#runner);
   }
@@ -148,20 +159,25 @@ export class SiteDuties {
   }
 
   #storeJobs(): Job[] {
-    const { config, agreement, store, meshClock } = this.#options;
+    const { config, agreement, store, meshClock, timeTrust } = this.#options;
     const { jobs, site, retention } = config;
     const fenced = asFencedStore(store);
     const rollupStore = this.#rollupStore;
     if (rollupStore === undefined) return [];
-    const { database } = config.store;
-    const shared = { store: rollupStore, database, coordinator: agreement.coordinator, clock: meshClock };
-    const { readingsDays } = retention;
+    const upkeep = new StoreUpkeep({
+      store: rollupStore,
+      members: this.#rollupMembers,
+      database: config.store.database,
+      coordinator: agreement.coordinator,
+      clock: meshClock,
+      retention,
+      isRolledUp: this.#rollsUp,
+      isTimeDoubtful: () => timeTrust.doubt() !== undefined,
+    });
     return [
       ...(fenced ? [storeUsageJob({ schedule: jobs['store-usage'], site, store: fenced, clock: meshClock })] : []),
-      rollupJob({ ...shared, schedule: jobs.rollups, keepMs: keepMsOf(retention) }),
-      ...(readingsDays === undefined
-        ? []
-        : [retentionJob({ ...shared, schedule: jobs.retention, readingsDays, isRolledUp: this.#rollsUp })]),
+      upkeep.rollupJob(jobs.rollups),
+      upkeep.retentionJob(jobs.retention),
     ];
   }
 

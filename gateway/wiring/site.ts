@@ -151,6 +151,7 @@ export class SiteParts {
     this.#duties = new SiteDuties({
       ...{ ...this.#deps, config: this.#config, agreement, author },
       ...{ ...readings, store, suspicions, meshClock: this.meshClock },
+      timeTrust: this.timeTrust,
     });
   }
 

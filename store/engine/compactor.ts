@@ -172,7 +172,10 @@ export class Compactor {
     const { places, sealer, onSealed } = this.#options;
     // Positions of records that fail are given again, so it is only known then which ones the batch has.
     await Promise.allSettled([...batch.appends]);
-    const files = filesOf(batch, { newId: () => catalogue.newId(), nowNs: this.#options.expiry.nowNs() });
+    const files = filesOf(batch, {
+      newId: () => catalogue.newId(),
+      nowNs: (policy) => this.#options.expiry.nowNs(policy),
+    });
     // An empty batch may have been begun before the records of the one before it were durable.
     this.#position = Math.max(this.#position, batch.nextPosition);
     const position = ['putState', 'log_position', this.#position] as const;
@@ -253,7 +256,7 @@ export class Compactor {
     const result = await compactor.run({
       type: 'compact',
       places,
-      ...mergeOf(policy, inputs, { id, nowNs: this.#options.expiry.nowNs() }),
+      ...mergeOf(policy, inputs, { id, nowNs: this.#options.expiry.nowNs(policy) }),
     });
     const { generation } = inputs.at(-1) as StoredFile;
     try {
@@ -295,8 +298,8 @@ export class Compactor {
     return this.#policies().find(({ id }) => id === policy);
   }
 
-  #retentionOf({ durationNs }: PolicyRecord): Retention {
-    return { durationNs, nowNs: this.#options.expiry.nowNs() };
+  #retentionOf(policy: PolicyRecord): Retention {
+    return { durationNs: policy.durationNs, nowNs: this.#options.expiry.nowNs(policy) };
   }
 
   #filesOf(policy: PolicyRecord): StoredFile[] {

@@ -1,15 +1,19 @@
 import { existsSync, statSync } from 'node:fs';
 import { release } from '../../core/bytes/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
+import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/index.ts';
 import type { JobResult } from './maintenance/index.ts';
+import { Roller } from './rollups/index.ts';
 import type { StoreState } from './state.ts';
 import type {
   Database,
@@ -50,6 +54,8 @@ export class ColumnarEngine implements Engine {
   readonly #catalogueFile: string;
   readonly #queueBytesMax: number;
   readonly #view: ViewContext;
+  readonly #openedMs: number;
+  readonly #rollers = new WeakMap<DatabaseRecord, Roller>();
   #queueBytes = 0;
   #closing: Promise<void> | undefined;
   #pointsWritten = 0;
@@ -66,7 +72,8 @@ export class ColumnarEngine implements Engine {
     this.#expiry = expiry;
     this.#catalogueFile = catalogueFile;
     this.#queueBytesMax = writeQueueBytesMax;
-    this.#view = { points: state.points, nowNs: () => expiry.nowNs() };
+    this.#view = { points: state.points, nowNs: (policy) => expiry.nowNs(policy) };
+    this.#openedMs = clock.monotonicMs();
   }
 
   databases(): Database[] {
@@ -160,11 +167,38 @@ export class ColumnarEngine implements Engine {
     // First what makes room on the disk, which the log needs too.
     const points = await this.#compactor.sweep();
     await dropExpiredSeries(this.#state, {
-      nowNs: () => this.#expiry.nowNs(),
+      nowNs: this.#view.nowNs,
       isClosed: () => this.#closing !== undefined,
       change: (change) => this.#change(change),
     });
     return points;
+  }
+
+  async rollUp(request: RollupRequest): Promise<RollupOutcome> {
+    const { database } = request;
+    this.#assertDatabase(database);
+    const record = this.#state.catalogue.databases.get(database) as DatabaseRecord;
+    const create = (): Roller =>
+      new Roller({
+        record,
+        view: databaseView(record, this.#view),
+        clock: this.#clock,
+        openedMs: this.#openedMs,
+        ownMs: () => this.#expiry.nowMs(),
+        pause: async () => {
+          await new Promise((resolve) => setImmediate(resolve));
+          while (this.#compactor.isFull) await this.#compactor.room();
+          this.#assertOpen();
+        },
+        commit: async (write) => (await this.#commit(write, this.#clock.wallMs())).outcome,
+        seal: () => this.#compactor.seal(),
+        save: async (backlog) => {
+          // Another database may have its name by now.
+          if (this.#state.catalogue.databases.get(database) === record)
+            await this.#change({ type: 'rolledUp', database, backlog });
+        },
+      });
+    return getOrCreate(this.#rollers, record, create).run(request);
   }
 
   async compact(): Promise<Maintenance> {
@@ -220,7 +254,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async #commit(request: WriteRequest, nowMs: number): Promise<Pick<IngestResult, 'outcome' | 'taken'>> {
-    const { outcome, refused, quarantined, taken } = this.#state.write(request, nowMs, this.#expiry.nowNs());
+    const { outcome, refused, quarantined, taken } = this.#state.write(request, nowMs, this.#view.nowNs);
     this.#pointsWritten += outcome.stored;
     this.#pointsDropped += outcome.dropped + outcome.malformed.length;
     this.#pointsQuarantined += quarantined;

@@ -1,4 +1,4 @@
-import type { SeriesRecord } from './catalogue/index.ts';
+import type { PolicyRecord, SeriesRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
 import type { Change } from './journal/index.ts';
 import type { Points } from './points.ts';
@@ -10,7 +10,7 @@ const NS_PER_MS = 1_000_000n;
 const LATEST_NS = 2n ** 63n - 1n;
 
 export interface ExpiredSeriesOptions {
-  nowNs(): bigint;
+  nowNs(policy: PolicyRecord): bigint;
   isClosed(): boolean;
   /** Changes the state before it gives way. */
   change(change: Change): Promise<void>;
@@ -29,7 +29,7 @@ export async function dropExpiredSeries(
         // Anything may have been changed or dropped in between, and another may have its name by now.
         const isThere = policy.measurements.get(measurement.name) === measurement;
         if (!isThere || policy.durationNs === 0n || isClosed()) break;
-        const oldestNs = nowNs() - policy.durationNs;
+        const oldestNs = nowNs(policy) - policy.durationNs;
         const keys = all.slice(start, start + TURN_SERIES).flatMap((series) => {
           const isCurrent = measurement.seriesByKey.get(series.key) === series;
           return isCurrent && hasExpired(series, points, oldestNs) ? [series.key] : [];

@@ -1,4 +1,6 @@
 import type { Clock } from '../../core/time/index.ts';
+import type { PolicyRecord } from './catalogue/index.ts';
+import { horizonMs } from './horizon.ts';
 
 const AHEAD_MS_MAX = 3_600_000;
 const BELIEVED_AFTER_MS = 3_600_000;
@@ -23,11 +25,14 @@ export class ExpiryClock {
   #wallMs: number;
   #monotonicMs: number;
   #aheadSinceMs: number | undefined;
+  #isSeen: boolean;
+  #seenAheadMs: number | undefined;
 
   constructor(options: ExpiryClockOptions) {
     const { clock, seenMs = clock.wallMs() } = options;
     this.#options = options;
     this.#wallMs = seenMs;
+    this.#isSeen = options.seenMs !== undefined;
     this.#monotonicMs = clock.monotonicMs();
   }
 
@@ -47,7 +52,21 @@ export class ExpiryClock {
     return wallMs;
   }
 
-  nowNs(): bigint {
+  /** For a policy, the time from which its duration is counted back. In a site's database it lags while points must be kept. */
+  nowNs(policy?: PolicyRecord): bigint {
+    const oldestMs = policy?.durationNs ? horizonMs(policy, this.#options.clock.wallMs()) : undefined;
+    if (policy !== undefined && oldestMs !== undefined) return BigInt(oldestMs) * NS_PER_MS + policy.durationNs;
     return BigInt(Math.round(this.nowMs())) * NS_PER_MS;
+  }
+
+  /** The store was at work at that time, as its log shows. A jump counts once the log has gone on for an hour after it. */
+  noteSeen(atMs: number): void {
+    if (this.#isSeen && atMs > this.#wallMs + AHEAD_MS_MAX) {
+      this.#seenAheadMs ??= atMs;
+      if (atMs - this.#seenAheadMs < BELIEVED_AFTER_MS) return;
+    }
+    this.#seenAheadMs = undefined;
+    this.#wallMs = this.#isSeen ? Math.max(this.#wallMs, atMs) : atMs;
+    this.#isSeen = true;
   }
 }

@@ -3,6 +3,7 @@ export { eraStartNs, offsetIn, toEraTime, toTimeNs } from './era.ts';
 export { exportDatabase } from './export.ts';
 export { type EngineLimits, type EngineOptions, openEngine } from './open.ts';
 export { between, mergeRuns } from './read/index.ts';
+export { addRun, type Buckets, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';
 export { DEFAULT_POLICY } from './state.ts';
 export type {
   Database,

@@ -5,7 +5,7 @@ import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../co
 import { changeCatalogue, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
 import { Compactor } from './compactor.ts';
 import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
-import { ColumnarEngine } from './engine.ts';
+import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
 import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
@@ -77,7 +77,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       compactor: helper(),
       onSealed: (below) => log.trim(below).catch(() => {}),
     });
-    await replay(state, compactor, log, position);
+    await replay({ state, compactor, log, expiry }, position);
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
     const engine = new ColumnarEngine({ state, log, compactor, clock, expiry, catalogueFile, writeQueueBytesMax });
@@ -129,7 +129,8 @@ function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
   return { position: from, seenMs };
 }
 
-async function replay(state: StoreState, compactor: Compactor, log: SegmentedLog, from: number): Promise<void> {
+async function replay(parts: Pick<EngineParts, 'state' | 'compactor' | 'log' | 'expiry'>, from: number): Promise<void> {
+  const { state, compactor, log, expiry } = parts;
   state.points.active.nextPosition = from;
   let position = from;
   while (position < log.durablePosition) {
@@ -137,6 +138,7 @@ async function replay(state: StoreState, compactor: Compactor, log: SegmentedLog
     if (records.length === 0) break;
     for (const record of records) {
       const { nowMs, ...entry } = decodeRecord(record.payload);
+      expiry.noteSeen(nowMs);
       if (entry.type === 'write') state.replay(entry.request, nowMs);
       else state.change(entry.change);
       position = record.position + 1;

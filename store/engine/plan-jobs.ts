@@ -4,14 +4,17 @@ import type { CompactJob, SealJob } from './maintenance/index.ts';
 import type { Batch, StoredFile } from './points.ts';
 
 /** The files that a batch becomes, one for each policy. */
-export function filesOf(batch: Batch, { newId, nowNs }: { newId: () => number; nowNs: bigint }): SealJob['files'] {
+export function filesOf(
+  batch: Batch,
+  { newId, nowNs }: { newId: () => number; nowNs: (policy: PolicyRecord) => bigint },
+): SealJob['files'] {
   const byPolicy = Map.groupBy(batch.tables, ([measurement]) => measurement.policy);
   return [...byPolicy].map(([policy, tables]) => ({
     // Given now: whatever is deleted from here on has a greater id, which says that this file does not know of it.
     id: newId(),
     policy: policy.id,
     generation: batch.generation,
-    oldest: oldestOf(policy, nowNs),
+    oldest: oldestOf(policy, nowNs(policy)),
     measurements: tables.map(([{ id, fields, deletions }, heads]) => ({
       id,
       fields: fields.size,

@@ -124,8 +124,7 @@ export class RollupState {
   }
 
   #change(verified: Span[], pending: Span[]): void {
-    while (verified.length > VERIFIED_MAX) verified.splice(shortestOf(verified), 1);
-    this.#verified = verified;
+    this.#verified = verified.length > VERIFIED_MAX ? longestOf(verified) : verified;
     this.#pending = pending;
     this.#isChanged = true;
   }
@@ -136,11 +135,7 @@ export class RollupState {
   }
 }
 
-function shortestOf(spans: readonly Span[]): number {
-  let shortest = 0;
-  for (const [at, [from, to]] of spans.entries()) {
-    const [first, last] = spans[shortest] as Span;
-    if (to - from < last - first) shortest = at;
-  }
-  return shortest;
+function longestOf(spans: readonly Span[]): Span[] {
+  const longest = spans.toSorted((a, b) => b[1] - b[0] - (a[1] - a[0])).slice(0, VERIFIED_MAX);
+  return longest.sort((a, b) => a[0] - b[0]);
 }

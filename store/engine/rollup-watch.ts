@@ -1,7 +1,8 @@
-import { ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import type { MeasurementRecord } from './catalogue/index.ts';
+import { MEASUREMENTS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
+import type { DatabaseRecord, MeasurementRecord } from './catalogue/index.ts';
 import { ERA_S } from './era.ts';
 import type { HeadTable } from './head/index.ts';
+import { isRollupPolicy } from './horizon.ts';
 import type { RollupState } from './rollup-state.ts';
 
 const MS_PER_S = 1_000;
@@ -13,19 +14,29 @@ export function rollupsOf({ name, policy }: MeasurementRecord): RollupState[] {
 }
 
 /**
- * Has a table tell of rows that may change what is known: all rows of rollups, and readings of times for which there are some. Readings mostly
- * are of now, so that all it costs them is a comparison.
+ * Has a table report the rows that may change what is known: all rows of rollups, and readings of times for which there are some.
+ * Readings mostly are of now, so that all it costs them is a comparison.
  */
 export function watch(table: HeadTable, measurement: MeasurementRecord): void {
-  const { rollup } = measurement;
+  const { rollup, name, policy } = measurement;
   const startMs = table.era * ERA_S * MS_PER_S;
-  if (rollup !== undefined) {
-    table.watch(Number.POSITIVE_INFINITY, (offsetNs) => rollup.noteRolledUp(startMs + offsetNs / NS_PER_MS));
-    return;
-  }
-  const states = rollupsOf(measurement);
-  const untilMs = Math.max(...states.map(({ watchedUntilMs }) => watchedUntilMs));
+  const backlog = name === MEASUREMENTS.reading && isRollupPolicy(policy) ? policy.database.backlog : undefined;
+  const states = rollup === undefined ? rollupsOf(measurement) : [];
+  const watchers = backlog === undefined ? states : [...states, backlog];
+  const untilMs = rollup ? Number.POSITIVE_INFINITY : Math.max(...watchers.map((one) => one.watchedUntilMs));
   table.watch((untilMs - startMs) * NS_PER_MS, (offsetNs) => {
-    for (const state of states) state.noteMeasured(startMs + offsetNs / NS_PER_MS);
+    // Rounding must not move the last nanosecond of a minute into the next one.
+    const atMs = startMs + (offsetNs - (offsetNs % NS_PER_MS)) / NS_PER_MS;
+    rollup?.noteRolledUp(atMs);
+    backlog?.note(atMs);
+    for (const state of states) state.noteMeasured(atMs);
   });
+}
+
+/** To be called when the backlog of a database has shrunk. */
+export function watchAll({ policies }: DatabaseRecord): void {
+  for (const { measurements } of policies.values()) {
+    const measurement = measurements.get(MEASUREMENTS.reading);
+    if (measurement !== undefined) for (const table of measurement.tables.values()) watch(table, measurement);
+  }
 }

@@ -1,4 +1,4 @@
-import type { FencingToken } from '../../core/protocol/index.ts';
+import { type FencingToken, MEASUREMENTS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import {
   Catalogue,
@@ -8,6 +8,7 @@ import {
   type SeriesRecord,
 } from './catalogue/index.ts';
 import { toEraTime } from './era.ts';
+import { hasRollups } from './horizon.ts';
 import {
   type IngestContext,
   type IngestLimits,
@@ -18,11 +19,17 @@ import {
 } from './ingest/index.ts';
 import type { Change } from './journal/index.ts';
 import { Points } from './points.ts';
+import { ALL_TIME } from './rollup-backlog.ts';
+import { watchAll } from './rollup-watch.ts';
+import { type PointRange, rollupsToDelete } from './rollups/index.ts';
 import type { WriteRequest } from './types.ts';
 
 export const DEFAULT_POLICY = 'autogen';
 
 const NS_PER_MS = 1_000_000n;
+const ALL_NS = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
+
+type ExpiryTime = (policy: PolicyRecord) => bigint;
 
 /**
  * The store as a fold of its requests: the same ones in the same order lead to the same catalogue and points, whether they
@@ -48,7 +55,7 @@ export class StoreState {
   }
 
   /** Takes as much of a long body as can be done at once: see `taken`. */
-  write(request: WriteRequest, nowMs: number, expiryNs: bigint): IngestResult {
+  write(request: WriteRequest, nowMs: number, expiryNs: ExpiryTime): IngestResult {
     const fencedBy = request.fence && this.#admit(request.fence);
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
     this.#admission.at(nowMs);
@@ -72,7 +79,9 @@ export class StoreState {
   #ingest(
     request: WriteRequest,
     nowMs: number,
-    how: Pick<IngestContext, 'limits' | 'admission' | 'expiryNs' | 'isInTurns' | 'requiresUtf8'>,
+    how: Pick<IngestContext, 'limits' | 'admission' | 'isInTurns' | 'requiresUtf8'> & {
+      expiryNs: ExpiryTime | undefined;
+    },
   ): IngestResult {
     const database = this.catalogue.databases.get(request.database);
     const policy = database === undefined ? undefined : findPolicy(database, request.policy);
@@ -82,6 +91,8 @@ export class StoreState {
       catalogue: this.catalogue,
       policy,
       ...how,
+      expiryNs: how.expiryNs?.(policy),
+      rolledUp: policy.isDefault && hasRollups(policy.database) ? MEASUREMENTS.reading : undefined,
       nowNs: BigInt(Math.round(nowMs)) * NS_PER_MS,
       stampUnitNs: request.stampUnitNs,
       tableOf: (measurement, era) => this.points.tableOf(measurement, era),
@@ -99,7 +110,12 @@ export class StoreState {
     const database = catalogue.databases.get(change.type === 'dropDatabase' ? change.name : change.database);
     if (database === undefined) return;
     this.#doubtRollups(database, change);
+    const policiesBefore = rollupPolicies(database);
     switch (change.type) {
+      case 'rolledUp':
+        database.backlog.restore(change.backlog);
+        watchAll(database);
+        break;
       case 'dropDatabase':
         for (const policy of database.policies.values()) this.#dropHead(policy);
         catalogue.removeDatabase(database);
@@ -119,6 +135,7 @@ export class StoreState {
         for (const measurement of measurementsOf(database, change.name)) this.#dropMeasurement(measurement);
         break;
       case 'dropSeries':
+        this.#deleteRollups(database, change.measurement, { keys: change.keys, ...ALL_NS });
         for (const measurement of measurementsOf(database, change.measurement)) {
           this.#dropSeries(measurement, change.keys);
         }
@@ -128,15 +145,38 @@ export class StoreState {
         if (measurement !== undefined) this.#dropSeries(measurement, change.keys);
         break;
       }
-      case 'deleteRange':
-        for (const measurement of measurementsOf(database, change.measurement)) this.#deleteRange(measurement, change);
+      case 'deleteRange': {
+        const range = { keys: change.keys, fromNs: BigInt(change.fromNs), toNs: BigInt(change.toNs) };
+        this.#deleteRollups(database, change.measurement, range);
+        for (const measurement of measurementsOf(database, change.measurement)) this.#deleteRange(measurement, range);
         break;
+      }
     }
+    if (rollupPolicies(database) !== policiesBefore) database.backlog.add([ALL_TIME]);
+  }
+
+  /** Removes the rollups that hold points which are about to be deleted, and has what remains of their buckets rolled up again. */
+  #deleteRollups(database: DatabaseRecord, name: string, range: PointRange): void {
+    if (name !== MEASUREMENTS.reading || !hasRollups(database)) return;
+    const chain = [undefined, ...ROLLUP_LEVELS].map((policy) => findPolicy(database, policy)?.measurements.get(name));
+    const found = ROLLUP_LEVELS.map((level, at) => {
+      const sources = chain.slice(0, at + 1).filter((source) => source !== undefined);
+      return rollupsToDelete(this.points, sources, level, range);
+    });
+    for (const [at, rollups] of found.entries()) {
+      const home = chain[at + 1];
+      if (rollups === undefined || home === undefined) continue;
+      this.#deleteRange(home, rollups);
+      database.backlog.add([rollups.recompute]);
+    }
+    // The delete itself takes the whole of the buckets in which it ends.
+    const endMs = Number(range.toNs / NS_PER_MS);
+    database.backlog.add([[endMs - 1, endMs + 1]]);
   }
 
   /** What is deleted, kept for another time, or written to another policy from now on may leave rollups and readings that do not fit any more. */
   #doubtRollups(database: DatabaseRecord, change: Change): void {
-    if (change.type === 'createDatabase' || change.type === 'dropExpired') return;
+    if (change.type === 'createDatabase' || change.type === 'dropExpired' || change.type === 'rolledUp') return;
     if (change.type === 'createPolicy' && change.isDefault !== true) return;
     const name = 'measurement' in change ? change.measurement : undefined;
     const span: Span =
@@ -190,13 +230,12 @@ export class StoreState {
   }
 
   /** Marks what is there now as deleted; what is written from here on has a later generation. */
-  #deleteRange(measurement: MeasurementRecord, change: Extract<Change, { type: 'deleteRange' }>): void {
-    const found = change.keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
+  #deleteRange(measurement: MeasurementRecord, { keys, fromNs, toNs }: PointRange): void {
+    const found = keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
     if (found.length === 0) return;
     for (const one of found) one.version++;
     const series = found.map(({ id }) => id);
     if (this.points.active.tables.has(measurement)) this.freeze();
-    const { fromNs, toNs } = change;
     const id = this.catalogue.newId();
     measurement.deletions = [
       ...measurement.deletions,
@@ -204,13 +243,13 @@ export class StoreState {
         id,
         measurement: measurement.id,
         series: new Set(series),
-        from: toEraTime(BigInt(fromNs)),
-        to: toEraTime(BigInt(toNs)),
+        from: toEraTime(fromNs),
+        to: toEraTime(toNs),
         generation: id,
       },
     ];
-    this.catalogue.note(['addDeletion', id, measurement.id, JSON.stringify(series), BigInt(fromNs), BigInt(toNs), id]);
-    this.#dropSeries(measurement, change.keys, (known) => this.points.isEmpty(measurement, known.id));
+    this.catalogue.note(['addDeletion', id, measurement.id, JSON.stringify(series), fromNs, toNs, id]);
+    this.#dropSeries(measurement, keys, (known) => this.points.isEmpty(measurement, known.id));
   }
 
   #dropSeries(
@@ -230,6 +269,11 @@ export function findPolicy(database: DatabaseRecord, name: string | undefined): 
   if (name !== undefined) return database.policies.get(name);
   for (const policy of database.policies.values()) if (policy.isDefault) return policy;
   return undefined;
+}
+
+/** Changes when readings or rollups go to another policy. */
+function rollupPolicies(database: DatabaseRecord): string {
+  return [undefined, ...ROLLUP_LEVELS].map((name) => findPolicy(database, name)?.id).join();
 }
 
 function measurementsOf(database: DatabaseRecord, name: string): MeasurementRecord[] {

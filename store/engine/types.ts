@@ -1,5 +1,6 @@
 import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import type { Run } from './columns.ts';
 
@@ -192,6 +193,8 @@ export interface Engine {
   write(request: WriteRequest): Promise<WriteOutcome>;
   /** Removes files of which nothing is within retention; says how many points went. Points are hidden once they are too old. */
   expire(): Promise<number>;
+  /** Brings the rollups of this store's own readings up to date, and moves the time by which the database expires points. */
+  rollUp(request: RollupRequest): Promise<RollupOutcome>;
   /** Packs what is in memory and merges the files. */
   compact(): Promise<Maintenance>;
   /** Reads every chunk, and says how many are damaged. */

@@ -10,8 +10,10 @@ import {
 } from './catalogue/index.ts';
 import { type Column, type Run, valueAt } from './columns.ts';
 import { eraStartNs } from './era.ts';
+import { keepMsOf } from './horizon.ts';
 import { newestValue } from './newest.ts';
 import type { Points } from './points.ts';
+import { ALL_TIME } from './rollup-backlog.ts';
 import { watch } from './rollup-watch.ts';
 import { findPolicy } from './state.ts';
 import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, ScanRow, Series } from './types.ts';
@@ -19,7 +21,7 @@ import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, 
 /** What readers see of the store at a time. */
 export interface ViewContext {
   points: Points;
-  nowNs(): bigint;
+  nowNs(policy: PolicyRecord): bigint;
 }
 
 export function databaseView(record: DatabaseRecord, context: ViewContext): Database {
@@ -63,7 +65,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
   const { points, nowNs } = context;
   const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>): Generator<Run> => {
     const { durationNs } = record.policy;
-    const oldest = durationNs === 0n ? undefined : nowNs() - durationNs;
+    const oldest = durationNs === 0n ? undefined : nowNs(record.policy) - durationNs;
     return points.runs(record, series.id, { ...range, isDescending: range.descending, oldest });
   };
   return {
@@ -75,7 +77,9 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
       const range = { fromNs, toNs: LATEST_NS, descending: true };
       const found = newestValue(series as SeriesRecord, field, () => runs(series, range));
       const { durationNs } = record.policy;
-      return found !== undefined && durationNs !== 0n && found.timeNs < nowNs() - durationNs ? undefined : found;
+      return found !== undefined && durationNs !== 0n && found.timeNs < nowNs(record.policy) - durationNs
+        ? undefined
+        : found;
     },
     rollups: () => LONGEST_FIRST.flatMap((level) => rollupView(record, level, context) ?? []),
     runs,
@@ -94,9 +98,11 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
     bucketMs,
     measurement: measurementView(home, context),
     verified() {
-      const durations = [source.policy.durationNs, policy.durationNs].filter((durationNs) => durationNs > 0n);
-      const keptMs = Math.min(...durations.map((durationNs) => Number(durationNs / NS_PER_MS)));
-      const oldestMs = bucketStart(Number(context.nowNs() / NS_PER_MS) - keptMs, bucketMs) + 2 * bucketMs;
+      const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
+      // Where the horizon has moved back for the sake of the backlog, points may be gone already.
+      const dueMs =
+        (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - Math.min(keepMsOf(source.policy), keepMsOf(policy));
+      const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;
       return state.verified.flatMap(([from, to]): Span[] => (to > oldestMs ? [[Math.max(from, oldestMs), to]] : []));
     },
     pending: () => state.pending,

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import {
   type Database,
   DEFAULT_POLICY,
@@ -105,6 +106,10 @@ export class GroupEngine implements Engine {
 
   expire(): Promise<number> {
     return this.#own.expire();
+  }
+
+  rollUp(request: RollupRequest): Promise<RollupOutcome> {
+    return this.#own.rollUp(request);
   }
 
   compact(): Promise<Maintenance> {

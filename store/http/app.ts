@@ -11,6 +11,7 @@ import { maintenanceRoutes } from './maintenance.ts';
 import { metricsRoute } from './metrics.ts';
 import { normalizeContentType, parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
+import { rollupRoute } from './rollups.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { writeRoutes } from './write.ts';
 
@@ -54,6 +55,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
   maintenanceRoutes(app, deps);
+  rollupRoute(app, deps);
   metricsRoute(app, deps);
   const fastPath = new WriteFastPath(deps, room);
   fastPath.attach(app.server);

@@ -1,7 +1,6 @@
 export { spansSchema } from './book.ts';
-export { keepMsOf, retentionConfigSchema } from './config.ts';
+export { retentionConfigSchema } from './config.ts';
 export { recomputeRollups } from './recompute.ts';
 export { TouchReporter } from './reporter.ts';
-export { retentionJob } from './retention-job.ts';
-export { rollupJob } from './rollup-job.ts';
+export { StoreUpkeep } from './store-upkeep.ts';
 export { TouchedMinutes } from './touched.ts';

@@ -8,7 +8,9 @@ const schedule = z
 /** When the leader of the site does what, as cron expressions in UTC; `off` for never. */
 export const jobsConfigSchema = z.strictObject({
   'ledger-verify': schedule.default('0 3 * * *').describe('Verifies the whole audit log.'),
-  retention: schedule.default('30 * * * *').describe('Deletes readings older than `retention.readingsDays`.'),
+  retention: schedule
+    .default('30 * * * *')
+    .describe('Applies `retention.readingsDays`, once older readings are rolled up.'),
   repair: schedule.default('*/5 * * * *').describe('Repairs replicas: recent hours, all daily or after a restart.'),
   rollups: schedule
     .default('* * * * *')

@@ -23,6 +23,8 @@ export const jobRecordSchema = z.object({
   last: startSchema
     .extend({ durationMs: z.number(), outcome: z.enum(['succeeded', 'failed']), detail: z.string().optional() })
     .optional(),
+  /** How many runs in a row have failed, up to the last one. */
+  failures: z.number().optional(),
 });
 export type JobRecord = z.infer<typeof jobRecordSchema>;
 

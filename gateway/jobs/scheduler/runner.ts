@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { aborted, type Clock, delay } from '../../../core/time/index.ts';
@@ -71,6 +71,11 @@ export class JobRunner {
   /** Runs under way. */
   get running(): number {
     return this.#running.filter(({ isRunning }) => isRunning).length;
+  }
+
+  /** The jobs that keep failing, while this gateway runs them. */
+  get problems(): { code: ErrorCode; reason: string }[] {
+    return this.#running.flatMap(({ fault }) => (fault === undefined ? [] : [{ code: 'JOB_FAILING', reason: fault }]));
   }
 
   start(): void {

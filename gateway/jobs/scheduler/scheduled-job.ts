@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
 import { type Coordinator, fencedTransaction, retrying } from '../../cluster/coordination/index.ts';
 import { type JobRecord, jobKey, jobRecordIn } from './record.ts';
 import type { Schedule } from './schedule.ts';
@@ -11,6 +11,11 @@ import type { Job, JobCounters } from './types.ts';
 /** Clocks of gateways differ, and timers fire a little early: a time that is this far ahead has not come. */
 const EARLY_MS = 500;
 const DETAIL_LENGTH_MAX = 500;
+/** So many failed runs in a row make a job unhealthy. */
+const FAILURES_MAX = 3;
+/** A failed job runs again after this time, whatever its schedule, or later if that would take over a tenth of the time. */
+const RETRY_MS = 60_000;
+const RETRY_DURATIONS = 10;
 
 export interface ScheduledJobDeps {
   coordinator: Pick<Coordinator, 'get' | 'transaction'>;
@@ -38,6 +43,7 @@ export class ScheduledJob {
   readonly #schedule: Schedule;
   #record: JobRecord;
   #running: Promise<void> | undefined;
+  #retry: Timer | undefined;
   #isReady = false;
 
   constructor(job: Job, deps: ScheduledJobDeps) {
@@ -57,6 +63,7 @@ export class ScheduledJob {
     if (signal.aborted) return;
     this.#isReady = true;
     this.#schedule.start(() => this.#due());
+    this.#retryIfFailed();
     if (this.#record.nextDueMs > clock.wallMs()) return;
     counters.madeUp++;
     this.#due();
@@ -66,6 +73,7 @@ export class ScheduledJob {
   async stop(): Promise<void> {
     this.#schedule.stop();
     await this.#running;
+    this.#retry?.cancel();
   }
 
   get name(): string {
@@ -79,6 +87,13 @@ export class ScheduledJob {
 
   get isRunning(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** Why the job is unhealthy, if it is. */
+  get fault(): string | undefined {
+    const { failures = 0, last } = this.#record;
+    if (failures < FAILURES_MAX) return undefined;
+    return `The job ${this.name} has failed ${failures} times in a row: ${last?.detail}`;
   }
 
   /** Throws JOB_RUNNING. */
@@ -102,10 +117,22 @@ export class ScheduledJob {
 
   #start(isAskedFor: boolean): { startedAtMs: number } {
     const startedAtMs = Math.round(this.#deps.clock.wallMs());
+    this.#retry?.cancel();
     this.#running = this.#run(startedAtMs, isAskedFor).finally(() => {
       this.#running = undefined;
+      this.#retryIfFailed();
     });
     return { startedAtMs };
+  }
+
+  /** A daily job would otherwise take days to become unhealthy, and a day to recover. */
+  #retryIfFailed(): void {
+    const { clock, signal } = this.#deps;
+    const { failures, last } = this.#record;
+    if (!failures || signal.aborted) return;
+    this.#retry = clock.setTimer(Math.max(RETRY_MS, RETRY_DURATIONS * (last?.durationMs ?? 0)), () => {
+      if (!signal.aborted) this.#start(false);
+    });
   }
 
   /** Never rejects. */
@@ -130,7 +157,8 @@ export class ScheduledJob {
       const detail = end.detail?.slice(0, DETAIL_LENGTH_MAX);
       const durationMs = Math.round(clock.monotonicMs() - began);
       const last = { ...start, durationMs, outcome: end.outcome, ...(detail === undefined ? {} : { detail }) };
-      await this.#save({ schedule: this.#job.schedule, nextDueMs: this.#schedule.nextMs(), last });
+      const failures = end.outcome === 'failed' && { failures: (this.#record.failures ?? 0) + 1 };
+      await this.#save({ schedule: this.#job.schedule, nextDueMs: this.#schedule.nextMs(), last, ...failures });
     } catch (error) {
       if (codeOf(error) === 'FENCED') {
         counters.fenced++;

@@ -1,6 +1,16 @@
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
-import { HttpClient, quoteIdentifier, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import {
+  HttpClient,
+  quoteIdentifier,
+  ROLLUPS_PATH,
+  type RollupOutcome,
+  type RollupRequest,
+  rollupResponseSchema,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';
@@ -57,6 +67,19 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   async startedMs(signal?: AbortSignal): Promise<number | undefined> {
     return startedMsIn(await this.#http.send({ method: 'GET', path: '/health' }, signal));
+  }
+
+  /** Has the store compute its own rollups, and waits for it. Undefined if it cannot, as InfluxDB or version 0.2.0. */
+  async rollUp(request: () => RollupRequest, signal?: AbortSignal): Promise<RollupOutcome | undefined> {
+    for (;;) {
+      const sent = { method: 'POST', path: ROLLUPS_PATH, body: JSON.stringify(request()) } as const;
+      const { status, body } = await this.#http.send(sent, signal);
+      if (status >= 500 || status === 429)
+        throw new LatticeError('STORE_UNREACHABLE', `${this.name} returned HTTP ${status}.`);
+      const response = status === 200 ? tryParseJson(body, rollupResponseSchema) : undefined;
+      if (response === undefined || 'minutes' in response) return response;
+      if ('error' in response) throw new LatticeError('STORE_REJECTED', `${this.name}: ${response.error}`);
+    }
   }
 
   noteComplete(signal?: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@ import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
+import { RollupBacklog } from '../rollup-backlog.ts';
 import { RollupState } from '../rollup-state.ts';
 import type { Field, FieldType, Series } from '../types.ts';
 import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
@@ -45,6 +46,7 @@ export interface DatabaseRecord {
   readonly id: number;
   readonly name: string;
   readonly policies: Map<string, PolicyRecord>;
+  readonly backlog: RollupBacklog;
 }
 
 /**
@@ -115,6 +117,8 @@ export class Catalogue {
       });
     }
     for (const { measurementId, verified, pending } of stored.rollups) {
+      // The row with a database's id holds its backlog.
+      databases.get(measurementId)?.backlog.restore(JSON.parse(pending));
       const home = measurements.get(measurementId);
       if (home?.rollup === undefined) continue;
       home.rollup = new RollupState(home.rollup.bucketMs, {
@@ -133,6 +137,7 @@ export class Catalogue {
   removeDatabase(record: DatabaseRecord): void {
     for (const policy of record.policies.values()) this.removePolicy(policy);
     this.note(['dropDatabase', record.id]);
+    this.note(['dropRollup', record.id]);
     this.databases.delete(record.name);
   }
 
@@ -204,7 +209,9 @@ export class Catalogue {
   }
 
   #noteRollups(): void {
-    for (const { policies } of this.databases.values()) {
+    for (const { id: databaseId, policies, backlog } of this.databases.values()) {
+      const stored = backlog.takeChanged();
+      if (stored !== undefined) this.note(['putRollup', databaseId, '[]', stored]);
       for (const { measurements } of policies.values()) {
         for (const { id, rollup } of measurements.values()) {
           const changed = rollup?.takeChanged();
@@ -225,7 +232,7 @@ export class Catalogue {
   }
 
   #putDatabase(id: number, name: string): DatabaseRecord {
-    const record: DatabaseRecord = { id, name, policies: new Map() };
+    const record: DatabaseRecord = { id, name, policies: new Map(), backlog: new RollupBacklog() };
     this.databases.set(name, record);
     return record;
   }

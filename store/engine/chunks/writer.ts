@@ -17,6 +17,7 @@ import {
 
 /** Enough that packing pays and few enough that one series' last minutes are read quickly. */
 const CHUNK_ROWS = 8_192;
+const CHUNK_COLUMNS = 256;
 
 /** Writes a new chunk file: the runs of each measurement and era in order of their series, and of time within one. */
 export class ChunkFileWriter {
@@ -33,6 +34,7 @@ export class ChunkFileWriter {
   #series: number[] = [];
   #counts: number[] = [];
   #rowsHere = 0;
+  #width = 0;
   #offset = 0;
   #isOpen = true;
   #rowsBefore = 0;
@@ -62,6 +64,7 @@ export class ChunkFileWriter {
   }
 
   add(series: number, run: Run): void {
+    if (this.#isTooWide(series, run)) this.#flush();
     let from = run.from;
     while (from < run.to) {
       if (this.#rowsHere === CHUNK_ROWS) this.#flush();
@@ -118,12 +121,22 @@ export class ChunkFileWriter {
     this.#isOpen = false;
   }
 
+  /** Whether a new series would add columns to a chunk that has many: each column has room for all rows. */
+  #isTooWide(series: number, run: Run): boolean {
+    if (this.#width < CHUNK_COLUMNS || this.#series.at(-1) === series) return false;
+    for (let place = 0; place < this.#places; place++) {
+      if (this.#columns[place] === undefined && run.column(place) !== undefined) return true;
+    }
+    return false;
+  }
+
   #take(series: number, run: Run, from: number, to: number): void {
     const at = this.#rowsHere;
     this.#timesNs.set(run.timesNs.subarray(from, to), at);
     for (let place = 0; place < this.#places; place++) {
       const source = run.column(place);
       if (source === undefined) continue;
+      if (this.#columns[place] === undefined) this.#width++;
       this.#columns[place] ??= new ColumnBuilder(CHUNK_ROWS);
       (this.#columns[place] as ColumnBuilder).copy(at, source, from, to);
     }
@@ -165,6 +178,7 @@ export class ChunkFileWriter {
     this.addFrame(header, payload);
     this.#rowsBefore += rows;
     this.#columns = [];
+    this.#width = 0;
     this.#series = [];
     this.#counts = [];
     this.#rowsHere = 0;

@@ -36,15 +36,20 @@ export function headRun(head: HeadRows, series: number): Run | undefined {
   for (let at = 0; at < count; at++) {
     timesNs[at] = stamps[rows[starts === undefined ? at : (starts[at] as number)] as number] as number;
   }
-  const columns = new Map<number, Column | undefined>();
+  const columns = new Map<number, Column>();
   return {
     era: head.era,
     timesNs,
     from: 0,
     to: count,
     column(place) {
-      if (!columns.has(place)) columns.set(place, gather(head.columns[place], rows, starts, count));
-      return columns.get(place);
+      const known = columns.get(place);
+      const source = head.columns[place];
+      // A measurement has the fields of all its devices; those of the others must not cost a column each.
+      if (known !== undefined || source === undefined || !hasAny(source, rows)) return known;
+      const column = gather(source, rows, starts, count);
+      columns.set(place, column);
+      return column;
     },
   };
 }
@@ -71,13 +76,12 @@ function distinctStarts(rows: Uint32Array, stamps: Float64Array): Uint32Array | 
   return starts.subarray(0, count + 1);
 }
 
-function gather(
-  source: Column | undefined,
-  rows: Uint32Array,
-  starts: Uint32Array | undefined,
-  count: number,
-): Column | undefined {
-  if (source === undefined) return undefined;
+function hasAny({ values }: Column, rows: Uint32Array): boolean {
+  for (let at = 0; at < rows.length; at++) if (!Number.isNaN(values[rows[at] as number])) return true;
+  return false;
+}
+
+function gather(source: Column, rows: Uint32Array, starts: Uint32Array | undefined, count: number): Column {
   const values = new Float64Array(count);
   const wide = source.wide === undefined ? undefined : new Map<number, bigint>();
   for (let at = 0; at < count; at++) {

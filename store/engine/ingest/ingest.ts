@@ -30,6 +30,8 @@ export interface IngestContext {
   nowNs: bigint;
   /** What time it is for the policy, which refuses what is too old; undefined when it takes all. */
   expiryNs: bigint | undefined;
+  /** A measurement whose points are taken however old they are, to be rolled up. */
+  rolledUp: string | undefined;
   stampUnitNs: bigint;
   /** Whether to stop after some ten milliseconds: the rest of the body comes in another turn. */
   isInTurns: boolean;
@@ -128,7 +130,9 @@ class LineApplier implements LineSink {
     }
     const key = canonicalKey(line.key);
     if (typeof key === 'string') return key;
-    if (timeNs < this.#oldestNs) return this.#drop('points beyond retention policy');
+    if (timeNs < this.#oldestNs && key.measurement !== this.#context.rolledUp) {
+      return this.#drop('points beyond retention policy');
+    }
     if (key.hasTime) {
       return this.#drop(`invalid tag key: input tag "time" on measurement "${key.measurement}" is invalid`);
     }

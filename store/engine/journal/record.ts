@@ -1,6 +1,7 @@
 import { unsupportedFormat } from '../../../core/errors/index.ts';
 import { jsonFields, unknownKind } from '../../../core/files/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
+import type { StoredBacklog } from '../rollup-backlog.ts';
 import type { WriteRequest } from '../types.ts';
 
 /** What changes the catalogue or deletes, as it stands in the log. Stamps and durations are decimal ns. */
@@ -13,6 +14,8 @@ export type Change =
   | { type: 'dropSeries'; database: string; measurement: string; keys: string[] }
   /** Series of one policy of which retention has left nothing. */
   | { type: 'dropExpired'; database: string; policy: string; measurement: string; keys: string[] }
+  /** What is left to roll up after a run. */
+  | { type: 'rolledUp'; database: string; backlog: StoredBacklog }
   | { type: 'deleteRange'; database: string; measurement: string; keys: string[]; fromNs: string; toNs: string };
 
 export type JournalRecord =
@@ -36,6 +39,7 @@ const CHANGE_TYPES = Object.keys({
   dropSeries: true,
   dropExpired: true,
   deleteRange: true,
+  rolledUp: true,
 } satisfies Record<Change['type'], true>);
 
 interface WriteHeader {

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
+import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
 import type {
@@ -96,6 +97,10 @@ const STORE: Api = {
     },
     'POST /store/check': { summary: 'Check the data files for corruption.', response: report },
     'POST /store/compact': { summary: 'Compact the data files.', response: report },
+    'POST /store/rollups': internal(
+      'Roll up changed readings, and report the time for retention.',
+      rollupRequestSchema,
+    ),
     'POST /store/group/schema': internal("Get this member's databases and retention policies."),
     'POST /store/group/series': internal('List its series.', group.placeSchema),
     'POST /store/group/columns': internal('Read its raw points.', group.columnsSchema),

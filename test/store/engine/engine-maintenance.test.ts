@@ -50,7 +50,7 @@ test('lines that are read slowly, time and again, do not fill the index of keys'
   const state = new StoreState(LIMITS);
   state.change({ type: 'createDatabase', name: 'db' });
   const withoutStamps = Buffer.from('m,s=1 a=1\nm,s=2 a=1\n'.repeat(50));
-  state.write({ database: 'db', body: withoutStamps, stampUnitNs: 1n }, 0, 0n);
+  state.write({ database: 'db', body: withoutStamps, stampUnitNs: 1n }, 0, () => 0n);
   expect(state.catalogue.databases.get('db')?.policies.get('autogen')?.keys.owners).toHaveLength(2);
 });
 

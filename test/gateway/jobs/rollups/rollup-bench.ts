@@ -3,7 +3,8 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { type Span, systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
 import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
-import { keepMsOf, retentionConfigSchema, rollupJob } from '../../../../gateway/jobs/rollups/index.ts';
+import { retentionConfigSchema, StoreUpkeep } from '../../../../gateway/jobs/rollups/index.ts';
+import type { StoreUpkeepOptions } from '../../../../gateway/jobs/rollups/store-upkeep.ts';
 import type { Job } from '../../../../gateway/jobs/scheduler/index.ts';
 import { asFencedStore, createStore, type FencedStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
@@ -58,9 +59,23 @@ export class RollupBench {
   }
 
   job(store: Pick<FencedStore, 'query' | 'writeFenced'> = this.store): Job {
-    const { coordinator, clock } = this;
-    const keepMs = keepMsOf(retentionConfigSchema.parse({}));
-    return rollupJob({ schedule: '* * * * *', store, database: 'lattice', coordinator, clock, keepMs });
+    return this.upkeep({ store }).rollupJob('* * * * *');
+  }
+
+  /** Unless `members` are given, for a store that does not compute rollups itself. */
+  upkeep(options: Partial<StoreUpkeepOptions> & { readingsDays?: number } = {}): StoreUpkeep {
+    const { coordinator, clock, store } = this;
+    return new StoreUpkeep({
+      store,
+      members: [{ query: (...query) => store.query(...query), rollUp: async () => undefined, close: async () => {} }],
+      database: 'lattice',
+      coordinator,
+      clock,
+      retention: retentionConfigSchema.parse({ readingsDays: options.readingsDays }),
+      isRolledUp: true,
+      isTimeDoubtful: () => false,
+      ...options,
+    });
   }
 
   /** One run by the leader of that term. */

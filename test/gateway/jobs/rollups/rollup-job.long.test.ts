@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { addTouched, readPending } from '../../../../gateway/jobs/rollups/book.ts';
-import { retentionJob } from '../../../../gateway/jobs/rollups/index.ts';
 import { HOUR, MINUTE, RollupBench } from './rollup-bench.ts';
 
 let bench: RollupBench;
@@ -153,27 +152,5 @@ describe('rollups', () => {
     await addTouched(bench.coordinator, 'gateway-1', [[lateMs, lateMs + MINUTE]], {});
     expect(await bench.run(2)).toBe('0 minute rollups, 0 hour rollups');
     expect(await bench.stored('1m')).toEqual(before);
-  });
-});
-
-describe('retention', () => {
-  it('shortens the time of readings once they are rolled up, and not before', async () => {
-    const { store, coordinator, clock } = bench;
-    const job = retentionJob({
-      ...{ schedule: '30 * * * *', store, database: 'lattice', coordinator, clock },
-      ...{ readingsDays: 30, isRolledUp: true },
-    });
-    const shown = async () => {
-      const [policies] = await store.query('SHOW RETENTION POLICIES ON "lattice"');
-      return Object.fromEntries(policies!.values.map(([name, duration]) => [name, duration]));
-    };
-    await bench.measure(course(now - 40 * 24 * HOUR, now - 40 * 24 * HOUR + MINUTE), { isTold: false });
-    expect(await bench.run(1, job)).toBe('older readings are not rolled up yet');
-    expect(await shown()).toEqual({ autogen: '0s' });
-    await bench.run(1);
-    expect(await bench.run(1, job)).toBe('readings are kept for 30 days from now on');
-    expect(await shown()).toEqual({ autogen: '720h0m0s', '1m': '17520h0m0s', '1h': '0s' });
-    expect(await bench.run(1, job)).toBe('readings are kept for 30 days');
-    expect((await bench.stored('1m')).size).toBe(2);
   });
 });

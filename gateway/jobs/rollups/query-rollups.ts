@@ -10,8 +10,8 @@ import {
   without,
 } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
-import { type FencedStore, type Policy, readPolicies, settlePolicy } from '../../outputs/index.ts';
-import type { Job, JobContext } from '../scheduler/index.ts';
+import { type FencedStore, type Policy, readPolicies } from '../../outputs/index.ts';
+import type { JobContext } from '../scheduler/index.ts';
 import { type Pending, readPending, savePending, takeTouched } from './book.ts';
 import { LEVELS, type Level, type LevelName, MINUTE_MS } from './levels.ts';
 import {
@@ -25,14 +25,11 @@ import {
 } from './statements.ts';
 import { Stride } from './stride.ts';
 
-export interface RollupJobOptions {
-  schedule: string;
+export interface QueryRollupsOptions {
   store: Pick<FencedStore, 'query' | 'writeFenced'>;
   database: string;
   coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
   clock: Clock;
-  /** How long each level is kept, ms; Infinity for ever. */
-  keepMs: Record<LevelName, number>;
 }
 
 /** Five functions each: a statement of a hundred is long enough. */
@@ -40,74 +37,64 @@ const METRICS_PER_STATEMENT = 20;
 /** Then what the gateways have told in the meantime has its turn, before the rest of a long time to be made up for. */
 const TURN_MS = 60_000;
 
-/**
- * Rolls up what has changed since the last run, the newest first. It may be cut off anywhere and done twice: what is pending is taken off the
- * list after the store has it, and a bucket is computed whole from what the store has, so a second time writes the same point again.
- */
-export function rollupJob(options: RollupJobOptions): Job {
-  return { name: 'rollups', schedule: options.schedule, run: (context) => new RollupRun(options, context).run() };
-}
+const [MINUTES, HOURS] = LEVELS as [Level, Level];
+/** Hours that are older than any minute rollup may be. */
+const HOURS_FROM_READINGS: Level = { name: '1h', bucketMs: HOURS.bucketMs, bucket: HOURS.bucket, restMs: HOURS.restMs };
+const PASSES = [MINUTES, HOURS, HOURS_FROM_READINGS];
 
-class RollupRun {
-  readonly #options: RollupJobOptions;
+/**
+ * One run that rolls up with InfluxQL what gateways have reported, the newest first. It may be cut off anywhere and done twice: what is
+ * pending is taken off the list after the store has it, and a bucket is computed whole from what the store has.
+ */
+export class QueryRollups {
+  readonly #options: QueryRollupsOptions;
   readonly #context: JobContext;
   readonly #written = { '1m': 0, '1h': 0 };
   #policies: readonly Policy[] = [];
   #pending: Pending = { '1m': [], '1h': [] };
   #refusal: string | undefined;
 
-  constructor(options: RollupJobOptions, context: JobContext) {
+  constructor(options: QueryRollupsOptions, context: JobContext) {
     this.#options = options;
     this.#context = context;
   }
 
-  async run(): Promise<string> {
+  /** Resolves with the number of points written. `again` is recomputed whether it was reported or not. */
+  async run(again?: Span): Promise<Record<LevelName, number>> {
+    const { store, database, coordinator } = this.#options;
     const { signal } = this.#context;
-    await this.#settlePolicies();
-    const known = await readPending(this.#options.coordinator, { signal });
-    this.#pending = known ?? (await this.#begin());
+    this.#policies = await readPolicies(store, database, signal);
+    const known = await readPending(coordinator, { signal });
+    if (known !== undefined) this.#pending = known;
+    // The first time, all that the store has is pending.
+    const wanted: Span | undefined = known === undefined ? [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] : again;
+    if (wanted !== undefined) await this.#add(wanted);
     do await this.#turn();
-    while (LEVELS.some((level) => this.#nextPiece(level, 1) !== undefined));
+    while (PASSES.some((level) => this.#nextPiece(level, 1) !== undefined));
     // Said at the end: one point that cannot be written must not keep the others out.
     if (this.#refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${this.#refusal}.`);
-    return `${this.#written['1m']} minute rollups, ${this.#written['1h']} hour rollups`;
+    return this.#written;
   }
 
-  async #settlePolicies(): Promise<void> {
-    const { store, database, keepMs } = this.#options;
-    const { signal } = this.#context;
-    const read = (): Promise<Policy[]> => readPolicies(store, database, signal);
-    this.#policies = await read();
-    let isChanged = false;
-    for (const { name } of LEVELS) {
-      const wanted = { database, name, keepMs: keepMs[name] };
-      isChanged = (await settlePolicy(store, wanted, this.#policies, signal)) || isChanged;
-    }
-    if (isChanged) this.#policies = await read();
-  }
-
-  /** The first time, all that the store has is pending. */
-  async #begin(): Promise<Pending> {
-    const { store, clock, coordinator } = this.#options;
+  /** Makes the part of a span pending in which there are readings. */
+  async #add([fromMs, toMs]: Span): Promise<void> {
+    const { store, coordinator } = this.#options;
     const { signal, fence } = this.#context;
     const oldestMs = timeIn(await store.query(oldestStatement, signal));
     const newestMs = timeIn(await store.query(newestStatement, signal));
-    // The clock may be behind, as without a network, and nobody tells of these readings again.
-    const endMs = Math.max(clock.wallMs(), (newestMs ?? 0) + 1);
-    const all: Span[] = oldestMs === undefined ? [] : inBuckets([[oldestMs, endMs]], MINUTE_MS);
-    const pending = { '1m': all, '1h': [] };
-    await savePending(coordinator, fence, pending, { signal });
-    return pending;
+    if (oldestMs !== undefined && newestMs !== undefined) {
+      const spans = inBuckets([[Math.max(fromMs, oldestMs), Math.min(toMs, newestMs + 1)]], MINUTE_MS);
+      this.#pending = { ...this.#pending, '1m': union(this.#pending['1m'], spans) };
+    }
+    await savePending(coordinator, fence, this.#pending, { signal });
   }
 
   async #turn(): Promise<void> {
     const { coordinator, clock } = this.#options;
     const { fence, signal } = this.#context;
     this.#pending = await takeTouched(coordinator, fence, this.#pending, { signal });
-    for (const level of LEVELS) {
-      this.#pending = { ...this.#pending, [level.name]: this.#stillKept(level) };
-      await this.#rollUp(level, clock.monotonicMs() + TURN_MS);
-    }
+    this.#pending = this.#stillKept();
+    for (const level of PASSES) await this.#rollUp(level, clock.monotonicMs() + TURN_MS);
   }
 
   /** Piece by piece, until nothing is due any more or the time has come. */
@@ -115,6 +102,7 @@ class RollupRun {
     const { store, clock } = this.#options;
     const { signal } = this.#context;
     const stride = new Stride();
+    if (this.#nextPiece(level, 1) === undefined) return;
     const metrics = metricsIn(await store.query(fieldsStatement(level), signal), level);
     let piece = this.#nextPiece(level, stride.buckets);
     while (piece !== undefined && clock.monotonicMs() < endMs) {
@@ -133,15 +121,23 @@ class RollupRun {
     }
   }
 
-  #stillKept(level: Level): Span[] {
-    return without(this.#pending[level.name], [Number.NEGATIVE_INFINITY, this.#horizonMs(level)]);
+  #stillKept(): Pending {
+    const minutesFromMs = this.#horizonMs(MINUTES);
+    const hoursFromMs = Math.min(this.#horizonMs(HOURS), this.#horizonMs(HOURS_FROM_READINGS));
+    const whole = without(this.#pending['1m'], [Number.NEGATIVE_INFINITY, this.#horizonMs(HOURS_FROM_READINGS)]);
+    const old = inBuckets(without(whole, [minutesFromMs, Number.POSITIVE_INFINITY]), HOURS.bucketMs);
+    return {
+      '1m': without(this.#pending['1m'], [Number.NEGATIVE_INFINITY, minutesFromMs]),
+      '1h': without(union(this.#pending['1h'], old), [Number.NEGATIVE_INFINITY, hoursFromMs]),
+    };
   }
 
   /** The newest that is pending and due. */
   #nextPiece(level: Level, buckets: number): Span | undefined {
     const { name, bucketMs, restMs } = level;
-    const due: Span = [this.#horizonMs(level), bucketStart(this.#options.clock.wallMs() - restMs, bucketMs)];
-    return newest(this.#pending[name], due, buckets * bucketMs);
+    const endedMs = bucketStart(this.#options.clock.wallMs() - restMs, bucketMs);
+    const toMs = level === HOURS_FROM_READINGS ? this.#horizonMs(HOURS) : endedMs;
+    return newest(this.#pending[name], [this.#horizonMs(level), toMs], buckets * bucketMs);
   }
 
   /**

@@ -1,0 +1,37 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
+import { type JobContext, readJobRecords } from '../scheduler/index.ts';
+import { DAY_MS } from './config.ts';
+
+/*
+ * The durations that Lattice has given to the readings' retention policy, in whole seconds: the store cannot say who set one. There is
+ * more than one while a change has not reached every store.
+ */
+const KEY = 'lattice/retention';
+const recordSchema = z.object({ durationsS: z.array(z.number()) });
+
+type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+
+export const secondsOf = (keepMs: number): number => Math.round(keepMs / 1_000);
+
+/** Adds the configured duration, before any store gets it, and resolves with all of them. Rejects with FENCED. */
+export async function claimDuration(group: Group, keepMs: number | undefined, context: JobContext): Promise<number[]> {
+  const found = await group.get(KEY, { signal: context.signal });
+  const known = found && tryParseJson(found.value, recordSchema)?.durationsS;
+  const before = known ?? (await setByVersion02(group, context));
+  const all = [...new Set([...before, ...(keepMs === undefined ? [] : [secondsOf(keepMs)])])];
+  if (all.length !== (known?.length ?? 0)) await saveDurations(group, all, context);
+  return all;
+}
+
+export async function saveDurations(group: Group, durationsS: number[], { fence, signal }: JobContext): Promise<void> {
+  await fencedTransaction(group, fence, [{ op: 'put', key: KEY, value: JSON.stringify({ durationsS }) }], { signal });
+}
+
+/** Version 0.2.0 left only the result of the job's last run. */
+async function setByVersion02(group: Group, { signal }: JobContext): Promise<number[]> {
+  const detail = (await readJobRecords(group, { signal })).get('retention')?.last?.detail ?? '';
+  const days = /^readings are kept for ([\d.]+) days/.exec(detail)?.[1];
+  return days === undefined ? [] : [secondsOf(Number(days) * DAY_MS)];
+}

@@ -1,0 +1,149 @@
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import type { RollupOutcome } from '../../../core/store-client/index.ts';
+import type { Span } from '../../../core/time/index.ts';
+import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
+import type { Job, JobContext } from '../scheduler/index.ts';
+import { DAY_MS, keepMsOf, type RetentionConfig } from './config.ts';
+import { LEVELS } from './levels.ts';
+import { QueryRollups, type QueryRollupsOptions } from './query-rollups.ts';
+import { claimDuration, saveDurations, secondsOf } from './retention-record.ts';
+
+const FOR_EVER = Number.POSITIVE_INFINITY;
+/** Where a store does not track its writes, the hourly retention job recomputes what expires within this time. */
+const EXPIRING_MS = 3 * 3_600_000;
+
+export interface StoreUpkeepOptions extends QueryRollupsOptions {
+  /** The store, or each store of a group by itself. */
+  members: readonly RollupMember[];
+  retention: RetentionConfig;
+  /** False when the rollup job is off. */
+  isRolledUp: boolean;
+  isTimeDoubtful(): boolean;
+}
+
+interface Visit {
+  member: RollupMember;
+  /** The policy of the raw readings. */
+  readings: Policy | undefined;
+  /** Undefined for a store that does not compute rollups itself. */
+  outcome: RollupOutcome | undefined;
+}
+
+/**
+ * The jobs `rollups` and `retention`. An embedded store computes its own rollups when it is asked, and expires nothing that lacks them.
+ * For InfluxDB, and for embedded stores of version 0.2.0, the leader computes them with queries.
+ */
+export class StoreUpkeep {
+  readonly #options: StoreUpkeepOptions;
+  /** Both jobs change the same records, so they take turns. */
+  #running: Promise<unknown> = Promise.resolve();
+
+  constructor(options: StoreUpkeepOptions) {
+    this.#options = options;
+  }
+
+  rollupJob(schedule: string): Job {
+    return this.#job('rollups', schedule, async (context) => {
+      const { visits, notes } = await this.#visitAll(context);
+      const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
+      const written = { '1m': sum(outcomes, 'minutes'), '1h': sum(outcomes, 'hours') };
+      if (outcomes.length < visits.length && !this.#options.isTimeDoubtful()) {
+        // Such a store does not report imports or deletes, so a run by hand covers everything.
+        const again: Span | undefined = context.isAskedFor ? [-FOR_EVER, FOR_EVER] : undefined;
+        const more = await new QueryRollups(this.#options, context).run(again);
+        for (const { name } of LEVELS) written[name] += more[name];
+      }
+      return [`${written['1m']} minute rollups, ${written['1h']} hour rollups`, ...notes].join('; ');
+    });
+  }
+
+  retentionJob(schedule: string): Job {
+    return this.#job('retention', schedule, async (context) => {
+      const { retention, coordinator, database, clock, isRolledUp, isTimeDoubtful } = this.#options;
+      const { visits, notes, isComplete } = await this.#visitAll(context);
+      const keepMs = this.#keepMs;
+      const currentMs = Math.max(...visits.map(({ readings }) => readings?.keepMs ?? 0));
+      if (currentMs === 0) return 'the database has no default retention policy';
+      if (isTimeDoubtful()) return 'waiting, because the time is doubtful';
+      const expiresMs = Math.min(keepMs ?? FOR_EVER, currentMs);
+      if (isRolledUp && expiresMs < FOR_EVER && visits.some(({ outcome }) => outcome === undefined)) {
+        const nowMs = clock.wallMs();
+        await new QueryRollups(this.#options, context).run([nowMs - currentMs, nowMs - expiresMs + EXPIRING_MS]);
+      }
+      if (keepMs === undefined) {
+        const kept = currentMs === FOR_EVER ? 'readings are kept for ever' : 'the store has a retention of its own';
+        return [kept, ...notes].join('; ');
+      }
+      let isChanged = false;
+      for (const { member, readings } of visits) {
+        if (readings === undefined) continue;
+        const policy = { database, name: readings.name, keepMs };
+        if (await settlePolicy(member, policy, [readings], context.signal)) isChanged = true;
+      }
+      if (isChanged && isComplete) await saveDurations(coordinator, [secondsOf(keepMs)], context);
+      const kept = `readings are kept for ${retention.readingsDays} days${isChanged ? ' from now on' : ''}`;
+      return [kept, ...notes].join('; ');
+    });
+  }
+
+  get #keepMs(): number | undefined {
+    const { readingsDays } = this.#options.retention;
+    return readingsDays === undefined ? undefined : readingsDays * DAY_MS;
+  }
+
+  #job(name: string, schedule: string, work: Job['run']): Job {
+    const run: Job['run'] = (context) => {
+      const done = this.#running.then(() => work(context));
+      this.#running = done.catch(() => {});
+      return done;
+    };
+    return { name, schedule, run };
+  }
+
+  /** A store of a group that is offline keeps its backlog, and does not fail the run. */
+  async #visitAll(context: JobContext): Promise<{ visits: Visit[]; notes: string[]; isComplete: boolean }> {
+    const { members, coordinator } = this.#options;
+    const ownS = await claimDuration(coordinator, this.#keepMs, context);
+    const results = await Promise.allSettled(members.map((member) => this.#visit(member, ownS, context)));
+    const visits = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
+    for (const error of errors) if (visits.length === 0 || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
+    const isComplete = errors.length === 0;
+    if (isComplete && this.#keepMs === undefined && ownS.length > 0) await saveDurations(coordinator, [], context);
+    const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
+    const notes = errors.map(messageOf);
+    const kept = sum(outcomes, 'kept');
+    if (kept > 0) {
+      notes.push(`${kept} rollups were not replaced, because the readings for them are incomplete`);
+      context.log.warn({ kept }, 'kept rollups that count at least as many readings as the store has for them');
+    }
+    if (this.#options.isTimeDoubtful() || outcomes.some(({ isTimeTrusted }) => !isTimeTrusted)) {
+      notes.push('the time is doubtful or has jumped, so retention does not follow it yet');
+    }
+    return { visits, notes, isComplete };
+  }
+
+  /** A longer retention applies before the store learns the time, so that nothing more expires under the old one. */
+  async #visit(member: RollupMember, ownS: readonly number[], { signal }: JobContext): Promise<Visit> {
+    const { database, retention, clock, isRolledUp, isTimeDoubtful } = this.#options;
+    const policies = await readPolicies(member, database, signal);
+    const settle = (name: string, keepMs: number) => settlePolicy(member, { database, name, keepMs }, policies, signal);
+    if (isRolledUp) for (const { name } of LEVELS) await settle(name, keepMsOf(retention)[name]);
+    let readings = policies.find(({ isDefault }) => isDefault);
+    if (readings !== undefined) {
+      const keepMs = this.#keepMs ?? (ownS.includes(secondsOf(readings.keepMs)) ? FOR_EVER : 0);
+      if (keepMs > readings.keepMs && (await settle(readings.name, keepMs))) readings = { ...readings, keepMs };
+    }
+    const request = () => ({
+      database,
+      nowMs: clock.wallMs(),
+      isTimeDoubtful: isTimeDoubtful(),
+      isExpiringOnly: !isRolledUp,
+    });
+    return { member, readings, outcome: await member.rollUp(request, signal) };
+  }
+}
+
+function sum(outcomes: readonly RollupOutcome[], what: 'minutes' | 'hours' | 'kept'): number {
+  return outcomes.reduce((total, outcome) => total + outcome[what], 0);
+}

@@ -1,0 +1,203 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import {
+  MEASUREMENTS,
+  ROLLUP_BUCKET_MS,
+  ROLLUP_PARTS,
+  type RollupLevel,
+  rollupField,
+} from '../../../core/protocol/index.ts';
+import { escapeName } from '../../../core/store-client/index.ts';
+import { bucketStart, type Span } from '../../../core/time/index.ts';
+import type { Database, Measurement, Series } from '../types.ts';
+import {
+  addRun,
+  type Buckets,
+  bucketOf,
+  coarser,
+  isSameSummary,
+  type MetricSource,
+  rolledUpMetrics,
+  runsIn,
+  type Summary,
+} from './summaries.ts';
+
+const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
+/** Hours times metrics in one piece, which is written as one request. */
+const PIECE_SIZE = 480;
+/** Other tags are merged. */
+const GROUPED_BY = ['device', 'site'];
+
+type Source = 'raw' | RollupLevel;
+
+/** The rollups of one device that have to be written, as line protocol with timestamps in ms. */
+export interface Update {
+  span: Span;
+  lines: Record<RollupLevel, string[]>;
+  /** Buckets whose rollup stays although there are other readings for it. */
+  kept: number;
+  /** The first minute with readings. */
+  oldestMs: number;
+}
+
+export interface RollupRules {
+  /** Hours that end later are left out. */
+  untilMs: number;
+  /** For each level, the time before which what it is computed from may have expired. */
+  partialBeforeMs: Record<RollupLevel, number>;
+}
+
+/**
+ * Computes rollups device by device, from the fields that each one has.
+ *
+ * A write never removes a value, and a delete removes the rollups that held it. So fewer values than a rollup counts mean that some
+ * have expired, are damaged or are still on another store, and the rollup stays. Where values may have expired, it also stays for the
+ * same number: the same file imported again and other readings cannot be told apart.
+ */
+export class DeviceRollups {
+  /** By the series key of a device's rollups, the keys of its raw series. */
+  readonly #devices = new Map<string, string[]>();
+  readonly #database: Database;
+  readonly #rules: RollupRules;
+  readonly #pieceMs: number;
+  readonly #metrics = new WeakMap<Measurement['fields'], { fields: number; metrics: MetricSource[] }>();
+
+  constructor(database: Database, rules: RollupRules) {
+    this.#database = database;
+    this.#rules = rules;
+    this.#pieceMs = HOUR_MS * Math.min(24, Math.ceil(PIECE_SIZE / (this.#measurement('raw')?.fields.size ?? 1)));
+    for (const series of this.#measurement('raw')?.series() ?? []) {
+      getOrCreate(this.#devices, rollupKey(series), () => []).push(series.key);
+    }
+    for (const { key } of this.#measurement('1m')?.series() ?? []) getOrCreate(this.#devices, key, () => []);
+  }
+
+  /** Each is computed when it is asked for, and must be written before anything else changes the store. */
+  *updates(spans: readonly Span[]): Generator<Update> {
+    // An hour is computed from its stored minutes and the new ones, so no two pieces may share it.
+    const joined: Span[] = [];
+    for (const [fromMs, toMs] of spans) {
+      const last = joined.at(-1);
+      if (last !== undefined && last[1] > bucketStart(fromMs, HOUR_MS)) last[1] = toMs;
+      else joined.push([fromMs, toMs]);
+    }
+    for (const device of this.#devices.keys()) {
+      for (const [fromMs, toMs] of joined) {
+        let piece = this.#nextPiece(device, [fromMs, toMs]);
+        for (; piece !== undefined; piece = this.#nextPiece(device, [piece[1], toMs]))
+          yield this.#compute(device, piece);
+      }
+    }
+  }
+
+  /** The first part of a span that is worth computing: at most a day, and without a long time that has no points. */
+  #nextPiece(device: string, [fromMs, toMs]: Span): Span | undefined {
+    if (toMs - fromMs <= this.#pieceMs) return fromMs < toMs ? [fromMs, toMs] : undefined;
+    let firstMs = toMs;
+    for (const source of ['raw', '1m'] as const) {
+      for (const [measurement, series] of this.#series(source, device)) {
+        const [run] = runsIn(measurement, series, [bucketStart(fromMs, HOUR_MS), toMs]);
+        if (run !== undefined) firstMs = Math.min(firstMs, bucketOf(run, run.from, HOUR_MS));
+      }
+    }
+    return firstMs < toMs ? [Math.max(fromMs, firstMs), Math.min(toMs, firstMs + this.#pieceMs)] : undefined;
+  }
+
+  #compute(device: string, [fromMs, toMs]: Span): Update {
+    const readings = this.#read('raw', device, [fromMs, toMs], MINUTE_MS);
+    const update: Update = {
+      span: [fromMs, toMs],
+      lines: { '1m': [], '1h': [] },
+      kept: 0,
+      oldestMs: Math.min(...readings.keys()),
+    };
+    const lastEndMs = bucketStart(this.#rules.untilMs, HOUR_MS);
+    const hours: Span = [bucketStart(fromMs, HOUR_MS), Math.min(-bucketStart(-toMs, HOUR_MS), lastEndMs)];
+    const hasHours = hours[0] < hours[1];
+    const minutes = this.#read(
+      '1m',
+      device,
+      hasHours ? [hours[0], Math.max(hours[1], toMs)] : [fromMs, toMs],
+      MINUTE_MS,
+    );
+    this.#apply('1m', device, readings, minutes, update);
+    if (!hasHours) return update;
+    const computed = coarser(minutes, HOUR_MS);
+    computed.delete(lastEndMs);
+    this.#apply('1h', device, computed, this.#read('1h', device, hours, HOUR_MS), update);
+    return update;
+  }
+
+  /** Changes `stored` as the lines will. */
+  #apply(level: RollupLevel, device: string, computed: Buckets, stored: Buckets, update: Update): void {
+    for (const [startMs, metrics] of computed) {
+      const known = getOrCreate(stored, startMs, () => new Map<string, Summary>());
+      const mayBePartial = startMs < this.#rules.partialBeforeMs[level];
+      const fields: string[] = [];
+      let isKept = false;
+      for (const [name, summary] of metrics) {
+        const before = known.get(name);
+        if (isSameSummary(summary, before)) continue;
+        if (before !== undefined && (mayBePartial ? summary.count <= before.count : summary.count < before.count)) {
+          isKept = true;
+          continue;
+        }
+        known.set(name, summary);
+        fields.push(fieldsOf(name, summary));
+      }
+      if (isKept) update.kept++;
+      if (fields.length > 0) update.lines[level].push(`${device} ${fields.join(',')} ${startMs}`);
+    }
+  }
+
+  #read(source: Source, device: string, span: Span, bucketMs: number): Buckets {
+    const buckets: Buckets = new Map();
+    for (const [measurement, series] of this.#series(source, device)) {
+      for (const run of runsIn(measurement, series, span)) {
+        addRun(buckets, run, this.#metricsOf(source, measurement), bucketMs);
+      }
+    }
+    return buckets;
+  }
+
+  /** Looked up each time, since they may be dropped and written again between two pieces. */
+  #series(source: Source, device: string): [Measurement, Series][] {
+    const measurement = this.#measurement(source);
+    return (source === 'raw' ? (this.#devices.get(device) ?? []) : [device]).flatMap((key) => {
+      const series = measurement?.find(key);
+      return measurement === undefined || series === undefined ? [] : [[measurement, series]];
+    });
+  }
+
+  #measurement(source: Source): Measurement | undefined {
+    const policy = source === 'raw' ? this.#database.defaultPolicy : this.#database.policy(source);
+    return policy?.measurement(MEASUREMENTS.reading);
+  }
+
+  #metricsOf(source: Source, { fields }: Measurement): MetricSource[] {
+    const known = this.#metrics.get(fields);
+    if (known?.fields === fields.size) return known.metrics;
+    const metrics = source === 'raw' ? rawMetrics(fields) : rolledUpMetrics({ fields });
+    this.#metrics.set(fields, { fields: fields.size, metrics });
+    return metrics;
+  }
+}
+
+function rawMetrics(fields: Measurement['fields']): MetricSource[] {
+  return [...fields.values()]
+    .filter(({ name, type }) => (type === 'float' || type === 'integer') && name !== 'seq')
+    .map(({ name, id }) => ({ name, places: [id] }));
+}
+
+export function rollupKey({ tags }: Series): string {
+  const kept = GROUPED_BY.flatMap((tag) => (tags.has(tag) ? `,${tag}=${escapeName(tags.get(tag) as string)}` : []));
+  return MEASUREMENTS.reading + kept.join('');
+}
+
+function fieldsOf(metric: string, summary: Summary): string {
+  const name = escapeName(metric);
+  return ROLLUP_PARTS.map((part) => {
+    // Line protocol has no infinity, and a sum that overflows must not stop retention.
+    const value = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, summary[part] || 0));
+    return `${rollupField(name, part)}=${value}${part === 'count' ? 'i' : ''}`;
+  }).join(',');
+}

@@ -1,0 +1,164 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
+import { bucketStart, type Clock, inBuckets, type Span, union, without } from '../../../core/time/index.ts';
+import type { DatabaseRecord } from '../catalogue/index.ts';
+import { hasRollups, keepMsOf } from '../horizon.ts';
+import { ALL_TIME, type StoredBacklog } from '../rollup-backlog.ts';
+import { watchAll } from '../rollup-watch.ts';
+import { nextSiteTime, UNSET_CLOCK_BEFORE_MS } from '../site-time.ts';
+import type { Database, RetentionPolicy, WriteOutcome, WriteRequest } from '../types.ts';
+import { DeviceRollups, type Update } from './device-rollups.ts';
+
+const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
+/** Most readings of a minute are stored this long after its end; a later one costs a second computation. */
+const REST_MS = 10_000;
+/** Work between two chances for requests, and the amount of lines after which it ends early. */
+const TURN_MS = 10;
+const TURN_CHARACTERS = 64 * 1024;
+const HOLD_MS = HOUR_MS;
+/** How long a forward jump of the time waits at most where readings are kept for ever, for the sake of the rollups. */
+const JUMP_WAIT_MS = 30 * 24 * HOUR_MS;
+
+export interface RollerHost {
+  record: DatabaseRecord;
+  view: Database;
+  clock: Pick<Clock, 'monotonicMs'>;
+  /** Monotonic time at which the store was opened. */
+  openedMs: number;
+  /** See ExpiryClock. */
+  ownMs(): number;
+  /** Lets other requests run, and resolves when there is memory for more points. */
+  pause(): Promise<void>;
+  /** Changes the store before it returns, so that no delete comes between computing a rollup and writing it. */
+  commit(request: WriteRequest): Promise<WriteOutcome>;
+  /** Makes all that is in memory durable. */
+  seal(): Promise<void>;
+  save(backlog: StoredBacklog): Promise<void>;
+}
+
+/** Works off the backlog of one database, and moves the time by which its points expire. One run at a time. */
+export class Roller {
+  readonly #host: RollerHost;
+  #reportedAtMs: number;
+  #running: Promise<unknown> = Promise.resolve();
+  /** Set after a failed write, whose rollups may be in memory only. */
+  #isUnsynced = false;
+
+  constructor(host: RollerHost) {
+    this.#host = host;
+    this.#reportedAtMs = host.openedMs;
+  }
+
+  /** Rejects with STORE_REJECTED after rolling up all that it can, or as a write does. */
+  run(request: RollupRequest): Promise<RollupOutcome> {
+    const reportedAtMs = this.#host.clock.monotonicMs();
+    const done = this.#running.then(() => this.#run(request, reportedAtMs));
+    this.#running = done.catch(() => {});
+    return done;
+  }
+
+  async #run({ nowMs, isTimeDoubtful, isExpiringOnly }: RollupRequest, reportedAtMs: number): Promise<RollupOutcome> {
+    const { record, view, ownMs, save } = this.#host;
+    const { backlog } = record;
+    const keepMs = keepMsOf(view.defaultPolicy);
+    const elapsedMs = reportedAtMs - this.#reportedAtMs;
+    this.#reportedAtMs = reportedAtMs;
+    const { isTrusted, ...time } = nextSiteTime(backlog.time, {
+      reportedMs: isTimeDoubtful ? undefined : nowMs,
+      elapsedMs,
+      ownMs: ownMs(),
+      waitMsMax: Number.isFinite(keepMs) ? keepMs : JUMP_WAIT_MS,
+    });
+    backlog.time = time;
+    const { hold } = backlog;
+    const leftMs = isTrusted ? (hold?.leftMs ?? 0) - elapsedMs : HOLD_MS;
+    backlog.hold = hold && leftMs > 0 ? { fromMs: hold.fromMs, leftMs } : undefined;
+    const outcome: RollupOutcome = { minutes: 0, hours: 0, kept: 0, isTimeTrusted: isTrusted };
+    let refusal: string | undefined;
+    if (hasRollups(record)) {
+      const untilMs = isExpiringOnly ? Math.max(ALL_TIME[0], nowMs - keepMs + 2 * HOUR_MS) : nowMs - REST_MS;
+      refusal = await this.#rollUp(bucketStart(untilMs, MINUTE_MS), outcome);
+    } else if (!isTrusted) this.#hold(ALL_TIME[0]);
+    await save(backlog.snapshot());
+    if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `The store refused a rollup: ${refusal}.`);
+    return outcome;
+  }
+
+  /** Resolves with the reason for which a rollup was refused; its time stays in the backlog. */
+  async #rollUp(untilMs: number, outcome: RollupOutcome): Promise<string | undefined> {
+    const { record, view, clock, pause, seal } = this.#host;
+    const { backlog } = record;
+    if (this.#isUnsynced) await seal();
+    this.#isUnsynced = false;
+    const dueMs = (policy: RetentionPolicy | undefined): number =>
+      Math.max(ALL_TIME[0], (backlog.time.nowMs ?? untilMs) - keepMsOf(policy));
+    const partialBeforeMs = { '1m': dueMs(view.defaultPolicy), '1h': dueMs(view.policy('1m')) };
+    const taken = backlog.take(untilMs);
+    if (taken.length === 0) return undefined;
+    let undone = taken;
+    try {
+      watchAll(record);
+      // Where minutes have expired, their hour needs all of them again.
+      const old = inBuckets(without(taken, [partialBeforeMs['1h'] + HOUR_MS, ALL_TIME[1]]), HOUR_MS);
+      const spans = without(union(taken, old), [untilMs, ALL_TIME[1]]);
+      // The hour that has not ended is computed with its last minute.
+      let later: Span[] = [[untilMs, -bucketStart(-untilMs, HOUR_MS)]];
+      let refusal: string | undefined;
+      await pause();
+      for (const updates of inTurns(new DeviceRollups(view, { untilMs, partialBeforeMs }).updates(spans), clock)) {
+        const reason = await this.#write(updates, outcome);
+        refusal ??= reason;
+        if (reason !== undefined)
+          later = union(
+            later,
+            updates.map(({ span }) => span),
+          );
+        await pause();
+      }
+      undone = later;
+      return refusal;
+    } finally {
+      backlog.finish(undone);
+    }
+  }
+
+  async #write(updates: readonly Update[], outcome: RollupOutcome): Promise<string | undefined> {
+    const { record, commit } = this.#host;
+    for (const { kept, oldestMs } of updates) {
+      outcome.kept += kept;
+      if (oldestMs < (outcome.isTimeTrusted ? UNSET_CLOCK_BEFORE_MS : ALL_TIME[1])) this.#hold(oldestMs);
+    }
+    record.backlog.isWriting = true;
+    const writes = ROLLUP_LEVELS.map((policy) => {
+      const body = Buffer.from(updates.flatMap(({ lines }) => lines[policy]).join('\n'));
+      return body.length === 0 ? undefined : commit({ database: record.name, policy, body, stampUnitNs: 1_000_000n });
+    });
+    record.backlog.isWriting = false;
+    this.#isUnsynced = true;
+    const [minutes, hours] = await Promise.all(writes);
+    this.#isUnsynced = false;
+    outcome.minutes += minutes?.stored ?? 0;
+    outcome.hours += hours?.stored ?? 0;
+    return minutes?.dropReason ?? minutes?.malformed[0] ?? hours?.dropReason ?? hours?.malformed[0];
+  }
+
+  #hold(fromMs: number): void {
+    const { backlog } = this.#host.record;
+    backlog.hold = { fromMs: Math.min(fromMs, backlog.hold?.fromMs ?? fromMs), leftMs: HOLD_MS };
+  }
+}
+
+function* inTurns(updates: Iterable<Update>, clock: RollerHost['clock']): Generator<Update[]> {
+  let turn: Update[] = [];
+  let characters = 0;
+  let endMs = clock.monotonicMs() + TURN_MS;
+  for (const update of updates) {
+    turn.push(update);
+    for (const line of Object.values(update.lines).flat()) characters += line.length;
+    if (characters < TURN_CHARACTERS && clock.monotonicMs() < endMs) continue;
+    yield turn;
+    [turn, characters, endMs] = [[], 0, clock.monotonicMs() + TURN_MS];
+  }
+  yield turn;
+}

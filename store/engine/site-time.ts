@@ -1,0 +1,41 @@
+/*
+ * The time by which a site's database expires points. It comes from the site's leader, not from the store's own clock, and follows
+ * a jump only after the jump has lasted. Until then it advances by running time alone, so whatever expires is truly that old.
+ */
+const HOUR_MS = 3_600_000;
+/** A clock that was never set starts in 1970, and does not run for ten years. */
+export const UNSET_CLOCK_BEFORE_MS = Date.UTC(1980, 0);
+
+export interface SiteTime {
+  /** Undefined until a leader has reported a time that it trusts. */
+  nowMs?: number | undefined;
+  /** For how long the reported time has disagreed with `nowMs`. */
+  disputedMs: number;
+}
+
+export interface TimeReport {
+  /** Undefined if the leader doubts its time. */
+  reportedMs: number | undefined;
+  /** Running time since the last report. */
+  elapsedMs: number;
+  /** The store's own estimate, against which the first report is checked. */
+  ownMs: number;
+  /** After running for as long as readings are kept, all from before a jump are due, whichever clock is right. */
+  waitMsMax: number;
+}
+
+export function nextSiteTime(time: SiteTime, report: TimeReport): SiteTime & { isTrusted: boolean } {
+  const { reportedMs, elapsedMs, ownMs, waitMsMax } = report;
+  const runningMs = time.nowMs === undefined ? undefined : time.nowMs + elapsedMs;
+  if (reportedMs === undefined || reportedMs < UNSET_CLOCK_BEFORE_MS) {
+    return { nowMs: runningMs, disputedMs: time.disputedMs, isTrusted: false };
+  }
+  const expectedMs = runningMs ?? (ownMs < UNSET_CLOCK_BEFORE_MS ? reportedMs : Math.min(ownMs, reportedMs));
+  const jumpMs = reportedMs - expectedMs;
+  // Going back deletes nothing, so it waits only for a clock that is about to be corrected.
+  const waitMs = Math.max(HOUR_MS, Math.min(jumpMs, waitMsMax));
+  if (Math.abs(jumpMs) <= HOUR_MS || time.disputedMs >= waitMs) {
+    return { nowMs: reportedMs, disputedMs: 0, isTrusted: true };
+  }
+  return { nowMs: expectedMs, disputedMs: time.disputedMs + Math.max(1, elapsedMs), isTrusted: false };
+}

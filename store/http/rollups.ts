@@ -1,0 +1,55 @@
+import type { FastifyInstance } from 'fastify';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import { ROLLUPS_PATH, type RollupOutcome, rollupRequestSchema } from '../../core/store-client/index.ts';
+import { delay } from '../../core/time/index.ts';
+import { authenticate, mayDo } from './auth.ts';
+import type { StoreAppDeps } from './deps.ts';
+import { sendError } from './errors.ts';
+import { parametersOf } from './parameters.ts';
+
+/** Well within a client's timeout. */
+const WAIT_MS = 2_000;
+
+/**
+ * POST /store/rollups: rolls up what has changed in this store. A long run answers `busy` and goes on; the same request again waits for
+ * it, and then for a run that began after the request.
+ */
+export function rollupRoute(app: FastifyInstance, { engine, authenticator, clock }: StoreAppDeps): void {
+  /** By database: the run in progress, and what runs have done that no response has reported. */
+  const runs = new Map<string, Promise<void>>();
+  const unreported = new Map<string, RollupOutcome>();
+  app.post(ROLLUPS_PATH, async (request, reply) => {
+    const identity = await authenticate(authenticator, request, reply, parametersOf(request));
+    if (identity === undefined) return reply;
+    if (!mayDo(identity, 'write')) return sendError(reply, 403, `"${identity.username}" may not write`);
+    const asked = tryParseJson(String(request.body), rollupRequestSchema);
+    if (asked === undefined) return sendError(reply, 400, 'invalid rollup request');
+    const { database } = asked;
+    const answered = new AbortController();
+    const work = async (): Promise<void> => {
+      while (runs.has(database)) await runs.get(database);
+      if (answered.signal.aborted) return;
+      const run = engine.rollUp(asked).then((outcome) => {
+        const { minutes = 0, hours = 0, kept = 0 } = unreported.get(database) ?? {};
+        const sums = { minutes: minutes + outcome.minutes, hours: hours + outcome.hours, kept: kept + outcome.kept };
+        unreported.set(database, { ...outcome, ...sums });
+      });
+      runs.set(
+        database,
+        run.finally(() => runs.delete(database)),
+      );
+      await runs.get(database);
+    };
+    try {
+      const isDone = await Promise.race([work().then(() => true), delay(clock, WAIT_MS, answered.signal)]);
+      const outcome = isDone ? unreported.get(database) : undefined;
+      if (outcome !== undefined) unreported.delete(database);
+      return outcome ?? { busy: true };
+    } catch (error) {
+      return { error: messageOf(error) };
+    } finally {
+      answered.abort();
+    }
+  });
+}
