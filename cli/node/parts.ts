@@ -109,6 +109,9 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
   log.level = config.log.level;
   const gone = removedParts(roster, 'gateway');
   if (config.agreement?.driver === 'raft' && gone.length > 0 && activeNodes(roster, 'gateway').length === 1) {
+    const { salvageConsensus } = await import('../../gateway/cluster/bootstrap/index.ts');
+    const address = config.agreement.members[0]?.address ?? '';
+    await salvageConsensus({ dataDir: config.dataDir, name: config.id, address, gone, clock, log });
     // A gateway ingests even with a damaged Raft log.
     await forceSoleVoter({ directory: join(config.dataDir, 'consensus'), name: config.id, gone }, clock).catch(
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),

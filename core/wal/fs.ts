@@ -22,6 +22,8 @@ export interface LogFs {
   machineBoot(): Promise<string>;
   /** Takes the folder for this process alone. Rejects with DATA_LOCKED. Resolves with the call that gives it back. */
   lock(directory: string): Promise<() => Promise<void>>;
+  /** The disk on which mirrors are repaired, if this one refuses changes after a read error. */
+  readonly forRepair?: LogFs;
   /** The key of an encrypted folder. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
   keyFor?(directory: string): EncryptionKey | undefined;
 }

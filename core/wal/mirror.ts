@@ -8,7 +8,7 @@ import {
   resync,
   SEGMENT_HEADER_BYTES,
 } from './frame.ts';
-import type { LogFile, LogFs } from './fs.ts';
+import { isDiskFull, type LogFile, type LogFs } from './fs.ts';
 import { baseOfName } from './segment.ts';
 
 /*
@@ -67,7 +67,8 @@ function mirrored(file: LogFile, openMirror: () => Promise<LogFile>): LogFile {
 }
 
 /** Repairs each segment from its mirror, and the reverse. Resolves with the paths of the segments that lacked something. */
-export async function repairSegments(fs: LogFs, directory: string): Promise<string[]> {
+export async function repairSegments(disk: LogFs, directory: string): Promise<string[]> {
+  const fs = disk.forRepair ?? disk;
   const names = (await fs.readDirectory(directory)).map((name) => name.replace(/\.mirror$/, ''));
   const repaired: string[] = [];
   for (const name of new Set(names)) {
@@ -101,7 +102,11 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
     if (last?.[1] === range[0]) last[1] = range[1];
     else missing.push(range);
   }
-  await copyRanges(fs, mirror, forSegment, path);
+  await copyRanges(fs, mirror, forSegment, path).catch((error: unknown) => {
+    if (!isDiskFull(error) || forMirror.length > 0) throw error;
+    // The mirror has everything, and a rename needs no room.
+    return fs.rename(mirrorOf(path), path);
+  });
   // A full disk must not keep the log from opening; the next opening tries again.
   await copyRanges(fs, segment, forMirror, mirrorOf(path)).catch(() => {});
   return forSegment.length > 0;

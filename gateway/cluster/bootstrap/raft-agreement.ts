@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
 import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
@@ -10,10 +10,10 @@ import type { TcpTransport, Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
+import { DISKS_PREFIX, salvageConsensus } from './salvage.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
 
-const DISKS_PREFIX = 'lattice/disks/';
 const RETRY_MS = 1_000;
 
 /** The site's gateways agree by a Raft group of their own, over connections of their own. */
@@ -37,6 +37,8 @@ export class RaftAgreement implements Agreement {
     this.#options = options;
     const configured = config.addresses === 'configured' ? config.members : [];
     this.#addresses = new Map(configured.map(({ name: member, address }) => [member, address]));
+    const isAlone = [...options.members, ...config.members.map((member) => member.name)].every((it) => it === name);
+    const address = isAlone ? config.members[0]?.address : undefined;
     this.#transport = connectionsOf(config, options);
     this.#machine = new GroupMachine({ client: `leader-${name.slice(0, 32)}-${randomBytes(6).toString('hex')}` });
     this.#group = new GroupNode(
@@ -53,6 +55,13 @@ export class RaftAgreement implements Agreement {
         ...{ clock, log, transport: this.#transport, machine: this.#machine, duties: this.#machine },
         random: random.fork('consensus'),
         diskOf: (id) => this.#diskOf(id),
+        ...(address !== undefined && { salvage: () => salvageConsensus({ ...options, address, gone: [] }) }),
+        onTakeover: (peer) =>
+          recordDamage(dataDir, {
+            code: 'RAFT_STORAGE_DAMAGED',
+            file: `The Raft storage of ${peer}`,
+            lost: `The site continues with the copy on ${name}. Changes to alert rules, labels and KV data that had not reached it are lost.`,
+          }),
       },
     );
     this.coordinator = new RaftCoordinator({

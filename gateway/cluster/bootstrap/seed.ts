@@ -11,12 +11,14 @@ const seedPath = (dataDir: string): string => join(dataDir, 'kv-seed');
 const REVISION_BUMP = 100_000_000;
 
 export function writeSeed(dataDir: string, settled: readonly KeyValue[], backupRevision: number): Promise<void> {
-  const revision = backupRevision + REVISION_BUMP;
+  return writeProtectedFile(seedPath(dataDir), seedState(settled, backupRevision));
+}
+
+/** A snapshot of the KV state with these keys alone. */
+export function seedState(settled: readonly KeyValue[], knownRevision: number): Buffer {
+  const revision = knownRevision + REVISION_BUMP;
   const header = { index: 0, outcomeHash: 0, revision, compactedRevision: revision };
-  return writeProtectedFile(
-    seedPath(dataDir),
-    Buffer.concat([...snapshotPieces(header, { settled, history: [], leases: [], clients: [] })]),
-  );
+  return Buffer.concat([...snapshotPieces(header, { settled, history: [], leases: [], clients: [] })]);
 }
 
 export function readSeed(dataDir: string): Buffer | undefined {

@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../../core/files/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../../core/files/index.ts';
 import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import type { Message, NodeId, Snapshot } from '../raft/index.ts';
@@ -23,6 +22,7 @@ const ASK_EVERY_MS = 250;
 const DISK_FILE = 'disk';
 /** Who this member is. There before it votes or acknowledges anything: a snapshot, which says it too, comes later. */
 const ID_FILE = 'member';
+const PLAIN = { isPlain: true };
 /** Index and term of what every initial member begins with. */
 const FIRST = { index: 1, term: 1 };
 
@@ -78,8 +78,7 @@ export class Boot {
 
   static async open(options: BootOptions): Promise<Boot> {
     const { directory, storage } = options;
-    const ownId = storage.isNew ? undefined : await readIfThere(join(directory, ID_FILE));
-    return new Boot(options, await diskName(directory), ownId === undefined ? undefined : Number(ownId));
+    return new Boot(options, await diskName(directory), storage.isNew ? undefined : await readOwnId(directory));
   }
 
   private constructor(options: BootOptions, disk: string, ownId: NodeId | undefined) {
@@ -148,7 +147,7 @@ export class Boot {
     const { directory, onFailed } = this.#options;
     this.#isReady = true;
     before
-      .then(() => writeFileAtomic(join(directory, ID_FILE), `${id}\n`))
+      .then(() => writeMirrored(join(directory, ID_FILE), `${id}\n`, PLAIN))
       .then(() => this.#takePart(id))
       .catch(onFailed);
   }
@@ -239,17 +238,18 @@ async function diskName(directory: string): Promise<string> {
   const known = await readIfThere(path);
   if (known !== undefined) return known;
   const name = randomUUID();
-  await writeFileAtomic(path, `${name}\n`);
+  await writeMirrored(path, `${name}\n`, PLAIN);
   return name;
 }
 
+/** Undefined if the file is missing or holds no id. */
+export async function readOwnId(directory: string): Promise<NodeId | undefined> {
+  const text = await readIfThere(join(directory, ID_FILE));
+  return /^[1-9]\d*$/.test(text ?? '') ? Number(text) : undefined;
+}
+
 async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return (await readFile(path, 'utf8')).trim();
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await loadMirrored(path, (content) => content.toString().trim(), PLAIN)) || undefined;
 }
 
 function parseJson(bytes: Buffer): unknown {

@@ -5,10 +5,13 @@ import { nodeLogFs } from '../../../../core/wal/index.ts';
 import { MESSAGE_BYTES_MAX } from '../../transport/index.ts';
 import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
-import { forgetRaftStorage } from '../storage/index.ts';
+import { forgetRaftStorage, readRemains } from '../storage/index.ts';
 import { Calls } from './calls.ts';
-import { MemberIncarnation, type ToldEffect } from './member-incarnation.ts';
+import { MemberIncarnation, type MemberIncarnationOptions, type ToldEffect } from './member-incarnation.ts';
 import { RaftTransport } from './raft-transport.ts';
+import { Rejoin } from './rejoin.ts';
+import { membersOf } from './salvage.ts';
+import { forceSoleVoter } from './sole-voter.ts';
 import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
 /** What is proposed together, so that a message that hands it to the leader stays small. */
@@ -17,6 +20,7 @@ const PROPOSED_BYTES_MAX = 64 * 1024;
 const COMMAND_BYTES_MAX = MESSAGE_BYTES_MAX - 2 * PROPOSED_BYTES_MAX;
 /** A disk that has failed is tried again after so long. */
 const RETRY_MS = 2_000;
+const TAKEOVER_POLL_MS = 50;
 
 /**
  * One gateway's part in a Raft group, whoever it is there: it begins a new life when its disk has failed, and another one as another
@@ -26,6 +30,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #options: GroupNodeOptions;
   readonly #deps: GroupNodeDeps;
   readonly #raftTransport: RaftTransport;
+  readonly #rejoin: Rejoin;
   readonly #calls = new Calls();
   readonly #stopping = new AbortController();
   #life: MemberIncarnation | undefined;
@@ -51,6 +56,13 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       onDead: (peer) => this.#step({ type: 'dead', peer }),
       onSnapshotSent: (to, ok) => this.#step({ type: 'snapshotSent', to, ok }),
     });
+    this.#rejoin = new Rejoin({
+      name: options.name,
+      deps,
+      group: this,
+      takeOver: (peer) => this.#takeOver(peer),
+      isOnlyPeer: (peer) => options.initialMembers.every(({ name }) => name === peer || name === options.name),
+    });
   }
 
   get status(): ReplicaStatus | undefined {
@@ -62,14 +74,13 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     return this.#life?.disk;
   }
 
-  /** Opens what is on disk. Rejects with RAFT_STORAGE_DAMAGED; and with DATA_LOCKED, DISK_FULL or DISK_FAILED, and goes on trying. */
+  /** Opens what is on disk. Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED, and goes on trying. */
   async start(): Promise<void> {
     this.#raftTransport.start();
+    this.#rejoin.start();
     const begun = this.#begin();
     this.#changing = begun
-      .catch(async (error: unknown) => {
-        if (codeOf(error) !== 'RAFT_STORAGE_DAMAGED') await this.#untilDone(() => this.#begin());
-      })
+      .catch(() => this.#untilDone(() => this.#begin()))
       .catch((error: unknown) => this.#fail(error));
     await begun;
   }
@@ -78,6 +89,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     if (this.#isStopped) return;
     this.#stopping.abort();
     this.#raftTransport.stop();
+    this.#rejoin.stop();
     this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping; the outcome is unknown.');
     await this.#changing;
     await this.#life?.end();
@@ -174,7 +186,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   async #begin(others?: readonly Member[]): Promise<void> {
-    const life = await MemberIncarnation.open({
+    const given: MemberIncarnationOptions = {
       ...{
         options: this.#options,
         deps: this.#deps,
@@ -187,6 +199,11 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       onRemoved: () => this.#onRemoved(),
       onDiskFailed: (error) => this.#onDiskFailed(error),
       onBroken: (error) => this.#fail(error),
+    };
+    const life = await MemberIncarnation.open(given).catch(async (error: unknown) => {
+      if (codeOf(error) !== 'RAFT_STORAGE_DAMAGED' || this.#deps.salvage === undefined) throw error;
+      await this.#deps.salvage();
+      return MemberIncarnation.open(given);
     });
     if (this.#isStopped) return life.end();
     this.#life = life;
@@ -237,6 +254,37 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     this.emit('members', others);
   }
 
+  /** The only other member has damaged storage, and the group cannot commit without it. */
+  async #takeOver(peer: string): Promise<void> {
+    const { directory, name } = this.#options;
+    this.#changeLife(`The storage of ${peer} is damaged.`, async () => {
+      await forceSoleVoter({ directory, name, gone: 'all' }, this.#deps.clock);
+      await this.#begin();
+    });
+    await this.#changing;
+    while (this.status?.role !== 'StateLeader' && !this.#isStopped) {
+      await delay(this.#deps.clock, TAKEOVER_POLL_MS, this.#stopping.signal);
+    }
+  }
+
+  /** Takes no part, and keeps its files, until a peer has replaced it by a new member. Then it starts empty, as that member. */
+  async #awaitReplacement(): Promise<() => Promise<void>> {
+    const { directory, name, initialMembers } = this.#options;
+    const { clock, fs = nodeLogFs } = this.#deps;
+    const known = membersOf(await readRemains(directory, { clock, fs }));
+    const configured = initialMembers.map((member): Member => ({ role: 'voter', ...member, id: NONE }));
+    const byName = new Map([...known, ...configured].map((member) => [member.name, member]));
+    const others = [...byName.values()].filter((member) => member.name !== name);
+    this.#raftTransport.setMembers(others);
+    const formerId = await this.#rejoin.ask(others, this.#stopping.signal);
+    let hasForgotten = false;
+    return async () => {
+      if (!hasForgotten && formerId !== undefined) await forgetRaftStorage(directory, formerId, fs);
+      hasForgotten = true;
+      await this.#begin(others);
+    };
+  }
+
   /** It is not known what a failed write has left: the member begins anew with what it can read back, as after a crash. */
   #onDiskFailed(error: unknown): void {
     const reason = messageOf(error);
@@ -271,13 +319,17 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   /** The disk may take a while to work again, or to have room. */
-  async #untilDone(next: () => Promise<void>): Promise<void> {
+  async #untilDone(first: () => Promise<void>): Promise<void> {
+    let next = first;
     while (!this.#isStopped) {
       try {
         return await next();
       } catch (error) {
-        if (codeOf(error) === 'RAFT_STORAGE_DAMAGED') throw error;
-        await delay(this.#deps.clock, RETRY_MS, this.#stopping.signal);
+        const isDamage = error instanceof LatticeError && error.code === 'RAFT_STORAGE_DAMAGED';
+        if (isDamage) this.emit('outside', error);
+        const replacement = isDamage ? await this.#awaitReplacement().catch(() => undefined) : undefined;
+        if (replacement === undefined) await delay(this.#deps.clock, RETRY_MS, this.#stopping.signal);
+        else next = replacement;
       }
     }
   }

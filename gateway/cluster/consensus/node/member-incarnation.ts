@@ -58,8 +58,9 @@ export class MemberIncarnation {
 
   /** Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED. */
   static async open(given: MemberIncarnationOptions): Promise<MemberIncarnation> {
-    const { clock, fs = nodeLogFs } = given.deps;
-    return new MemberIncarnation(given, await openRaftStorage(given.options.directory, { clock, fs }));
+    const { clock, log, fs = nodeLogFs } = given.deps;
+    const onRepaired = (file: string): void => log.warn({ file }, 'repaired a Raft file from its mirror');
+    return new MemberIncarnation(given, await openRaftStorage(given.options.directory, { clock, fs, onRepaired }));
   }
 
   private constructor(given: MemberIncarnationOptions, storage: RaftStorage) {

@@ -9,7 +9,7 @@ import { openRaftStorage } from '../storage/index.ts';
  * Does nothing on an empty disk, or if the log names another member that is not in `gone`.
  */
 export async function forceSoleVoter(
-  { directory, name, gone }: { directory: string; name: string; gone: readonly string[] },
+  { directory, name, gone }: { directory: string; name: string; gone: readonly string[] | 'all' },
   clock: Clock,
 ): Promise<void> {
   const storage = await openRaftStorage(directory, { clock });
@@ -22,7 +22,8 @@ export async function forceSoleVoter(
     const members = [...splitSnapshot(snapshot.data).book.list, ...added].filter(({ id }) => id > 0);
     const own = members.findLast((member) => member.name === name);
     const others = members.filter((member) => member.name !== name);
-    if (own === undefined || others.length === 0 || !others.every((other) => gone.includes(other.name))) return;
+    if (own === undefined || others.length === 0) return;
+    if (gone !== 'all' && !others.every((other) => gone.includes(other.name))) return;
     const steps: ConfChangeSingle[][] = [
       // Leaves a joint configuration, and is void outside one.
       [],

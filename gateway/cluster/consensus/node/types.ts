@@ -42,6 +42,10 @@ export interface GroupNodeDeps {
   duties: LeaderDuties;
   /** The disk that a member is known by in the agreed state; see boot-check.ts. */
   diskOf: (id: NodeId) => string | undefined;
+  /** Rebuilds damaged storage, for a member that has no peers to heal from. Never rejects. */
+  salvage?: () => Promise<void>;
+  /** This learner has replaced the only voter, whose storage was damaged; entries that it had not received are lost. */
+  onTakeover?: (peer: string) => Promise<void>;
   /** Default: the real disk. */
   fs?: LogFs;
 }

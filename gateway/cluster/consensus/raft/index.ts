@@ -1,4 +1,4 @@
-export type { AnyConfChange } from './conf-change.ts';
+export { type AnyConfChange, asConfChangeV2 } from './conf-change.ts';
 export { decodeConfChange, encodeConfChange } from './conf-change-data.ts';
 export type { LogSink, RaftConfig } from './config.ts';
 export { describeEntries, describeEntry, describeMessage, describeReady } from './describe.ts';

@@ -12,10 +12,13 @@ export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
   /** Why something could not be read. */
   failure: unknown;
+  /** The repair of mirrors must be able to replace a file that cannot be read. */
+  readonly forRepair: LogFs;
   readonly openUnsynced?: (path: string) => Promise<LogFile>;
 
   constructor(fs: LogFs) {
     this.#fs = fs;
+    this.forRepair = fs;
     if (fs.openUnsynced !== undefined) this.openUnsynced = fs.openUnsynced.bind(fs);
   }
 

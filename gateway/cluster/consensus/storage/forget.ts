@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { LogFs } from '../../../../core/wal/index.ts';
 import type { NodeId } from '../raft/index.ts';
-import { SNAPSHOT_FILE } from './snapshot-file.ts';
+import { SNAPSHOT_FILES } from './snapshot-file.ts';
 
 export const LOG_FOLDER = 'log';
 /** What was forgotten last; for a person who finds that it was the last copy. */
-const FORMER_FOLDER = 'former';
+export const FORMER_FOLDER = 'former';
 /** Stands while the rest is being put away, so that what a crash leaves of it is not taken for damage. */
 const MARK = 'forgetting';
 /**
@@ -37,7 +37,8 @@ export async function finishForgetting(directory: string, fs: LogFs): Promise<vo
     for (const name of await fs.readDirectory(log)) await fs.rename(join(log, name), join(former, name));
     await fs.syncDirectory(log);
   }
-  if (names.includes(SNAPSHOT_FILE)) await fs.rename(join(directory, SNAPSHOT_FILE), join(former, SNAPSHOT_FILE));
+  for (const name of SNAPSHOT_FILES)
+    if (names.includes(name)) await fs.rename(join(directory, name), join(former, name));
   await fs.syncDirectory(directory);
   await fs.unlink(join(directory, MARK));
   // Lest the mark comes back after a power cut, when there is a new log.

@@ -8,7 +8,7 @@ import { FailStopFs } from './fail-stop-fs.ts';
 import { finishForgetting, LOG_FOLDER, readFormerId } from './forget.ts';
 import { damaged, decodeRecord, encodeRecord, type LogRecord } from './records.ts';
 import { Replay } from './replay.ts';
-import { readSnapshotFile, writeSnapshotFile } from './snapshot-file.ts';
+import { loadSnapshot, writeSnapshotFiles } from './snapshot-file.ts';
 
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 4 * MIB;
@@ -37,17 +37,29 @@ export interface RaftStorage {
   close(): Promise<void>;
 }
 
+export interface RaftStorageDeps {
+  clock: Clock;
+  fs?: LogFs;
+  /** Told of each damaged file that was replaced from its mirror. */
+  onRepaired?: (path: string) => void;
+}
+
+export function openRaftLog(directory: string, { onRepaired, ...deps }: RaftStorageDeps): Promise<SegmentedLog> {
+  const limits = { segmentBytes: SEGMENT_BYTES, bytesMax: LOG_BYTES_MAX, recordBytesMax: RECORD_BYTES_MAX };
+  const mirror = { isMirrored: true, ...(onRepaired && { onRepaired }) };
+  return openLog({ directory: join(directory, LOG_FOLDER), ...limits, ...mirror }, deps);
+}
+
 /**
  * Opens what is in the folder. Rejects with RAFT_STORAGE_DAMAGED when others may count on something that is not there any more;
  * a write that was torn by a crash is none of that, since nothing was sent that hung on it.
  */
-export async function openRaftStorage(directory: string, deps: { clock: Clock; fs?: LogFs }): Promise<RaftStorage> {
-  const { clock } = deps;
-  const fs = new FailStopFs(deps.fs ?? nodeLogFs);
+export async function openRaftStorage(directory: string, deps: RaftStorageDeps): Promise<RaftStorage> {
+  const { fs: disk = nodeLogFs, onRepaired } = deps;
+  const fs = new FailStopFs(disk);
   await fs.makeDirectory(directory);
   await finishForgetting(directory, fs);
-  const options = { directory: join(directory, LOG_FOLDER), segmentBytes: SEGMENT_BYTES, bytesMax: LOG_BYTES_MAX };
-  const log = await openLog({ ...options, recordBytesMax: RECORD_BYTES_MAX }, { clock, fs });
+  const log = await openRaftLog(directory, { ...deps, fs });
   try {
     if (fs.failure !== undefined) throw fs.failure;
     // Others would be told that it is there, and a power cut could take it away.
@@ -56,7 +68,9 @@ export async function openRaftStorage(directory: string, deps: { clock: Clock; f
     if (gap !== undefined) throw damaged(`records ${gap.fromPosition} to ${gap.toPosition} are lost`);
     // A process that was killed may have put it in its place in memory alone, and the log is about to go on behind it.
     await fs.syncDirectory(directory);
-    const snapshot = await readSnapshotFile(fs, directory);
+    const snapshot = await loadSnapshot(disk, directory, onRepaired).catch((error: unknown) => {
+      throw error instanceof LatticeError ? error : unreadable(error);
+    });
     const replay = new Replay(snapshot);
     const ends: RecordEnd[] = [];
     for (let position = log.firstPosition; position < log.durablePosition; ) {
@@ -172,7 +186,7 @@ class DiskStorage implements RaftStorage {
   #writeSnapshot(snapshot: Snapshot): Promise<void> {
     const written = this.#snapshotWritten.then(async () => {
       if (snapshot.metadata.index <= this.#snapshotIndex) return;
-      await writeSnapshotFile(this.#fs, this.#directory, snapshot);
+      await writeSnapshotFiles(this.#fs, this.#directory, snapshot);
       this.#snapshotIndex = snapshot.metadata.index;
     });
     this.#snapshotWritten = written.catch(() => {});

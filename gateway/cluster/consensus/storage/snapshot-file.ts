@@ -1,19 +1,32 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { codeOf, errnoOf } from '../../../../core/errors/index.ts';
-import { decryptBytes, encryptBytes, unknownMagicVersion } from '../../../../core/files/index.ts';
+import {
+  decryptBytes,
+  encryptBytes,
+  isRefusedData,
+  MIRROR_SUFFIX,
+  unknownMagicVersion,
+} from '../../../../core/files/index.ts';
 import { diskError, type LogFs } from '../../../../core/wal/index.ts';
 import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../codec/index.ts';
 import type { Snapshot } from '../raft/index.ts';
 import { damaged } from './records.ts';
 
-export const SNAPSHOT_FILE = 'snapshot';
+const SNAPSHOT_FILE = 'snapshot';
+/** The same bytes twice. The log is trimmed only when both are written, so the older of two differing files is valid too. */
+export const SNAPSHOT_FILES = [SNAPSHOT_FILE, SNAPSHOT_FILE + MIRROR_SUFFIX];
 const MAGIC = 0x4c_53_4e_31;
 /** Magic, CRC-32 of what follows it, length of the metadata; then the metadata and the data. */
 const HEADER_BYTES = 12;
 
+export async function writeSnapshotFiles(fs: LogFs, directory: string, snapshot: Snapshot): Promise<void> {
+  for (const name of SNAPSHOT_FILES) await writeSnapshotFile(fs, directory, name, snapshot);
+}
+
 /** Writes beside it, syncs, renames over it and syncs the folder, so that there is always one that is whole. */
-export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata, data }: Snapshot): Promise<void> {
+async function writeSnapshotFile(fs: LogFs, directory: string, name: string, snapshot: Snapshot): Promise<void> {
+  const { metadata, data } = snapshot;
   const encoded = encodeSnapshotMetadata(metadata);
   const header = Buffer.allocUnsafe(HEADER_BYTES);
   header.writeUInt32BE(MAGIC, 0);
@@ -31,7 +44,7 @@ export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata
     } finally {
       await file.close();
     }
-    await fs.rename(temporary, join(directory, SNAPSHOT_FILE));
+    await fs.rename(temporary, join(directory, name));
   } catch (error) {
     // What a disk that is full has taken of it is room that the log needs.
     await fs.unlink(temporary).catch(() => {});
@@ -40,9 +53,42 @@ export async function writeSnapshotFile(fs: LogFs, directory: string, { metadata
   await fs.syncDirectory(directory);
 }
 
+/**
+ * The newest intact snapshot, with which it replaces the other file if that differs; undefined when there is none. Rejects with
+ * RAFT_STORAGE_DAMAGED, or the disk's error, when neither file is usable.
+ */
+export async function loadSnapshot(
+  fs: LogFs,
+  directory: string,
+  onRepaired?: (path: string) => void,
+): Promise<Snapshot | undefined> {
+  const results = await Promise.allSettled(SNAPSHOT_FILES.map((name) => readSnapshotFile(fs, directory, name)));
+  const errors: unknown[] = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
+  if (errors.some(isRefusedData)) throw errors.find(isRefusedData);
+  const found = results.map((result) => (result.status === 'fulfilled' ? result.value : undefined));
+  const indexes = found.map((snapshot) => snapshot?.metadata.index ?? -1);
+  const newest = found[indexes.indexOf(Math.max(...indexes))];
+  if (newest === undefined) {
+    // A read error may pass.
+    if (errors.length > 0) throw errors.find((error) => codeOf(error) !== 'RAFT_STORAGE_DAMAGED') ?? errors[0];
+    return undefined;
+  }
+  for (const [at, name] of SNAPSHOT_FILES.entries()) {
+    if (indexes[at] === newest.metadata.index) continue;
+    if (results[at]?.status === 'rejected') onRepaired?.(join(directory, name));
+    // On a full disk, the next opening or checkpoint writes it.
+    await writeSnapshotFile(fs, directory, name, newest).catch(() => {});
+  }
+  return newest;
+}
+
 /** Undefined when there is none. Rejects with RAFT_STORAGE_DAMAGED. */
-export async function readSnapshotFile(fs: LogFs, directory: string): Promise<Snapshot | undefined> {
-  const path = join(directory, SNAPSHOT_FILE);
+export async function readSnapshotFile(
+  fs: LogFs,
+  directory: string,
+  name = SNAPSHOT_FILE,
+): Promise<Snapshot | undefined> {
+  const path = join(directory, name);
   const bytes = await readWhole(fs, path);
   try {
     return bytes && decodeSnapshotFile(decryptBytes(bytes, () => fs.keyFor?.(directory), path));
@@ -51,8 +97,10 @@ export async function readSnapshotFile(fs: LogFs, directory: string): Promise<Sn
   }
 }
 
+/** The checksum does not cover the magic number, so no later version may differ from it by one bit only. */
 export function unknownSnapshotVersion(file: Buffer): string | undefined {
-  return unknownMagicVersion(file.readUInt32BE(0), MAGIC);
+  const magic = file.readUInt32BE(0);
+  return Number.isInteger(Math.log2(magic ^ MAGIC)) ? undefined : unknownMagicVersion(magic, MAGIC);
 }
 
 /** Throws RAFT_STORAGE_DAMAGED. */

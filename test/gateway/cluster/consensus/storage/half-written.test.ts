@@ -78,12 +78,16 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
   await storage.persist({ snapshot: undefined, hardState: { term: 7, vote: 3, commit: 4 }, entries: [] });
   // The process is killed, and starts again.
   const bad = fs.clone();
-  let isBad = true;
+  let badFiles: RegExp | undefined;
   const flaky: LogFs = {
     makeDirectory: () => bad.makeDirectory(),
     readDirectory: (path) => bad.readDirectory(path),
     rename: (from, to) => bad.rename(from, to),
-    unlink: (path) => bad.unlink(path),
+    unlink: (path) => {
+      // A new file gets other blocks.
+      if (badFiles?.test(path)) badFiles = undefined;
+      return bad.unlink(path);
+    },
     syncDirectory: (path) => bad.syncDirectory(path),
     machineBoot: () => bad.machineBoot(),
     lock: (path) => bad.lock(path),
@@ -92,7 +96,7 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
       return {
         ...file,
         pread: async (buffer, offset) => {
-          const isHit = isBad && path.endsWith('.log') && offset < 16_384 && offset + buffer.length > 12_288 - 1;
+          const isHit = badFiles?.test(path) && offset < 16_384 && offset + buffer.length > 12_288 - 1;
           if (isHit) throw Object.assign(new Error('EIO'), { code: 'EIO' });
           return file.pread(buffer, offset);
         },
@@ -104,11 +108,15 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
       await it.close();
       return `${ids(it.recovered.entries)} ${JSON.stringify(it.recovered.hardState)}`;
     }, codeOf);
+  badFiles = /\.log/;
   const first = await open();
-  isBad = false;
+  badFiles = undefined;
   const second = await open();
   expect(first).toBe('DISK_FAILED');
   expect(second).toContain('2/2,2/3,2/4,2/5 {"term":7,"vote":3');
+  // One unreadable file is replaced from its mirror.
+  badFiles = /\.log$/;
+  expect(await open()).toBe(second);
 });
 
 test('a checkpoint beside a batch is not in one write with it, of which a power cut could leave the second half alone', async () => {

@@ -1,0 +1,51 @@
+import { join } from 'node:path';
+import { messageOf } from '../../../core/errors/index.ts';
+import { recordDamage } from '../../../core/files/index.ts';
+import { salvageSoleMember } from '../consensus/index.ts';
+import { GroupMachine } from '../coordination/drivers/raft/index.ts';
+import { seedState } from './seed.ts';
+import type { AgreementOptions } from './types.ts';
+
+/** Under it, each member's id has the name of its disk. */
+export const DISKS_PREFIX = 'lattice/disks/';
+
+type Options = Pick<AgreementOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {
+  address: string;
+  gone: readonly string[];
+};
+
+/**
+ * For a site's only gateway: if its Raft storage is damaged beyond its mirrors, keeps the keys that can be rebuilt, and records the
+ * loss. Leases end, as in a restore. Never rejects; storage that is still damaged keeps the gateway out of consensus.
+ */
+export async function salvageConsensus({ dataDir, name, address, gone, clock, log }: Options): Promise<void> {
+  const directory = join(dataDir, 'consensus');
+  const machine = new GroupMachine({ client: 'salvage' });
+  const state = (): Buffer => {
+    const { keyValues, revision } = machine.state.query({ prefix: '' });
+    return seedState(
+      keyValues.filter(({ key, leaseId }) => leaseId === '' && !key.startsWith(DISKS_PREFIX)),
+      revision,
+    );
+  };
+  await salvageSoleMember({
+    directory,
+    name,
+    address,
+    gone,
+    clock,
+    machine,
+    state,
+    onLoss: ({ entries, hasSnapshot, mayLackTail }) => {
+      const parts = [
+        ...(hasSnapshot ? [] : ['the snapshot']),
+        ...(entries > 0 ? [`${entries} of the logged changes`] : []),
+        ...(mayLackTail ? ['the latest changes'] : []),
+      ];
+      const what = parts.length > 0 ? `Lost: ${parts.join(', ')}.` : 'No lost change was found.';
+      const lost = `${what} The rest was kept; check the alert rules, labels, KV data and audit log.`;
+      log.error({ code: 'RAFT_STORAGE_DAMAGED', reason: lost }, 'rebuilding the Raft storage from what is intact');
+      return recordDamage(dataDir, { code: 'RAFT_STORAGE_DAMAGED', file: directory, lost });
+    },
+  }).catch((error: unknown) => log.error({ reason: messageOf(error) }, 'failed to rebuild the Raft storage'));
+}

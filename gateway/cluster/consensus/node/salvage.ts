@@ -1,0 +1,78 @@
+import { codeOf } from '../../../../core/errors/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import { asConfChangeV2, decodeConfChange } from '../raft/index.ts';
+import {
+  decodeContext,
+  joinSnapshot,
+  type Member,
+  MemberBook,
+  type StateMachine,
+  splitSnapshot,
+} from '../replica/index.ts';
+import { openRaftStorage, type Remains, readRemains, replaceRaftStorage } from '../storage/index.ts';
+import { readOwnId } from './boot.ts';
+
+/** Terms are fencing tokens, so they skip those that the lost records may have had. */
+const TERM_BUMP = 1_000;
+
+export interface SalvageOptions {
+  directory: string;
+  name: string;
+  address: string;
+  /** Former members that never run again. */
+  gone: readonly string[];
+  clock: Clock;
+  /** An empty one, which gets the intact commands. */
+  machine: Pick<StateMachine, 'restore' | 'apply'>;
+  /** The snapshot of the machine to continue with. */
+  state: () => Uint8Array;
+  /** Awaited before any file is replaced. */
+  onLoss: (loss: { entries: number; hasSnapshot: boolean; mayLackTail: boolean }) => Promise<void>;
+}
+
+/**
+ * Rebuilds the damaged storage of a group's only member from all that is intact. Does nothing if the storage opens, or names
+ * another member, which may have relied on what is lost. Rejects with the disk's errors.
+ */
+export async function salvageSoleMember(options: SalvageOptions): Promise<void> {
+  const { directory, name, address, gone, clock, machine } = options;
+  const opened = await openRaftStorage(directory, { clock }).then((storage) => storage.close(), codeOf);
+  if (opened !== 'RAFT_STORAGE_DAMAGED') return;
+  const remains = await readRemains(directory, { clock });
+  const { snapshot, entries, mayLackTail } = remains;
+  const members = membersOf(remains);
+  if (members.some((member) => member.name !== name && !gone.includes(member.name))) return;
+
+  const saved = snapshot && splitSnapshot(snapshot.data);
+  if (saved !== undefined) machine.restore(saved.state);
+  for (const { type, data, index } of entries)
+    if (type === 'EntryNormal' && data.length > 0) machine.apply(data, index);
+  // A group's first entry has index 2.
+  const covered = snapshot?.metadata.index ?? 1;
+  const lastIndex = entries.at(-1)?.index ?? covered;
+  await options.onLoss({
+    entries: lastIndex - covered - entries.length,
+    hasSnapshot: saved !== undefined,
+    mayLackTail,
+  });
+
+  const id = (await readOwnId(directory)) ?? members.find((member) => member.name === name)?.id ?? 1;
+  const confState = { voters: [id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+  const book = saved?.book ?? new MemberBook([]);
+  book.apply({ requestId: '', added: [...members, { id, name, address }] }, confState);
+  const metadata = { confState, index: lastIndex + 1, term: remains.term + TERM_BUMP };
+  await replaceRaftStorage(directory, { metadata, data: joinSnapshot(book, [options.state()]) }, { clock });
+}
+
+/** The members as of the last intact entry. Their roles are not tracked. */
+export function membersOf({ snapshot, entries }: Remains): Member[] {
+  const listed = snapshot === undefined ? [] : splitSnapshot(snapshot.data).book.list;
+  const members = new Map(listed.map((member) => [member.id, member]));
+  for (const entry of entries) {
+    if (entry.type === 'EntryNormal') continue;
+    const { context, changes } = asConfChangeV2(decodeConfChange(entry));
+    for (const added of decodeContext(context)?.added ?? []) members.set(added.id, { ...added, role: 'learner' });
+    for (const { type, nodeId } of changes) if (type === 'ConfChangeRemoveNode') members.delete(nodeId);
+  }
+  return [...members.values()].filter(({ id }) => id > 0);
+}
