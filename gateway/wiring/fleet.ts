@@ -88,6 +88,7 @@ export class FleetParts implements DeviceNotes {
     this.#state = await FleetState.open({
       ...{ ...deps, config: config.state, site: config.site, name: config.id, dataDir: config.dataDir },
       ...{ agreement: site.agreement, stamps: site.stamps, siteLink: this.#siteLink },
+      isAlone: config.members.length === 1,
       isLowWear: config.buffer.wear === 'low',
       otherSites: otherSitesOf(config).map((other) => other.site),
     });

@@ -20,6 +20,8 @@ export interface SharedStateOptions {
   random: Random;
   log: Logger;
   link: SyncLink;
+  /** Part of the state on disk is lost; other replicas may have it. */
+  onDamage?: () => Promise<void>;
   /** Between two writes to the disk, and so between two pushes, in ms. */
   flushIntervalMs: number;
   pullIntervalMs: number;

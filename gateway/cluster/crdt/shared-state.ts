@@ -79,6 +79,7 @@ export class SharedState {
     const store = await StateStore.open(
       {
         ...{ directory, log, turn: () => turn() },
+        onDamage: options.onDamage,
         stampMs: () => hlc.now(),
         believedMsMax: () => hlc.believedMsMax,
         newReplica: () => newReplica(options),

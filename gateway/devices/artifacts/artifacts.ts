@@ -1,6 +1,8 @@
+import { dirname } from 'node:path';
 import type { Registry } from 'prom-client';
 import { chunkHash, type Manifest, type Release } from '../../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { recordDamage } from '../../../core/files/index.ts';
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
@@ -40,10 +42,17 @@ export class Artifacts {
   readonly #reconciler: ChunkReconciler;
   /** Many devices ask for one chunk at a time. */
   readonly #fetching = new Map<string, Promise<Buffer | undefined>>();
+  #scrubbing: Promise<void> | undefined;
+  #isStopped = false;
 
   static async open(options: ArtifactsOptions): Promise<Artifacts> {
-    const { directory, config } = options;
-    return new Artifacts(options, await ChunkFiles.open({ directory, bytesMax: config.bytesMax }));
+    const { directory, config, gateways } = options;
+    const onDamaged = async (): Promise<void> => {
+      if (config.copies > 1 && gateways().length > 1) return;
+      const lost = 'Part of an OTA release is lost. Find it with `lattice artifact verify`, and publish it again.';
+      await recordDamage(dirname(directory), { code: 'DATA_DAMAGED', file: directory, lost });
+    };
+    return new Artifacts(options, await ChunkFiles.open({ directory, bytesMax: config.bytesMax, onDamaged }));
   }
 
   private constructor(options: ArtifactsOptions, files: ChunkFiles) {
@@ -59,11 +68,20 @@ export class Artifacts {
 
   start(): void {
     this.#reconciler.start();
+    this.#scrubbing = this.#scrub();
+  }
+
+  /** Reads each chunk once, so that damage is found before a device needs the chunk. */
+  async #scrub(): Promise<void> {
+    // Other errors are no damage, and reach whoever needs the chunk.
+    for (const chunk of this.#files.names()) if (!this.#isStopped) await this.#files.read(chunk).catch(() => {});
   }
 
   /** Before the agreement. Safe twice. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     this.#exchange.stop();
+    await this.#scrubbing;
     await this.#reconciler.stop();
   }
 

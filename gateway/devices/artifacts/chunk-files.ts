@@ -17,6 +17,8 @@ export interface ChunkFilesOptions {
   directory: string;
   /** At the bound new chunks are refused: what is there may be the last copy. */
   bytesMax: number;
+  /** Awaited before a damaged chunk is deleted. */
+  onDamaged?: () => Promise<void>;
 }
 
 /** The chunks that one gateway holds, each a file named by its hash. */
@@ -75,7 +77,10 @@ export class ChunkFiles {
       if (!['ENOENT', 'EIO', 'DATA_DAMAGED'].includes(errnoOf(error) ?? '')) throw error;
     }
     // It may have been removed meanwhile.
-    if (this.has(chunk)) this.counters.damaged++;
+    if (this.has(chunk)) {
+      this.counters.damaged++;
+      await this.#options.onDamaged?.();
+    }
     await this.remove(chunk);
     return undefined;
   }

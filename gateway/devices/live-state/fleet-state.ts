@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
+import { recordDamage } from '../../../core/files/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
@@ -25,6 +26,8 @@ export interface FleetStateOptions {
   dataDir: string;
   /** Undefined where it agrees with nobody: then the state is its own. */
   agreement: Agreement | undefined;
+  /** No other gateway has a copy of the state. */
+  isAlone?: boolean;
   /** The other sites, and how they are reached. */
   otherSites: readonly string[];
   siteLink: SiteLink | undefined;
@@ -37,6 +40,8 @@ export interface FleetStateOptions {
 
 const LOW_WEAR_FACTOR = 10;
 const TOLD_INTERVAL_MS = 60_000;
+const STATE_LOSS =
+  'Entries of the device list, latest values, reported state and statistics may be missing until their devices publish again. No reading is lost.';
 
 /** What the gateways know together of their fleet, at one of them. */
 export class FleetState {
@@ -86,9 +91,13 @@ export class FleetState {
         onMessage: (from, message) => opened?.shared.receive(from, message),
         onRefused: (_from, reason) => opened?.shared.noteRefused(reason),
       });
+    const directory = join(dataDir, 'state');
     const shared = await SharedState.open({
       ...{ site, name, clock, random: random.fork('state'), log },
-      directory: join(dataDir, 'state'),
+      directory,
+      ...(options.isAlone && {
+        onDamage: () => recordDamage(dataDir, { code: 'STATE_DAMAGED', file: directory, lost: STATE_LOSS }),
+      }),
       hlc: transport?.hlc ?? new HlcClock(stamps),
       link: {
         send: (to, message) => {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { codeOf, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { loadMirrored, type MirrorOptions, writeMirrored } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
 import { dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
@@ -54,23 +54,23 @@ export type FirstProgress = z.output<typeof firstProgressSchema>;
 /** Resolves with its length. */
 export async function saveProgress(path: string, progress: GatewayProgress): Promise<number> {
   const text = JSON.stringify(progress);
-  await writeProtectedFile(path, text);
+  await writeMirrored(path, text);
   return text.length;
 }
 
-/** The saved progress; undefined on the first start. Throws PROGRESS_DAMAGED when the file is there but damaged. */
-export async function loadProgress(path: string): Promise<GatewayProgress | FirstProgress | undefined> {
-  let text: string;
-  try {
-    text = (await readProtectedFile(path)).toString();
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return undefined;
-    if (codeOf(error) === 'DATA_DAMAGED') throw new LatticeError('PROGRESS_DAMAGED', messageOf(error));
-    throw error;
-  }
-  try {
-    return z.union([progressSchema, secondProgressSchema, firstProgressSchema]).parse(JSON.parse(text));
-  } catch (cause) {
-    throw new LatticeError('PROGRESS_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
-  }
+/** The saved progress; undefined on the first start. Throws PROGRESS_DAMAGED when the file and its mirror are damaged. */
+export async function loadProgress(
+  path: string,
+  log?: MirrorOptions['log'],
+): Promise<GatewayProgress | FirstProgress | undefined> {
+  const parse = (content: Buffer): GatewayProgress | FirstProgress => {
+    try {
+      return z.union([progressSchema, secondProgressSchema, firstProgressSchema]).parse(JSON.parse(content.toString()));
+    } catch (cause) {
+      throw new LatticeError('PROGRESS_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
+    }
+  };
+  return loadMirrored(path, parse, { log }).catch((error: unknown) => {
+    throw codeOf(error) === 'DATA_DAMAGED' ? new LatticeError('PROGRESS_DAMAGED', messageOf(error)) : error;
+  });
 }

@@ -1,5 +1,7 @@
+import { dirname } from 'node:path';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { recordDamage } from '../../../core/files/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { TouchedMinutes } from '../../jobs/rollups/index.ts';
 import { DedupIndex, Delivery, Tally } from '../accounting/index.ts';
@@ -31,9 +33,11 @@ interface Replayed extends Folded {
 
 /** What a gateway knew when it stopped or was killed: the saved progress, and the log's records since then. */
 export async function recover(progressFile: string, buffer: DurableLog, log: Logger): Promise<Recovered> {
-  const progress = await loadProgress(progressFile).catch((error: unknown) => {
+  const progress = await loadProgress(progressFile, log).catch(async (error: unknown) => {
     if (!(error instanceof LatticeError)) throw error;
     log.error({ code: error.code, reason: error.message }, error.remedy);
+    const lost = 'No reading is lost, but its list of gaps and its index of duplicates are.';
+    await recordDamage(dirname(progressFile), { code: error.code, file: progressFile, lost });
     return undefined;
   });
   const delivery = new Delivery(progress?.version === 3 ? progress.delivery : undefined);

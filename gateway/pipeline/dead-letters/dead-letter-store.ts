@@ -1,6 +1,7 @@
+import { dirname } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { jsonFields, unknownJsonKind } from '../../../core/files/index.ts';
+import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/files/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 import { IntervalSet } from '../accounting/index.ts';
@@ -65,7 +66,7 @@ export class DeadLetterStore {
 
   static async open({ directory, clock, bytesMax = BYTES_MAX }: DeadLetterStoreOptions): Promise<DeadLetterStore> {
     const bounds = { bytesMax, segmentBytes: Math.min(SEGMENT_BYTES, bytesMax / 4), atBound: 'drop-oldest' as const };
-    const log = await openLog({ directory, ...bounds }, { clock });
+    const log = await openLog({ directory, ...bounds, isMirrored: true }, { clock });
     const gone = new IntervalSet();
     for await (const { id, entry } of entriesOf(log, log.firstPosition)) {
       if (entry === undefined || 'gone' in entry) gone.add(id);
@@ -73,7 +74,21 @@ export class DeadLetterStore {
         gone.addRange(from, to);
       }
     }
-    return new DeadLetterStore(log, gone);
+    const letters = new DeadLetterStore(log, gone);
+    await letters.#reportDamage(directory);
+    return letters;
+  }
+
+  /** Discards the letters that are lost, so that each is reported once. */
+  async #reportDamage(directory: string): Promise<void> {
+    const ids = this.#log.gaps
+      .flatMap(({ fromPosition: from, toPosition: to }) => Array.from({ length: to - from + 1 }, (_, at) => from + at))
+      .filter((id) => !this.#gone.has(id));
+    if (ids.length === 0) return;
+    const lost = `Up to ${ids.length} dead letters are lost.`;
+    await recordDamage(dirname(directory), { code: 'DATA_DAMAGED', file: directory, lost });
+    // On a full disk they are reported again at the next start.
+    await this.letGo(ids).catch(() => {});
   }
 
   get size(): number {

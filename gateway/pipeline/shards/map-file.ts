@@ -1,6 +1,5 @@
-import { readFile } from 'node:fs/promises';
 import { errnoOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
 import { decodeShardMap, encodeShardMap, type ShardMap } from '../../../core/protocol/index.ts';
 
 /*
@@ -11,15 +10,14 @@ import { decodeShardMap, encodeShardMap, type ShardMap } from '../../../core/pro
 /** Undefined on the first start, and when the file cannot be read: then the rule without a map holds until there is one. */
 export async function loadMap(path: string): Promise<ShardMap | undefined> {
   try {
-    const map = decodeShardMap(await readFile(path, 'utf8'));
-    return map.shards.length > 0 ? map : undefined;
+    const map = await loadMirrored(path, (content) => decodeShardMap(content.toString()), { isPlain: true });
+    return map !== undefined && map.shards.length > 0 ? map : undefined;
   } catch (error) {
-    const isDiskFault = errnoOf(error) !== undefined && errnoOf(error) !== 'ENOENT';
-    if (isDiskFault) throw error;
+    if (errnoOf(error) !== undefined) throw error;
     return undefined;
   }
 }
 
 export async function saveMap(path: string, map: ShardMap): Promise<void> {
-  await writeFileAtomic(path, encodeShardMap(map));
+  await writeMirrored(path, encodeShardMap(map), { isPlain: true });
 }

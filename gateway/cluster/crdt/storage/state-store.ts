@@ -24,6 +24,8 @@ export interface StateStoreOptions extends Omit<StateOptions, 'replica'> {
   /** Lets others have their turn. */
   turn: () => Promise<void>;
   log: Logger;
+  /** Awaited before damaged files are replaced. */
+  onDamage?: (() => Promise<void>) | undefined;
 }
 
 /** The state of a gateway on its disk: a checkpoint, and what has changed since as deltas in a log. */
@@ -83,7 +85,9 @@ export class StateStore {
     const state = new State({ ...options, replica: checkpoint?.replica ?? options.newReplica() });
     if (checkpoint !== undefined) state.restore(checkpoint);
     const position = checkpoint?.logPosition ?? log.firstPosition;
-    if (!isDamaged) await replay(state, log, position).catch(onDamage);
+    // Without its checkpoint, a log that was never trimmed still has every change.
+    await replay(state, log, position).catch(onDamage);
+    if (isDamaged) await options.onDamage?.();
     if (isDamaged) state.rename(options.newReplica(), state.counterOf(state.replica));
     const store = new StateStore(options, log, { state, checkpointBytes: checkpoint?.bytes ?? 0 });
     // The name of the replica is in the checkpoint alone; and a log that is full would take nothing that one could follow on.
