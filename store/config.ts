@@ -30,6 +30,11 @@ export const storeLimitsSchema = z.strictObject({
     .describe('Query cache of decompressed points.'),
   malformedReportedMax: z.int().min(1).default(20).describe('Malformed lines reported per request.'),
   queryMsMax: z.int().min(1).default(300_000).describe('Query timeout.'),
+  queryMemoryBytesMax: z
+    .int()
+    .min(MIB)
+    .default(128 * MIB)
+    .describe('Memory of all queries together; one query may use three quarters.'),
   queryRowsMax: z.int().min(1).default(1_000_000).describe('Rows of ten columns a query may hold in memory.'),
   queryPointsMax: z.int().min(1).default(20_000_000).describe('Rows a statement may read from disk.'),
   gatherBytesMax: z

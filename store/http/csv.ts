@@ -1,13 +1,14 @@
 import { escapeName } from '../../core/store-client/index.ts';
-import type { ResultSeries, ResultValue } from '../influxql/index.ts';
-import { chunksOf, isLong, type NumberedResult, PIECE_ROWS } from './chunks.ts';
+import type { ResultSeries, ResultValue, StatementResult } from '../influxql/index.ts';
+import type { Encoder } from './encoder.ts';
 
 /**
  * Answers in influxd's form of CSV: a header for each statement and each change of columns, after an empty line, and in
  * front of each row the measurement and its tags as line protocol writes them. Stamps are ns unless `epoch` names a unit.
  */
-export class CsvEncoder {
+export class CsvEncoder implements Encoder {
   readonly contentType = 'text/csv';
+  readonly hasMessages = false;
   readonly #epochUnitNs: bigint;
   #statementId = -1;
   #columns: string | undefined;
@@ -16,29 +17,34 @@ export class CsvEncoder {
     this.#epochUnitNs = epochUnitNs ?? 1n;
   }
 
-  encode(results: readonly NumberedResult[]): string {
+  rows(statementId: number, series: ResultSeries): string {
     let text = '';
-    for (const { statementId, result } of results) {
-      for (const series of result.series ?? []) {
-        const columns = rowOf(['name', 'tags', ...series.columns]);
-        if (statementId !== this.#statementId || columns !== this.#columns) {
-          text += `${this.#columns === undefined ? '' : '\n'}${columns}`;
-        }
-        this.#statementId = statementId;
-        this.#columns = columns;
-        const start = [series.name ?? '', tagsOf(series)];
-        for (const row of series.values) {
-          text += rowOf([...start, ...row.map((value, at) => this.#cell(value, series.isTimed && at === 0))]);
-        }
-      }
+    if (series.isContinued !== true) {
+      const columns = rowOf(['name', 'tags', ...series.columns]);
+      if (statementId !== this.#statementId || columns !== this.#columns) text = this.#header(columns);
+      this.#statementId = statementId;
+    }
+    const start = [series.name ?? '', tagsOf(series)];
+    for (const row of series.values) {
+      text += rowOf([...start, ...row.map((value, at) => this.#cell(value, series.isTimed && at === 0))]);
     }
     return text;
   }
 
-  /** The same text in pieces that take little time each. */
-  *pieces(results: readonly NumberedResult[]): Generator<string> {
-    if (!isLong(results)) yield this.encode(results);
-    else for (const result of results) for (const part of chunksOf(result, PIECE_ROWS)) yield this.encode([part]);
+  /** What comes too late for the HTTP header is a table of one column, `warning` or `error`. */
+  end(_statementId: number, { messages = [], error }: Pick<StatementResult, 'messages' | 'error'>): string {
+    const all = error === undefined ? messages : [...messages, { level: 'error', text: error }];
+    return all.map(({ level, text }) => `${this.#header(rowOf([level]))}${rowOf([text])}`).join('');
+  }
+
+  close(): string {
+    return '';
+  }
+
+  #header(columns: string): string {
+    const gap = this.#columns === undefined ? '' : '\n';
+    this.#columns = columns;
+    return `${gap}${columns}`;
   }
 
   #cell(value: ResultValue, isStamp: boolean): string {

@@ -1,97 +1,155 @@
-import { type ResultSeries, type ResultValue, zoneOffsetNs } from '../influxql/index.ts';
-import { isLong, type NumberedResult, PIECE_ROWS } from './chunks.ts';
+import { type ResultSeries, type ResultValue, type StatementResult, zoneOffsetNs } from '../influxql/index.ts';
+import type { Encoder } from './encoder.ts';
 
 export interface JsonOptions {
   /** Stamps as whole numbers of this many ns; RFC 3339 when left out. */
   epochUnitNs: bigint | undefined;
   isPretty: boolean;
+  /** For `chunked`: a document for each series, and for so many of its rows. */
+  chunkRows?: number | undefined;
 }
 
-const PRETTY_INDENT = 4;
+const PRETTY_INDENT = '    ';
+/** How many brackets are open within `{"results":[{"series":[{"values":[`. */
+const DEPTH = { none: 0, results: 2, result: 3, seriesList: 4, series: 5, values: 6 } as const;
 
-/** The answers of /query as JSON. Whole numbers beyond 2^53 keep all their digits. */
-export class JsonEncoder {
+/**
+ * The answers of /query as JSON. Whole numbers beyond 2^53 keep all their digits. Keys are in influxd's order, which Grafana's
+ * streaming parser relies on; `partial`, `messages` and `error` follow the rows, so nothing has to be known in advance.
+ */
+export class JsonEncoder implements Encoder {
   readonly contentType = 'application/json';
+  readonly hasMessages = true;
   readonly #options: JsonOptions;
+  /** The brackets that will close what is open. */
+  readonly #closers: string[] = [];
+  #isFirst = true;
+  #rowsInChunk = 0;
+  #text = '';
 
   constructor(options: JsonOptions) {
     this.#options = options;
   }
 
-  encode(results: readonly NumberedResult[]): string {
-    const { epochUnitNs, isPretty } = this.#options;
-    const body = { results: results.map((one) => encodeResult(one, epochUnitNs)) };
-    return `${JSON.stringify(body, null, isPretty ? PRETTY_INDENT : 0)}\n`;
-  }
-
-  /** The same text in pieces that take little time each; one that is indented is for people, and comes as a whole. */
-  *pieces(results: readonly NumberedResult[]): Generator<string> {
-    const { epochUnitNs, isPretty } = this.#options;
-    if (isPretty || !isLong(results)) {
-      yield this.encode(results);
-      return;
-    }
-    yield '{"results":[';
-    for (const [at, one] of results.entries()) {
-      const { series = [], ...rest } = one.result;
-      // The series stand behind the number, and all else behind them.
-      const start = `{"statement_id":${one.statementId}`;
-      yield at === 0 ? start : `,${start}`;
-      for (const [place, each] of series.entries()) {
-        yield place === 0 ? ',"series":[' : ',';
-        yield* piecesOf(each, epochUnitNs, rest.timeZone);
+  rows(statementId: number, series: ResultSeries, timeZone: string | undefined): string {
+    const { epochUnitNs, chunkRows = Number.POSITIVE_INFINITY } = this.#options;
+    const { values, isTimed } = series;
+    if (series.isContinued !== true) this.#openSeries(statementId, series);
+    for (let from = 0; from < values.length; ) {
+      if (this.#rowsInChunk === chunkRows) {
+        this.#markPartial(DEPTH.series);
+        this.#openSeries(statementId, series);
       }
-      if (series.length > 0) yield ']';
-      yield JSON.stringify(encodeResult({ ...one, result: rest }, epochUnitNs)).slice(start.length);
+      if (this.#closers.length < DEPTH.values) this.#open('[', 'values');
+      const rows = values.slice(from, from + chunkRows - this.#rowsInChunk);
+      this.#items(rows.map((row) => encodeRow(row, isTimed, epochUnitNs, timeZone)));
+      from += rows.length;
+      this.#rowsInChunk += rows.length;
     }
-    yield ']}\n';
+    return this.#take();
   }
-}
 
-function* piecesOf(
-  { values, ...series }: ResultSeries,
-  epochUnitNs: bigint | undefined,
-  timeZone: string | undefined,
-): Generator<string> {
-  yield JSON.stringify(encodeSeries({ ...series, values: [] }, epochUnitNs, timeZone)).slice(0, -1);
-  for (let from = 0; from < values.length; from += PIECE_ROWS) {
-    const rows = values.slice(from, from + PIECE_ROWS);
-    const encoded = rows.map((row) => encodeRow(row, series.isTimed, epochUnitNs, timeZone));
-    yield `${from === 0 ? ',"values":[' : ','}${JSON.stringify(encoded).slice(1, -1)}`;
+  end(statementId: number, { messages, error }: Pick<StatementResult, 'messages' | 'error'>): string {
+    if (error !== undefined && this.#closers.length >= DEPTH.series) {
+      this.#markPartial(DEPTH.series);
+      // Clients of a chunked response may not look for an error beside rows.
+      if (this.#options.chunkRows !== undefined) this.#endChunk();
+    }
+    this.#openResult(statementId);
+    this.#closeTo(DEPTH.result);
+    this.#property('messages', messages);
+    this.#property('error', error);
+    this.#closeTo(this.#options.chunkRows === undefined ? DEPTH.results : DEPTH.none);
+    return this.#take();
   }
-  yield values.length === 0 ? '}' : ']}';
-}
 
-function encodeResult(
-  { statementId, result, isPartial }: NumberedResult,
-  epochUnitNs: bigint | undefined,
-): Record<string, unknown> {
-  return {
-    statement_id: statementId,
-    ...(result.series !== undefined && result.series.length > 0
-      ? { series: result.series.map((series) => encodeSeries(series, epochUnitNs, result.timeZone)) }
-      : {}),
-    ...(result.messages === undefined ? {} : { messages: result.messages }),
-    ...(isPartial === true ? { partial: true } : {}),
-    ...(result.error === undefined ? {} : { error: result.error }),
-  };
-}
+  close(): string {
+    if (this.#options.chunkRows === undefined) this.#openResults();
+    this.#closeTo(DEPTH.none);
+    return this.#take();
+  }
 
-/** Keys in influxd's order, which Grafana's streaming parser relies on: name, tags, columns, values. */
-function encodeSeries(
-  series: ResultSeries & { isPartial?: boolean },
-  epochUnitNs: bigint | undefined,
-  timeZone: string | undefined,
-): Record<string, unknown> {
-  return {
-    ...(series.name === undefined ? {} : { name: series.name }),
-    ...(series.tags === undefined ? {} : { tags: series.tags }),
-    columns: series.columns,
-    ...(series.values.length === 0
-      ? {}
-      : { values: series.values.map((row) => encodeRow(row, series.isTimed, epochUnitNs, timeZone)) }),
-    ...(series.isPartial === true ? { partial: true } : {}),
-  };
+  #openResults(): void {
+    if (this.#closers.length > DEPTH.none) return;
+    this.#text += '{';
+    this.#closers.push('}');
+    this.#isFirst = true;
+    this.#open('[', 'results');
+  }
+
+  #openResult(statementId: number): void {
+    if (this.#closers.length >= DEPTH.result) return;
+    this.#openResults();
+    this.#open('{');
+    this.#property('statement_id', statementId);
+  }
+
+  #openSeries(statementId: number, { name, tags, columns }: ResultSeries): void {
+    if (this.#options.chunkRows !== undefined && this.#closers.length >= DEPTH.series) this.#endChunk();
+    this.#openResult(statementId);
+    if (this.#closers.length < DEPTH.seriesList) this.#open('[', 'series');
+    this.#closeTo(DEPTH.seriesList);
+    this.#open('{');
+    this.#property('name', name);
+    this.#property('tags', tags);
+    this.#property('columns', columns);
+    this.#rowsInChunk = 0;
+  }
+
+  #endChunk(): void {
+    this.#markPartial(DEPTH.result);
+    this.#closeTo(DEPTH.none);
+  }
+
+  #markPartial(depth: number): void {
+    this.#closeTo(depth);
+    this.#property('partial', true);
+  }
+
+  #open(bracket: '{' | '[', key?: string): void {
+    this.#text += `${this.#start(key)}${bracket}`;
+    this.#closers.push(bracket === '{' ? '}' : ']');
+    this.#isFirst = true;
+  }
+
+  #closeTo(depth: number): void {
+    while (this.#closers.length > depth) {
+      const closer = this.#closers.pop();
+      this.#text += `${this.#isFirst ? '' : this.#lineBreak()}${closer}${this.#closers.length === 0 ? '\n' : ''}`;
+      this.#isFirst = false;
+    }
+  }
+
+  #property(key: string, value: unknown): void {
+    if (value !== undefined) this.#text += `${this.#start(key)}${this.#stringify(value)}`;
+  }
+
+  #items(items: readonly unknown[]): void {
+    if (this.#options.isPretty) for (const item of items) this.#text += `${this.#start()}${this.#stringify(item)}`;
+    else this.#text += `${this.#start()}${JSON.stringify(items).slice(1, -1)}`;
+  }
+
+  /** What stands before a property or an item. */
+  #start(key?: string): string {
+    const start = `${this.#isFirst ? '' : ','}${this.#lineBreak()}`;
+    this.#isFirst = false;
+    return key === undefined ? start : `${start}"${key}":${this.#options.isPretty ? ' ' : ''}`;
+  }
+
+  #stringify(value: unknown): string {
+    if (!this.#options.isPretty) return JSON.stringify(value);
+    return JSON.stringify(value, null, PRETTY_INDENT).replaceAll('\n', this.#lineBreak());
+  }
+
+  #lineBreak(): string {
+    return this.#options.isPretty ? `\n${PRETTY_INDENT.repeat(this.#closers.length)}` : '';
+  }
+
+  #take(): string {
+    const text = this.#text;
+    this.#text = '';
+    return text;
+  }
 }
 
 function encodeRow(

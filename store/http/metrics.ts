@@ -2,20 +2,25 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import { addCounter, addGauge, metricsPage } from '../../core/net/http/index.ts';
 import type { EngineStats } from '../engine/index.ts';
+import type { QueryStats, RunningQueries } from '../influxql/index.ts';
 import { authenticate } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { parametersOf } from './parameters.ts';
 
 /** GET /metrics, for every account that may query. A member of a group reports only on itself. */
-export function metricsRoute(app: FastifyInstance, { engine, authenticator }: StoreAppDeps): void {
-  const page = metricsPage((registry) => fillMetrics(registry, engine.stats()));
+export function metricsRoute(
+  app: FastifyInstance,
+  { engine, authenticator }: StoreAppDeps,
+  running: RunningQueries,
+): void {
+  const page = metricsPage((registry) => fillMetrics(registry, engine.stats(), running.stats()));
   app.get('/metrics', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
     return reply.type(page.contentType).send(await page.text());
   });
 }
 
-export function fillMetrics(registry: Registry, stats: EngineStats): void {
+export function fillMetrics(registry: Registry, stats: EngineStats, queries: QueryStats): void {
   const gauge = (name: string, help: string, value: number): void =>
     addGauge(registry, `lattice_store_${name}`, help).set(value);
   const counter = (name: string, help: string, value: number): void =>
@@ -28,6 +33,13 @@ export function fillMetrics(registry: Registry, stats: EngineStats): void {
   gauge('head_bytes', 'Memory used by points that are not in a data file yet.', stats.headBytes);
   gauge('cache_bytes', 'Memory used by the chunk cache.', stats.cacheBytes);
   gauge('damaged_parts', 'Unreadable chunks and log sections found since the start.', stats.damaged);
+  gauge('queries_running', 'Queries in progress.', queries.running);
+  gauge('query_memory_bytes', 'Estimated memory of the queries in progress.', queries.heldBytes);
+  counter(
+    'queries_refused',
+    'Queries ended by a memory, row or time limit, or because the client stalled.',
+    queries.refused,
+  );
   counter('points_written', 'Points written.', stats.pointsWritten);
   counter('points_dropped', 'Points rejected, including malformed lines.', stats.pointsDropped);
   counter('points_quarantined', 'Points rejected because of a series limit.', stats.pointsQuarantined);

@@ -9,8 +9,8 @@ const UNITS = [
 ] as const;
 
 export function showQueries({ running, monotonicMs }: QueryContext): StatementResult {
-  const rows = running.list().map(({ id, text, database, startMs, isKilled }) => {
-    return [id, text, database, formatElapsed(monotonicMs() - startMs), isKilled ? 'killed' : 'running'];
+  const rows = running.list().map(({ id, text, database, startMs, stopped }) => {
+    return [id, text, database, formatElapsed(monotonicMs() - startMs), stopped === undefined ? 'running' : 'killed'];
   });
   return { series: [{ columns: ['qid', 'query', 'database', 'duration', 'status'], values: rows, isTimed: false }] };
 }

@@ -1,12 +1,13 @@
 export type { Statement } from './ast.ts';
-export type { QueryContext } from './context.ts';
+export { giveWay, type QueryContext, timedOut } from './context.ts';
 export { executeStatement, isReadOnly } from './execute.ts';
 export type { EndPoint, FarMeasurement } from './far.ts';
 export { accumulatorsFor } from './functions/index.ts';
 export { parseQuery } from './parser.ts';
 export type { ResultSeries, ResultValue, StatementResult } from './result.ts';
-export { RunningQueries } from './running-queries.ts';
+export { INTERRUPTED, type QueryStats, RunningQueries, type RunningQuery } from './running-queries.ts';
 export { endOf } from './select/index.ts';
+export { BYTES, rowBytes } from './sizes.ts';
 export { zoneOffsetNs } from './time-zone.ts';
 export {
   type FoldRange,

@@ -7,6 +7,8 @@ export interface ResultSeries {
   columns: string[];
   values: ResultValue[][];
   isTimed: boolean;
+  /** These are further rows of the series that was sent last. */
+  isContinued?: boolean;
 }
 
 export interface StatementResult {

@@ -18,12 +18,16 @@ export interface SelectPlan {
   timeName: string;
 }
 
-/** Checks a SELECT and finds out what its names mean. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_NOT_FOUND. */
-export function planSelect(statement: SelectStatement, context: QueryContext): SelectPlan {
+/** Checks a SELECT and finds out what its names mean; `onColumns` is told how many each wildcard adds. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_NOT_FOUND. */
+export function planSelect(
+  statement: SelectStatement,
+  context: QueryContext,
+  onColumns: (count: number) => void,
+): SelectPlan {
   const reduced = reduceFields(statement);
   checkSelect(reduced, { nowNs: context.nowNs });
   const types = new Types((source) => measurementsOf(context, source));
-  const resolved = resolveNames(withoutTime(reduced), types);
+  const resolved = resolveNames(withoutTime(reduced), types, onColumns);
   for (const { expr } of resolved.fields) types.typeOf(expr, []);
   const time = statement.fields.find((field) => isTimeField(field) && field.alias !== undefined);
   return { statement: resolved, timeName: time?.alias ?? 'time' };

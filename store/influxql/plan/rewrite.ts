@@ -11,9 +11,13 @@ interface Name {
 }
 
 /** Gives every name its type, and puts the names for wildcards and regular expressions; subqueries first. */
-export function resolveNames(statement: SelectStatement, types: Types): SelectStatement {
+export function resolveNames(
+  statement: SelectStatement,
+  types: Types,
+  onColumns: (count: number) => void,
+): SelectStatement {
   const sources = statement.sources.map((source) =>
-    source.type === 'subquery' ? { ...source, statement: resolveNames(source.statement, types) } : source,
+    source.type === 'subquery' ? { ...source, statement: resolveNames(source.statement, types, onColumns) } : source,
   );
   const typed = (expr: Expr): Expr => withTypes(expr, (ref) => types.typeOf(ref, sources));
   const fields = statement.fields.map((field) => ({ ...field, expr: typed(field.expr) }));
@@ -33,10 +37,14 @@ export function resolveNames(statement: SelectStatement, types: Types): SelectSt
     for (const name of tags) if (!grouped.has(name)) names.push({ name, type: 'tag' });
   }
   names.sort((a, b) => compareBytes(a.name, b.name) || Number(a.type === 'tag') - Number(b.type === 'tag'));
+  const counted = <T>(columns: T[]): T[] => {
+    onColumns(columns.length);
+    return columns;
+  };
   return {
     ...resolved,
-    fields: fields.flatMap((field) => spreadField(field, names)),
-    groupBy: statement.groupBy.flatMap((dimension) => spreadDimension(dimension, tags)),
+    fields: fields.flatMap((field) => counted(spreadField(field, names))),
+    groupBy: statement.groupBy.flatMap((dimension) => counted(spreadDimension(dimension, tags))),
   };
 }
 

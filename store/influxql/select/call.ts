@@ -3,6 +3,7 @@ import type { CallExpr, Expr, RefExpr, Source } from '../ast.ts';
 import { accumulatorsFor, isTransform, type Step, type Transformer, transformerFor } from '../functions/index.ts';
 import type { Kind } from '../operators.ts';
 import { kindOfRef, kindOfResult, TIME_MIN_NS } from '../plan/index.ts';
+import { BYTES } from '../sizes.ts';
 import { fillWindows } from './fill.ts';
 import { foldPoints } from './fold.ts';
 import { integrate } from './integral.ts';
@@ -31,11 +32,12 @@ export async function computeCalls(calls: readonly CallExpr[], options: Options,
   const shared = requests.filter((request) => request !== undefined);
   const folded = await foldSources(shared, scope.sources, options, scope.run);
   const streams: Stream[] = [];
+  let next = 0;
   for (const [at, call] of calls.entries()) {
     const request = requests[at];
     if (request === undefined) streams.push(await computeCall(call, options, scope));
     else {
-      const points = folded[shared.indexOf(request)] as Point[];
+      const points = folded[next++] as Point[];
       streams.push(perWindow(call, { kind: kindOfResult(call), points }, options, scope));
     }
   }
@@ -59,7 +61,7 @@ async function computeCall(call: CallExpr, options: Options, scope: CallScope): 
   const [first] = call.args as [Expr];
   if (first.type === 'call') {
     const distinct = await computeCall(first, options, scope);
-    const points = foldPoints(distinct.points, accumulatorsFor('count', distinct.kind), options);
+    const points = foldPoints(distinct.points, accumulatorsFor('count', distinct.kind), options, scope.run.reader);
     return perWindow(call, { kind: 'integer', points }, options, scope);
   }
   const ref = first as RefExpr;
@@ -105,6 +107,7 @@ async function computeTransform(call: CallExpr, options: Options, scope: CallSco
   const isRate = call.name.endsWith('derivative');
   const unitNs = isRate ? (unitOf(call) ?? options.interval?.lengthNs ?? NS_PER_S) : (unitOf(call) ?? 1n);
   const settings = { kind: input.kind, unitNs, isDescending: options.isDescending, size: numberOf(call.args[1]) };
+  scope.run.reader.hold(input.points.length * BYTES.point);
   const transformers = new Map<string, Transformer>();
   const points: Point[] = [];
   for (const point of input.points) {
@@ -140,10 +143,12 @@ async function extremePoints(
   const finer = { ...options, groupBy: sortedKeys(options.groupBy, names) };
   const best = call.name === 'top' ? 'max' : 'min';
   const points = await foldOne({ name: best, ref, size: 0, create: accumulatorsFor(best, kind) }, finer, scope);
-  if (!scope.isWritten) return foldPoints(points, create, options);
+  if (!scope.isWritten) return foldPoints(points, create, options, scope.run.reader);
   // Folding keeps only the tags of GROUP BY, so each point carries its position along to get the others back.
   const numbered = points.map((point, at) => ({ ...point, beside: [...point.beside, at] }));
-  return foldPoints(numbered, create, options).map((point) => points[point.beside.at(-1) as number] as Point);
+  return foldPoints(numbered, create, options, scope.run.reader).map(
+    (point) => points[point.beside.at(-1) as number] as Point,
+  );
 }
 
 /** Puts the points at the starts of their windows and fills the empty ones. */

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
 import { castTo, isNumericKind, type Kind } from '../operators.ts';
@@ -6,6 +7,7 @@ import type { ResultValue } from '../result.ts';
 /** Reads fields of one measurement out of rows, and notes which ones a scan must fetch. */
 export class FieldReader {
   readonly fields: Field[] = [];
+  readonly #columns = new Map<Field, number>();
   readonly #measurement: Measurement;
 
   constructor(measurement: Measurement) {
@@ -25,8 +27,7 @@ export class FieldReader {
   columnOf(ref: RefExpr): number | undefined {
     const field = this.#fieldOf(ref);
     if (field === undefined) return undefined;
-    const index = this.fields.indexOf(field);
-    return index >= 0 ? index + 1 : this.fields.push(field);
+    return getOrCreate(this.#columns, field, () => this.fields.push(field));
   }
 
   reader(ref: RefExpr): ((row: ScanRow) => ResultValue) | undefined {

@@ -4,6 +4,8 @@ import type { Fill } from '../ast.ts';
 import type { QueryLimits } from '../context.ts';
 import { castTo, type Kind, narrow } from '../operators.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
+import type { Reader } from '../reader.ts';
+import { rowBytes } from '../sizes.ts';
 import type { Options, Run } from './options.ts';
 import { bySeries, type Point, type Stream } from './points.ts';
 import { magnitude, offsetAt, windowOf } from './windows.ts';
@@ -13,7 +15,7 @@ export function fillWindows(stream: Stream, fill: Fill, options: Options, { cont
   const filler = new Filler(stream.kind, fill, options, context.limits.queryBucketsMax);
   const all: Point[] = [];
   for (const points of bySeries(stream.points)) {
-    for (const point of filler.fill(points)) all.push(point);
+    for (const point of filler.fill(points, reader)) all.push(point);
     // A hundred series with a point each may have millions of windows.
     reader.assertRoom(all.length);
   }
@@ -40,7 +42,7 @@ class Filler {
   }
 
   /** The points of one series, in order. */
-  fill(points: readonly Point[]): Point[] {
+  fill(points: readonly Point[], reader: Reader): Point[] {
     const { isDescending, timeZone } = this.#options;
     const filled: Point[] = [];
     let at = 0;
@@ -53,6 +55,7 @@ class Filler {
       const isOver = isDescending ? timeNs < this.#lastNs || this.#lastNs === TIME_MIN_NS : timeNs > this.#lastNs;
       if (next === undefined && isOver) return filled;
       if (next === undefined || (isDescending ? next.timeNs < timeNs : next.timeNs > timeNs)) {
+        reader.hold(rowBytes(first.beside));
         filled.push({
           ...first,
           timeNs,

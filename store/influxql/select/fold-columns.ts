@@ -12,7 +12,7 @@ import {
   type VectorWindow,
 } from '../vector/index.ts';
 import { type Fold, type Place, placeOf } from './fold.ts';
-import { type BoundSeries, fetchGroups, type SeriesGroup } from './measurement.ts';
+import type { BoundSeries, SeriesGroup } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 
 /** A function of a field, and where its points go. */
@@ -48,6 +48,7 @@ export async function foldColumns(
   });
   const range = rangeWithin(options, run);
   const request = { calls, grid: interval, parts: partsOf(measurement, calls, range, interval) };
+  const hold = (bytes: number): void => run.reader.hold(bytes);
   let windowsBefore = 0;
   const passed: Passed = (rows, level, windowsHere) => {
     run.reader.assertRoom(windowsBefore + windowsHere);
@@ -60,11 +61,19 @@ export async function foldColumns(
     range,
     (rows) => run.reader.passed(rows),
   );
-  if (found === undefined) await fetchGroups(measurement, groups, { fields: calls.map(({ field }) => field) }, options);
+  if (found === undefined) {
+    const whole = { fromNs: options.fromNs, toNs: options.toNs, descending: false, rowsMax: Number.POSITIVE_INFINITY };
+    await far?.fetch?.(
+      lists.flatMap(({ series }) => series),
+      calls.map(({ field }) => field),
+      whole,
+    );
+  }
   const folded: { place: Place; windows: VectorWindow[][] }[] = [];
   for (const [at, { dimensions, tags, series }] of lists.entries()) {
-    const windows = found?.[at] ?? (await foldSeries(measurement, series, request, passed));
+    const windows = found?.[at] ?? (await foldSeries(measurement, series, request, passed, hold));
     if (windows === undefined) return false;
+    for (const one of series) measurement.release?.(one);
     windowsBefore += windows[0]?.length ?? 0;
     folded.push({ place: placeOf(measurement.name, dimensions, tags), windows });
   }

@@ -1,6 +1,8 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
 import type { Accumulator, Origin, Outcome } from '../functions/index.ts';
+import type { Reader } from '../reader.ts';
+import { BYTES, valueBytes } from '../sizes.ts';
 import type { Options } from './options.ts';
 import type { Point } from './points.ts';
 import { subsetOf, type Tags } from './tags.ts';
@@ -39,43 +41,59 @@ export type Sink = (value: FieldValue, timeNs: bigint, row: unknown) => void;
 export class Fold {
   readonly #create: () => Accumulator;
   readonly #options: Options;
+  readonly #reader: Reader;
   /** By place. */
   readonly #cells = new Map<string, Cells>();
   /** Windows that have points, and the points that their accumulators keep. */
   held = 0;
+  #samples = 0;
+  #sampleBytes = 0;
 
-  constructor(create: () => Accumulator, options: Options) {
+  constructor(create: () => Accumulator, options: Options, reader: Reader) {
+    this.#reader = reader;
     this.#create = create;
     this.#options = options;
   }
 
   /** Takes the points of one series. Neighbours mostly fall into one window, which is looked up once. */
   sink(place: Place, origin: Origin): Sink {
-    const cells = this.#cellsAt(place);
-    cells.open ??= new Map();
-    const { all, open } = cells;
+    const rowBytes = this.#options.beside.length === 0 ? 0 : BYTES.point + BYTES.value * this.#options.beside.length;
     let window = { startNs: 1n, endNs: 0n };
     let accumulator: Accumulator | undefined;
     return (value, timeNs, row) => {
       if (accumulator === undefined || timeNs < window.startNs || timeNs >= window.endNs) {
         window = windowOf(this.#options, timeNs);
         const { startNs } = window;
-        accumulator = open.get(startNs);
+        const cells = this.#cellsAt(place);
+        cells.open ??= new Map();
+        accumulator = cells.open.get(startNs);
         if (accumulator === undefined) {
+          this.#reader.hold(BYTES.window + BYTES.point + rowBytes + valueBytes(value));
           accumulator = this.#create();
-          open.set(startNs, accumulator);
-          all.push({ place, startNs, result: accumulator });
+          cells.open.set(startNs, accumulator);
+          cells.all.push({ place, startNs, result: accumulator });
           this.held++;
         }
       }
       const before = accumulator.held ?? 0;
       accumulator.add(value, timeNs, row, origin);
-      this.held += (accumulator.held ?? 0) - before;
+      const samples = (accumulator.held ?? 0) - before;
+      if (samples === 0) return;
+      this.held += samples;
+      // Which samples were dropped is unknown, so their strings count as average ones.
+      const bytes =
+        samples > 0
+          ? BYTES.sample + rowBytes + valueBytes(value)
+          : Math.round((samples * this.#sampleBytes) / this.#samples);
+      this.#reader.hold(bytes);
+      this.#samples += samples;
+      this.#sampleBytes += bytes;
     };
   }
 
   /** Takes what a window comes to, computed elsewhere; nothing else may go into that window, nor points to that place. */
   put(place: Place, startNs: bigint, outcome: Outcome): void {
+    this.#reader.hold(BYTES.point);
     this.#cellsAt(place).all.push({ place, startNs, result: outcome });
   }
 
@@ -104,6 +122,7 @@ export class Fold {
   #cellsAt({ id }: Place): Cells {
     let cells = this.#cells.get(id);
     if (cells === undefined) {
+      this.#reader.hold(BYTES.window);
       cells = { all: [], open: undefined };
       this.#cells.set(id, cells);
     }
@@ -119,8 +138,13 @@ const NOTHING: readonly never[] = [];
 const POINT_ORIGIN: Origin = { besideOf: (point) => (point as Point).beside };
 
 /** Folds points that a query has already. */
-export function foldPoints(points: readonly Point[], create: () => Accumulator, options: Options): Point[] {
-  const fold = new Fold(create, options);
+export function foldPoints(
+  points: readonly Point[],
+  create: () => Accumulator,
+  options: Options,
+  reader: Reader,
+): Point[] {
+  const fold = new Fold(create, options, reader);
   feed(fold, points, options);
   return fold.finish();
 }

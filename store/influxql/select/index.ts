@@ -1,5 +1,7 @@
 export { bindCondition } from './condition.ts';
 export { endOf } from './end-point.ts';
 export { FieldReader } from './field-reader.ts';
-export { select, selectTable } from './select.ts';
-export { sortedKeys, subsetOf, type Tags } from './tags.ts';
+export { prefetched } from './measurement.ts';
+export { type Selection, select, withSelection } from './select.ts';
+export type { Row } from './table.ts';
+export { NO_TAGS, sortedKeys, subsetOf, type Tags } from './tags.ts';

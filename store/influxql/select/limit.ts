@@ -2,14 +2,18 @@ import type { Page } from '../ast.ts';
 import { isSameSeries, type Point } from './points.ts';
 
 /** LIMIT and OFFSET, which hold for each series. */
-export function limitPoints(points: Point[], { limit, offset }: Page): Point[] {
-  if (limit === 0 && offset === 0) return points;
+export function limitPoints(points: Point[], page: Page): Point[] {
+  return page.limit === 0 && page.offset === 0 ? points : points.filter(pageFilter(page));
+}
+
+/** The same for points that come one by one. */
+export function pageFilter({ limit, offset }: Page): (point: Point) => boolean {
   let count = 0;
   let previous: Point | undefined;
-  return points.filter((point) => {
+  return (point) => {
     if (previous === undefined || !isSameSeries(previous, point)) count = 0;
     previous = point;
     count++;
     return count > offset && (limit === 0 || count - offset <= limit);
-  });
+  };
 }

@@ -1,12 +1,25 @@
 import type { Point } from './points.ts';
 
+/** The next points of a series, from `at` on. */
+export interface Head {
+  points: Point[];
+  at: number;
+  /** Whether further points may follow these. */
+  hasMore: boolean;
+}
+
+const BATCH_VALUES = 4_096;
+
 /**
- * Merges sorted lists by time into one. Points of one stamp come in the order in which Go's container/heap gives them up,
+ * Merges series by time, in batches; `refill` is called when one has run out. Points of one stamp come in the order in which Go's container/heap gives them up,
  * so that equal stamps stand as influxd shows them. https://cs.opensource.google/go/go/+/master:src/container/heap/heap.go
  */
-export function mergeSorted(lists: readonly Point[][], isDescending: boolean): Point[] {
-  const heap: Head[] = lists.filter((list) => list.length > 0).map((points) => ({ points, at: 0 }));
-  if (heap.length < 2) return [...(heap[0]?.points ?? [])];
+export async function* mergeSorted<H extends Head>(
+  heads: readonly H[],
+  isDescending: boolean,
+  refill: (dry: H) => Promise<void>,
+): AsyncGenerator<Point[]> {
+  const heap = heads.filter(({ points }) => points.length > 0);
   const isBefore = (a: Head, b: Head): boolean => {
     const x = a.points[a.at] as Point;
     const y = b.points[b.at] as Point;
@@ -14,23 +27,24 @@ export function mergeSorted(lists: readonly Point[][], isDescending: boolean): P
     return isTextBefore(x.beside, y.beside, isDescending);
   };
   for (let at = (heap.length >> 1) - 1; at >= 0; at--) sink(heap, at, heap.length, isBefore);
-  const merged: Point[] = [];
+  let merged: Point[] = [];
   while (heap.length > 0) {
     const last = heap.length - 1;
     swap(heap, 0, last);
     sink(heap, 0, last, isBefore);
-    const head = heap.pop() as Head;
-    merged.push(head.points[head.at] as Point);
-    if (++head.at === head.points.length) continue;
+    const head = heap.pop() as H;
+    const point = head.points[head.at++] as Point;
+    const isDry = head.at === head.points.length && head.hasMore;
+    if (merged.push(point) * (point.beside.length + 1) >= BATCH_VALUES || isDry) {
+      yield merged;
+      merged = [];
+    }
+    if (isDry) await refill(head);
+    if (head.at === head.points.length) continue;
     heap.push(head);
     rise(heap, heap.length - 1, isBefore);
   }
-  return merged;
-}
-
-interface Head {
-  points: readonly Point[];
-  at: number;
+  yield merged;
 }
 
 type Order = (a: Head, b: Head) => boolean;

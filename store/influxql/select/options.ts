@@ -1,7 +1,9 @@
+import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, Fill, Page, RefExpr, SelectStatement } from '../ast.ts';
-import type { QueryContext, Reader } from '../context.ts';
+import type { QueryContext } from '../context.ts';
 import { isTransform } from '../functions/index.ts';
 import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
+import type { Reader } from '../reader.ts';
 import type { Table } from './table.ts';
 import { sortedKeys } from './tags.ts';
 
@@ -34,6 +36,8 @@ export interface Run {
   /** Nothing outside is read, whatever a function within a subquery would like to have from before. */
   fromNs: bigint;
   toNs: bigint;
+  /** Read in place of the statement's source, when that is computed in batches. */
+  only?: { measurement: Measurement; series?: readonly Series[] };
 }
 
 /** What a statement and its subqueries may read: its range, and before it the windows that its functions look back to. */

@@ -2,6 +2,7 @@ import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
 import type { Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
+import { rowBytes, valueBytes } from '../sizes.ts';
 import type { Tags } from './tags.ts';
 
 /** A value on its way through a query. */
@@ -19,6 +20,10 @@ export interface Point {
 export interface Stream {
   kind: Kind;
   points: Point[];
+}
+
+export function pointBytes({ value, beside }: Point): number {
+  return valueBytes(value) + rowBytes(beside);
 }
 
 export function isSameSeries(a: Point, b: Point): boolean {

@@ -1,14 +1,15 @@
 import { RE2JS } from 're2js';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import type { CallExpr, Expr, RefExpr, SelectStatement } from '../ast.ts';
+import type { CallExpr, Expr, RefExpr, SelectStatement, Source } from '../ast.ts';
 import { type Compiled, compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';
 import { columnNames, extraColumns, kindOfResult, print } from '../plan/index.ts';
 import type { ResultValue } from '../result.ts';
+import { rowBytes } from '../sizes.ts';
 import { computeCalls, SELECTORS } from './call.ts';
 import { limitPoints } from './limit.ts';
 import type { Options, Run } from './options.ts';
-import { compareSeries, isSameSeries, type Point, type Stream } from './points.ts';
+import { compareSeries, isSameSeries, type Point } from './points.ts';
 import { readSources } from './sources.ts';
 import type { Row, Table } from './table.ts';
 
@@ -20,69 +21,96 @@ interface Slot {
 
 type Values = ResultValue[];
 
-/** Rows that are put together before the clock is looked at. */
-const TURN_ROWS = 4_096;
+/** Values that are put into rows before the clock is looked at. */
+const TURN_VALUES = 16_384;
 
 /** Computes the rows of a SELECT whose plan is made, in order of series and time. */
 export async function computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table> {
-  const symbols = new Symbols();
-  const exprs = statement.fields.flatMap((field): Expr[] => [
-    field.expr,
-    ...(statement.target === undefined ? extraColumns(field.expr) : []),
-  ]);
-  const compiled = exprs.map((expr) => symbols.compile(expr));
-  const names = columnNames(statement);
-  const columns = compiled.map(({ kind }, at) => ({ name: names[at] as string, kind }));
-  const scanners = await scannersOf(statement, symbols, options, run);
-  const rows: Row[] = [];
-  const values: Values = Array.from({ length: symbols.size }, () => null);
-  let series: Point | undefined;
-  for (;;) {
-    const head = nextHead(scanners, options.isDescending);
-    if (head === undefined) return { columns, rows };
-    if (series === undefined || !isSameSeries(series, head)) values.fill(null);
-    series = head;
-    for (const scanner of scanners) scanner.take(head, values);
-    // What is read as it stands has been counted there.
-    if (symbols.calls.size > 0) run.reader.hold(1);
-    const { name, tags, timeNs } = head;
-    rows.push({ name, tags, timeNs, values: compiled.map((column) => shown(column.read(values))) });
-    if (rows.length % TURN_ROWS === 0) await run.reader.passed(0);
+  const builder = new RowBuilder(statement);
+  return { columns: builder.columns, rows: await builder.compute(statement.sources, options, run) };
+}
+
+/** Puts the points of a statement's names and functions together into rows, whole or batch after batch. */
+export class RowBuilder {
+  readonly columns: Table['columns'];
+  readonly calls: readonly CallExpr[];
+  /** The fields and tags outside of functions. Their order decides between rows of one timestamp. */
+  readonly beside: readonly RefExpr[];
+  readonly #besideSlots: readonly Slot[];
+  readonly #symbols = new Symbols();
+  readonly #compiled: readonly Compiled<Values>[];
+  readonly #isWritten: boolean;
+  /** Of the last row, for fill(previous). */
+  readonly #values: Values;
+  #series: Point | undefined;
+
+  constructor(statement: SelectStatement) {
+    const symbols = this.#symbols;
+    this.#isWritten = statement.target !== undefined;
+    const exprs = statement.fields.flatMap(({ expr }): Expr[] => [
+      expr,
+      ...(this.#isWritten ? [] : extraColumns(expr)),
+    ]);
+    this.#compiled = exprs.map((expr) => symbols.compile(expr));
+    const names = columnNames(statement);
+    this.columns = this.#compiled.map(({ kind }, at) => ({ name: names[at] as string, kind }));
+    this.calls = [...symbols.calls.values()].map(({ expr }) => expr);
+    const beside = [...symbols.refs.values()].sort((a, b) => compareBytes(a.expr.name, b.expr.name));
+    this.beside = beside.map(({ expr }) => expr);
+    this.#besideSlots = beside.map(({ slot }) => slot);
+    this.#values = Array.from({ length: symbols.size }, () => null);
+  }
+
+  /** Reads the sources, and computes the functions over them. */
+  async compute(sources: readonly Source[], options: Options, run: Run): Promise<Row[]> {
+    const scope: Options = { ...options, beside: this.beside };
+    if (this.calls.length === 0) {
+      if (this.#besideSlots.every((slot) => slot.kind === undefined)) return [];
+      return this.rowsOf(limitPoints(await readSources(undefined, sources, scope, run), options.rows), options, run);
+    }
+    const calls = [...this.#symbols.calls.values()].filter(({ slot }) => slot.kind !== undefined);
+    const isSelector = this.calls.length === 1 && calls.every(({ expr }) => SELECTORS.has(expr.name));
+    const streams = await computeCalls(
+      calls.map(({ expr }) => expr),
+      { ...scope, rows: { limit: 0, offset: 0 } },
+      { sources, run, isSelector, isWritten: this.#isWritten },
+    );
+    const scanners = streams.map(
+      ({ points }, at) =>
+        new Scanner(limitPoints(points, options.rows), [calls[at]?.slot, ...this.#besideSlots], options),
+    );
+    return this.#assemble(scanners, options, run);
+  }
+
+  /** For a statement without functions. */
+  rowsOf(points: readonly Point[], options: Options, run: Run): Promise<Row[]> {
+    return this.#assemble([new Scanner(points, [undefined, ...this.#besideSlots], options)], options, run);
+  }
+
+  async #assemble(scanners: readonly Scanner[], options: Options, { reader }: Run): Promise<Row[]> {
+    const rows: Row[] = [];
+    const values = this.#values;
+    const turnRows = Math.ceil(TURN_VALUES / this.columns.length);
+    for (;;) {
+      const head = nextHead(scanners, options.isDescending);
+      if (head === undefined) break;
+      if (this.#series === undefined || !isSameSeries(this.#series, head)) values.fill(null);
+      this.#series = head;
+      for (const scanner of scanners) scanner.take(head, values);
+      const { name, tags, timeNs } = head;
+      const row = { name, tags, timeNs, values: this.#compiled.map((column) => shown(column.read(values))) };
+      // Raw rows are counted where they are read.
+      reader.hold(rowBytes(row.values), this.calls.length > 0 ? 1 : 0);
+      if (rows.push(row) % turnRows === 0) await reader.passed(0);
+    }
+    await reader.passed(0);
+    return rows;
   }
 }
 
 /** No number is shown as null. */
 function shown(value: ReturnType<Compiled<Values>['read']>): ResultValue {
   return value instanceof RE2JS || (typeof value === 'number' && Number.isNaN(value)) ? null : value;
-}
-
-async function scannersOf(
-  statement: SelectStatement,
-  symbols: Symbols,
-  options: Options,
-  run: Run,
-): Promise<Scanner[]> {
-  // Their order decides between rows of one stamp.
-  const beside = [...symbols.refs.values()].sort((a, b) => compareBytes(a.expr.name, b.expr.name));
-  const scope: Options = { ...options, beside: beside.map(({ expr }) => expr) };
-  const besideSlots = beside.map(({ slot }) => slot);
-  const calls = [...symbols.calls.values()].filter(({ slot }) => slot.kind !== undefined);
-  if (symbols.calls.size === 0) {
-    if (besideSlots.every((slot) => slot.kind === undefined)) return [];
-    const points = await readSources(undefined, statement.sources, scope, run);
-    return [new Scanner(limitPoints(points, options.rows), [undefined, ...besideSlots], options)];
-  }
-  const isSelector = symbols.calls.size === 1 && calls.every(({ expr }) => SELECTORS.has(expr.name));
-  const plain: Options = { ...scope, rows: { limit: 0, offset: 0 } };
-  const streams = await computeCalls(
-    calls.map(({ expr }) => expr),
-    plain,
-    { sources: statement.sources, run, isSelector, isWritten: statement.target !== undefined },
-  );
-  return streams.map(
-    ({ points }: Stream, at) =>
-      new Scanner(limitPoints(points, options.rows), [calls[at]?.slot, ...besideSlots], options),
-  );
 }
 
 /** Equal names and equal functions are computed once. */

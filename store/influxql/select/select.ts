@@ -1,62 +1,110 @@
 import type { SelectStatement } from '../ast.ts';
-import { type QueryContext, Reader } from '../context.ts';
+import type { QueryContext } from '../context.ts';
 import { planSelect } from '../plan/index.ts';
+import { Reader } from '../reader.ts';
 import type { ResultSeries, StatementResult } from '../result.ts';
+import { BYTES, rowBytes } from '../sizes.ts';
+import { rowBatches } from './batches.ts';
 import { checkBuckets } from './fill.ts';
-import { optionsOf, readingRange } from './options.ts';
-import { computeRows } from './rows.ts';
+import { optionsOf, type Run, readingRange } from './options.ts';
+import { computeRows, RowBuilder } from './rows.ts';
 import type { Row, Table } from './table.ts';
+import { warningsOf } from './warnings.ts';
 
-/** Runs a SELECT. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, QUERY_LIMIT, STORE_NOT_FOUND. */
-export async function select(statement: SelectStatement, context: QueryContext): Promise<StatementResult> {
-  const { columns, rows, timeName, isGrouped } = await selectTable(statement, context);
-  return {
-    series: seriesOf(rows, [timeName, ...columns.map(({ name }) => name)], isGrouped),
-    ...(statement.timeZone === undefined ? {} : { timeZone: statement.timeZone }),
-  };
-}
+/** Rows are sent once they take this much. Until then a statement can fail without output, or be run again. */
+const SEND_BYTES = 2 * 1024 * 1024;
 
-interface SelectTable extends Table {
-  timeName: string;
-  isGrouped: boolean;
+/**
+ * Runs a SELECT. With `context.output`, a long result is sent there and only its end is returned. Throws QUERY_SYNTAX,
+ * QUERY_UNSUPPORTED, QUERY_LIMIT, STORE_BUSY, STORE_NOT_FOUND.
+ */
+export function select(statement: SelectStatement, context: QueryContext): Promise<StatementResult> {
+  const { output } = context;
+  output?.begin();
+  return withSelection(statement, context, async (selection) => {
+    const { batches, reader, isGrouped } = selection;
+    const columns = [selection.timeName, ...selection.columns.map(({ name }) => name)];
+    const zone = statement.timeZone === undefined ? {} : { timeZone: statement.timeZone };
+    let series: ResultSeries[] = [];
+    let held = { bytes: 0, rows: 0 };
+    let last: Row | undefined;
+    let hasSent = false;
+    for await (const rows of batches) {
+      let bytes = 0;
+      for (const row of rows) {
+        const isContinued = last !== undefined && last.name === row.name && last.tags.id === row.tags.id;
+        if (!isContinued || series.length === 0) {
+          const tags = isGrouped ? { tags: row.tags.values } : {};
+          series.push({
+            name: row.name,
+            ...tags,
+            columns,
+            values: [],
+            isTimed: true,
+            ...(isContinued && { isContinued }),
+          });
+        }
+        last = row;
+        (series.at(-1) as ResultSeries).values.push([row.timeNs, ...row.values]);
+        bytes += rowBytes(row.values);
+      }
+      reader.hold(bytes, rows.length);
+      held = { bytes: held.bytes + bytes, rows: held.rows + rows.length };
+      rows.length = 0;
+      if (output === undefined || held.bytes < SEND_BYTES) continue;
+      await output.send({ series, ...zone, ...(!hasSent && selection.messages()) });
+      hasSent = true;
+      series = [];
+      reader.hold(-held.bytes, -held.rows);
+      held = { bytes: 0, rows: 0 };
+    }
+    return { series, ...zone, ...selection.messages() };
+  });
 }
 
 /** The rows of a SELECT before they are put into series. */
-export async function selectTable(statement: SelectStatement, context: QueryContext): Promise<SelectTable> {
-  const plan = planSelect(statement, context);
-  const options = optionsOf(plan.statement, context);
-  checkBuckets(options, context.limits);
-  const table = await computeRows(plan.statement, options, {
-    context,
-    reader: new Reader(context, columnsOf(plan.statement)),
-    computeRows,
-    ...readingRange(plan.statement, options),
-  });
-  return { ...table, timeName: plan.timeName, isGrouped: options.dimensions.length > 0 };
+export interface Selection {
+  columns: Table['columns'];
+  timeName: string;
+  isGrouped: boolean;
+  batches: AsyncIterable<Row[]>;
+  reader: Reader;
+  /** Warnings about the data that has been read by now. */
+  messages(): Pick<StatementResult, 'messages'>;
+}
+
+/** Plans a SELECT, and releases its memory when `use` has ended. */
+export async function withSelection<T>(
+  statement: SelectStatement,
+  context: QueryContext,
+  use: (selection: Selection) => Promise<T>,
+): Promise<T> {
+  const reader = new Reader(context);
+  try {
+    const plan = planSelect(statement, context, (columns) => reader.hold(columns * BYTES.column));
+    const options = optionsOf(plan.statement, context);
+    checkBuckets(options, context.limits);
+    reader.columns = columnsOf(plan.statement);
+    const run: Run = { context, reader, computeRows, ...readingRange(plan.statement, options) };
+    const builder = new RowBuilder(plan.statement);
+    return await use({
+      columns: builder.columns,
+      timeName: plan.timeName,
+      isGrouped: options.dimensions.length > 0,
+      batches: rowBatches(plan.statement, builder, options, run),
+      reader,
+      messages() {
+        const texts = [...new Set(warningsOf(plan.statement, options, run))];
+        return texts.length === 0 ? {} : { messages: texts.map((text) => ({ level: 'warning', text })) };
+      },
+    });
+  } finally {
+    reader.close();
+  }
 }
 
 /** Of the statement or of a subquery, whichever has more. */
 function columnsOf({ fields, sources }: SelectStatement): number {
   const inner = sources.map((source) => (source.type === 'subquery' ? columnsOf(source.statement) : 0));
   return Math.max(fields.length, ...inner);
-}
-
-/** Neighbouring rows of one series make one series of the answer. */
-function seriesOf(rows: readonly Row[], columns: string[], isGrouped: boolean): ResultSeries[] {
-  const series: ResultSeries[] = [];
-  let last: Row | undefined;
-  for (const row of rows) {
-    if (last === undefined || last.name !== row.name || last.tags.id !== row.tags.id) {
-      series.push({
-        name: row.name,
-        ...(isGrouped ? { tags: { ...row.tags.values } } : {}),
-        columns,
-        values: [],
-        isTimed: true,
-      });
-    }
-    last = row;
-    (series.at(-1) as ResultSeries).values.push([row.timeNs, ...row.values]);
-  }
-  return series;
 }

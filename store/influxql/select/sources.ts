@@ -1,18 +1,20 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Measurement, ScanRow } from '../../engine/index.ts';
-import type { RefExpr, Source } from '../ast.ts';
+import type { MeasurementSource, RefExpr, Source } from '../ast.ts';
 import { type Accumulator, takesKind } from '../functions/index.ts';
 import { kindOfRef } from '../plan/index.ts';
 import type { ResultValue } from '../result.ts';
+import { BYTES } from '../sizes.ts';
 import { measurementsOf } from '../sources.ts';
 import { endPoints } from './end-point.ts';
 import { FieldReader } from './field-reader.ts';
 import { Fold, feed, placeOf } from './fold.ts';
 import { foldColumns } from './fold-columns.ts';
 import { limitPoints } from './limit.ts';
-import { fetchGroups, groupsOf, readPoints } from './measurement.ts';
+import { groupsOf, prefetched } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
-import { compareSeries, type Point } from './points.ts';
+import { compareSeries, type Point, pointBytes } from './points.ts';
+import { scanPoints } from './scan-points.ts';
 import { readSubquery } from './subquery.ts';
 
 /** Every point of a field, or, without one, every row, out of all that a FROM names. */
@@ -26,7 +28,7 @@ export async function readSources(
   for (const source of sources) {
     if (source.type === 'subquery') parts.push(await readSubquery(source.statement, ref, options, run));
     else {
-      const measurements = measurementsOf(run.context, source);
+      const measurements = measurementsIn(source, run);
       if (options.isDescending) measurements.reverse();
       for (const measurement of measurements) parts.push(await readPoints(measurement, ref, options, run));
     }
@@ -37,6 +39,27 @@ export async function readSources(
   return filled
     .flat()
     .sort((a, b) => compareSeries(a, b, options.isDescending) || Number(sign * (a.timeNs - b.timeNs)));
+}
+
+function measurementsIn(source: MeasurementSource, { context, only }: Run): Measurement[] {
+  return only === undefined ? measurementsOf(context, source) : [only.measurement];
+}
+
+async function readPoints(
+  measurement: Measurement,
+  ref: RefExpr | undefined,
+  options: Options,
+  run: Run,
+): Promise<Point[]> {
+  const isFiner = options.dimensions.length !== options.groupBy.length;
+  const all: Point[] = [];
+  for await (const points of scanPoints(measurement, ref, options, run)) {
+    for (const point of points) {
+      run.reader.hold(pointBytes(point), 1);
+      all.push(point);
+    }
+  }
+  return isFiner ? limitPoints(all, options.rows) : all;
 }
 
 /** A function of a field whose points are folded as they are read. */
@@ -55,10 +78,10 @@ export async function foldSources(
   options: Options,
   run: Run,
 ): Promise<Point[][]> {
-  const folds = requests.map(({ create }) => new Fold(create, options));
+  const folds = requests.map(({ create }) => new Fold(create, options, run.reader));
   for (const source of sources) {
     if (source.type === 'measurement') {
-      for (const measurement of measurementsOf(run.context, source)) {
+      for (const measurement of measurementsIn(source, run)) {
         await foldMeasurement(measurement, requests, folds, options, run, sources.length === 1);
       }
       continue;
@@ -67,6 +90,7 @@ export async function foldSources(
     const beside = [...options.beside, ...requests.map(({ ref }) => ref)];
     const rows =
       requests.length === 0 ? [] : await readSubquery(source.statement, undefined, { ...options, beside }, run);
+    run.reader.hold(rows.length * BYTES.point);
     for (const [at, request] of requests.entries()) {
       if (rows.length > 0) checkKind(request);
       const column = options.beside.length + at;
@@ -106,30 +130,33 @@ async function foldMeasurement(
   const columns = wanted.map(({ request, fold }) => ({ ...request, fold }));
   if (isOnly && (await foldColumns(measurement, columns, groups, options, run))) return;
   for (const ref of options.beside) fields.columnOf(ref);
-  await fetchGroups(measurement, groups, fields, { ...rangeWithin(options, run), isDescending: false });
-  for (const group of groups) {
-    for (const { series, condition, tags } of group.series) {
-      const besideOf = fields.besideReader(options.beside, series);
-      const origin = { besideOf: (row: unknown) => besideOf(row as ScanRow) };
-      const place = placeOf(measurement.name, group.dimensions, tags);
-      const sinks = wanted.map(({ fold, read }) => ({ fold, read, add: fold.sink(place, origin) }));
-      await run.reader.scan(measurement, series, {
-        fields: fields.fields,
-        ...rangeWithin(options, run),
-        // Within a window the order does not matter.
-        isDescending: false,
-        onRow(row) {
-          if (condition !== true && !condition(row)) return true;
-          for (const { fold, read, add } of sinks) {
-            const value = read(row);
-            if (value === null) continue;
-            add(value, row[0], row);
-            run.reader.assertRoom(fold.held);
-          }
-          return true;
-        },
-      });
-    }
+  // Within a window the order does not matter.
+  const range = { ...rangeWithin(options, run), descending: false, rowsMax: Number.POSITIVE_INFINITY };
+  const members = groups.flatMap(({ dimensions, series }) => series.map((member) => ({ dimensions, member })));
+  for await (const one of prefetched(measurement, members, ({ member }) => [member], fields.fields, range)) {
+    const { series, condition, tags } = one.member;
+    const besideOf = fields.besideReader(options.beside, series);
+    const origin = { besideOf: (row: unknown) => besideOf(row as ScanRow) };
+    const place = placeOf(measurement.name, one.dimensions, tags);
+    const sinks = wanted.map(({ fold, read }) => ({ fold, read, add: fold.sink(place, origin) }));
+    await run.reader.scan(measurement, series, {
+      fields: fields.fields,
+      ...rangeWithin(options, run),
+      isDescending: false,
+      onRow(row) {
+        if (condition !== true && !condition(row)) return true;
+        // Functions keep the row, which only the values beside need.
+        const kept = options.beside.length > 0 ? row : undefined;
+        for (const { fold, read, add } of sinks) {
+          const value = read(row);
+          if (value === null) continue;
+          add(value, row[0], kept);
+          run.reader.assertRoom(fold.held);
+        }
+        return true;
+      },
+    });
+    measurement.release?.(series);
   }
 }
 

@@ -3,8 +3,9 @@ import { compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';
 import { extraColumns, fieldName, kindOfRef } from '../plan/index.ts';
 import type { ResultValue } from '../result.ts';
+import { BYTES, rowBytes } from '../sizes.ts';
 import { type Options, optionsWithin, type Run } from './options.ts';
-import type { Point } from './points.ts';
+import { type Point, pointBytes } from './points.ts';
 import type { Row, Table } from './table.ts';
 import { subsetOf } from './tags.ts';
 
@@ -21,21 +22,26 @@ export async function readSubquery(
   if (ref !== undefined && (value === undefined || kindOfRef(ref) === undefined)) return [];
   const beside = options.beside.map((one) => columnReader(statement, one) ?? (() => null));
   const inner = optionsWithin(statement, options, run.context);
-  const table = await run.computeRows(statement, inner, run);
+  const table = await run.reader.step(() => run.computeRows(statement, inner, run));
+  const tableBytes = table.rows.reduce((sum, row) => sum + rowBytes(row.values), 0);
+  run.reader.hold(tableBytes, table.rows.length);
   const passes = filterOf(options.condition, table);
   const keys = options.groupBy.length > 0 ? options.groupBy : options.dimensions;
   const isNarrower = keys.length !== inner.groupBy.length;
   const points: Point[] = [];
   for (const row of table.rows) {
     if (!passes(row)) continue;
-    points.push({
+    const point = {
       name: row.name,
       tags: isNarrower ? subsetOf((key) => row.tags.values[key], keys) : row.tags,
       timeNs: row.timeNs,
       value: value === undefined ? null : value(row),
       beside: beside.map((read) => read(row)),
-    });
+    };
+    run.reader.hold(pointBytes(point) + (isNarrower && keys.length > 0 ? BYTES.group : 0));
+    points.push(point);
   }
+  run.reader.hold(-tableBytes);
   return points;
 }
 

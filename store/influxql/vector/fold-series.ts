@@ -1,5 +1,6 @@
 import type { RollupLevel } from '../../../core/protocol/index.ts';
 import { type Measurement, type Series, toTimeNs } from '../../engine/index.ts';
+import { BYTES } from '../sizes.ts';
 import type { Grid } from './grid.ts';
 import type { Part } from './parts.ts';
 import { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts';
@@ -19,22 +20,32 @@ export type Passed = (rows: number, level: RollupLevel | undefined, windows: num
 
 /**
  * What functions come to over the points of some series together: for each function its windows. Undefined when columns do not hold
- * the values exactly.
+ * the values exactly. `hold` is told of the memory that is taken and released; that of the result stays held.
  */
 export async function foldSeries(
   measurement: Measurement,
   series: readonly Series[],
   { calls, grid, parts }: FoldRequest,
   passed: Passed,
+  hold: (bytes: number) => void = () => {},
 ): Promise<VectorWindow[][] | undefined> {
-  const fold = new VectorFold(calls, grid);
+  let foldBytes = 0;
+  const fold = new VectorFold(calls, grid, (bytes) => {
+    hold(bytes);
+    foldBytes += bytes;
+  });
   // Of several series the last point may be any one's, and the stamps that would tell are rolled up.
   const isToldApart = series.length === 1 || calls.every(({ name }) => name !== 'last');
   const read = isToldApart ? parts : [wholeOf(parts)];
   for (const one of series) {
     for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
   }
-  const windows = calls.map((_, call) => [...fold.results(call)]);
+  const windows = calls.map((_, call) => {
+    const results = [...fold.results(call)];
+    hold(results.length * BYTES.result);
+    return results;
+  });
+  hold(-foldBytes);
   return calls.some(({ field }, call) => field.type === 'integer' && windows[call]?.some(isInexact))
     ? undefined
     : windows;

@@ -4,6 +4,8 @@ import { Median, Percentile } from './quantile.ts';
 
 /** What a function makes of the points of one window: rows `from` to `to` of a column, where NaN is no value. */
 export interface Fold {
+  /** The memory of the values that it keeps, if it keeps them. */
+  readonly bytes?: number;
   take(values: Float64Array, from: number, to: number, timesNs: Float64Array, era: number): void;
   /** As take, of points that were rolled up; functions for which rollups say too little have none. */
   takeRollups?(parts: RolledUp, from: number, to: number, timesNs: Float64Array, era: number): void;

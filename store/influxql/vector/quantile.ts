@@ -1,12 +1,19 @@
 import { toTimeNs } from '../../engine/index.ts';
 import type { Fold, VectorResult } from './folds.ts';
 
-const ROWS_MIN = 256;
+const ROWS_MIN = 8;
+/** Of an empty typed array. */
+const ARRAY_BYTES = 200;
 
 /** Keeps all values of a window, eight bytes each, and their stamps where the point that is chosen has to have one. */
 abstract class Sorted implements Fold {
   protected values = new Float64Array(ROWS_MIN);
   protected count = 0;
+
+  /** With the copy that is sorted. */
+  get bytes(): number {
+    return 2 * (ARRAY_BYTES + this.values.byteLength);
+  }
 
   take(values: Float64Array, from: number, to: number, timesNs: Float64Array, era: number): void {
     this.#reserve(to - from);
@@ -56,6 +63,10 @@ export class Percentile extends Sorted {
   constructor(percent: number) {
     super();
     this.#percent = percent;
+  }
+
+  override get bytes(): number {
+    return 2 * super.bytes;
   }
 
   protected override note(at: number, offsetNs: number, era: number): void {

@@ -1,7 +1,11 @@
 import { ROLLUP_PARTS, rollupField } from '../../../core/protocol/index.ts';
 import type { Field, Measurement, Run } from '../../engine/index.ts';
+import { BYTES } from '../sizes.ts';
 import { type Fold, foldsFor, type RolledUp, type VectorResult } from './folds.ts';
 import { EraGrid, type Grid } from './grid.ts';
+
+/** The state of a function that keeps no values. */
+const FOLD_BYTES = 80;
 
 export interface VectorCall {
   name: string;
@@ -23,10 +27,12 @@ export class VectorFold {
   readonly #calls: readonly { field: Field; create: () => Fold }[];
   readonly #grid: Grid | undefined;
   readonly #windows = new Map<number, Fold[]>();
+  readonly #hold: (bytes: number) => void;
   #eraGrid: { era: number; grid: EraGrid } | undefined;
 
-  /** The calls must be such that foldsFor knows them. */
-  constructor(calls: readonly VectorCall[], grid: Grid | undefined) {
+  /** The calls must be such that foldsFor knows them. `hold` is told of the memory that they take, and may throw. */
+  constructor(calls: readonly VectorCall[], grid: Grid | undefined, hold: (bytes: number) => void = () => {}) {
+    this.#hold = hold;
     this.#calls = calls.map(({ name, field, size }) => ({
       field,
       create: foldsFor(name, field.type, size) as () => Fold,
@@ -48,7 +54,11 @@ export class VectorFold {
     this.#eachWindow(run, (folds, from, to) => {
       for (let call = 0; call < folds.length; call++) {
         const values = columns[call];
-        if (values !== undefined) (folds[call] as Fold).take(values, from, to, run.timesNs, run.era);
+        if (values === undefined) continue;
+        const fold = folds[call] as Fold;
+        const before = fold.bytes;
+        fold.take(values, from, to, run.timesNs, run.era);
+        if (before !== undefined) this.#hold((fold.bytes as number) - before);
       }
     });
     return true;
@@ -105,6 +115,7 @@ export class VectorFold {
     let folds = this.#windows.get(window);
     if (folds === undefined) {
       folds = this.#calls.map(({ create }) => create());
+      this.#hold(folds.reduce((sum, { bytes = 0 }) => sum + FOLD_BYTES + bytes, BYTES.window - FOLD_BYTES));
       this.#windows.set(window, folds);
     }
     return folds;

@@ -1,47 +1,65 @@
 import { expect, test, vi } from 'vitest';
-import type { NumberedResult } from '../../../store/http/chunks.ts';
 import { CsvEncoder } from '../../../store/http/csv.ts';
+import type { Encoder } from '../../../store/http/encoder.ts';
 import { JsonEncoder } from '../../../store/http/json.ts';
-import type { ResultValue } from '../../../store/influxql/index.ts';
 import { ask, sendLines, startEmbedded } from '../servers.ts';
 
-const rowsOf = (count: number): ResultValue[][] =>
-  Array.from({ length: count }, (_, n) => [
-    BigInt(n) * 1_000_000_007n,
-    n % 3 === 0 ? null : n / 4,
-    2n ** 60n,
-    `"${n}"`,
-  ]);
-const columns = ['time', 'a', 'b', 'c'];
-const RESULTS: NumberedResult[] = [
-  { statementId: 0, result: {} },
-  {
-    statementId: 1,
-    result: {
-      series: [
-        { name: 'm', tags: { s: '"1"' }, columns, values: rowsOf(5_001), isTimed: true },
-        { name: 'm', tags: { s: '' }, columns, values: rowsOf(1), isTimed: true },
-        { columns: ['name'], values: [['x']], isTimed: false },
-      ],
-      messages: [{ level: 'warning', text: 'partial answer' }],
-      timeZone: 'Europe/Vienna',
-    },
-  },
-  { statementId: 2, result: { series: [{ name: 'n', columns, values: rowsOf(12_000), isTimed: true }] } },
-  { statementId: 3, result: { error: 'not executed' } },
-];
+const columns = ['time', 'v'];
+const messages = [{ level: 'warning', text: 'careful' }];
+const head = { name: 'm', tags: { s: '"1"\n' }, columns };
+const rows = (...times: number[]) => times.map((time) => [time, time % 2 === 0 ? null : `"${time}"`]);
 
-test('a long answer in pieces is the same to the byte', () => {
-  for (const epochUnitNs of [undefined, 1_000_000n]) {
-    const json = new JsonEncoder({ epochUnitNs, isPretty: false });
-    const pieces = [...json.pieces(RESULTS)];
-    expect(pieces.length).toBeGreaterThan(4);
-    expect(pieces.join('')).toBe(json.encode(RESULTS));
-    // It remembers which columns it has told of.
-    const csv = [...new CsvEncoder(epochUnitNs).pieces(RESULTS)];
-    expect(csv.length).toBeGreaterThan(4);
-    expect(csv.join('')).toBe(new CsvEncoder(epochUnitNs).encode(RESULTS));
-  }
+/** An empty result, two series of which the first comes in two parts, and a statement that fails after its first row. */
+function encode(encoder: Encoder): string {
+  const part = (id: number, times: number[], more = {}): string => {
+    const values = rows(...times).map(([time, value]) => [BigInt(time as number), value ?? null]);
+    return encoder.rows(id, { ...head, values, isTimed: true, ...more }, undefined);
+  };
+  return [
+    encoder.end(0, {}),
+    part(1, [1]),
+    part(1, [2, 3, 4], { isContinued: true }),
+    part(1, [5], { name: 'n' }),
+    encoder.end(1, { messages }),
+    part(2, [6]),
+    encoder.end(2, { error: 'failed' }),
+    encoder.close(),
+  ].join('');
+}
+
+test.each([false, true])('JSON that is written in parts is the same to the byte (pretty: %s)', (isPretty) => {
+  const documents = (...all: object[][]) =>
+    all.map((results) => `${JSON.stringify({ results }, null, isPretty ? 4 : 0)}\n`).join('');
+  const second = { ...head, name: 'n', values: rows(5) };
+  const broken = { ...head, values: rows(6), partial: true };
+  expect(encode(new JsonEncoder({ epochUnitNs: 1n, isPretty }))).toBe(
+    documents([
+      { statement_id: 0 },
+      { statement_id: 1, series: [{ ...head, values: rows(1, 2, 3, 4) }, second], messages },
+      { statement_id: 2, series: [broken], error: 'failed' },
+    ]),
+  );
+  expect(encode(new JsonEncoder({ epochUnitNs: 1n, isPretty, chunkRows: 2 }))).toBe(
+    documents(
+      [{ statement_id: 0 }],
+      [{ statement_id: 1, series: [{ ...head, values: rows(1, 2), partial: true }], partial: true }],
+      [{ statement_id: 1, series: [{ ...head, values: rows(3, 4) }], partial: true }],
+      [{ statement_id: 1, series: [second], messages }],
+      [{ statement_id: 2, series: [broken], partial: true }],
+      [{ statement_id: 2, error: 'failed' }],
+    ),
+  );
+});
+
+test('CSV has one header for a series in parts, and a table for each late warning and error', () => {
+  const tables = encode(new CsvEncoder(undefined)).split('\n\n');
+  expect(tables.map((table) => table.match(/^(name,tags|warning|error).*/gm))).toEqual([
+    ['name,tags,time,v'],
+    ['warning'],
+    ['name,tags,time,v'],
+    ['error'],
+  ]);
+  expect([tables[1], tables[3]]).toEqual(['warning\ncareful', 'error\nfailed\n']);
 });
 
 test('others get their turn while a long answer is encoded', async () => {

@@ -1,0 +1,105 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import type { RollupLevel } from '../../core/protocol/index.ts';
+import type { Field, Measurement, ScanRow, Series } from '../engine/index.ts';
+import { giveWay, type QueryContext } from './context.ts';
+import type { RunningQuery } from './running-queries.ts';
+
+export interface ScanOptions {
+  fields: readonly Field[];
+  fromNs: bigint;
+  toNs: bigint;
+  isDescending: boolean;
+  /** Return false to end the scan of this series. */
+  onRow(row: ScanRow): boolean;
+  /** A small number when the scan is expected to end soon. */
+  rowsExpected?: number;
+}
+
+export const PAGE_ROWS = 4_096;
+const PAGE_VALUES = 32 * PAGE_ROWS;
+/** A row of more counts as several. */
+const ROW_COLUMNS = 10;
+
+/** Reads series page by page within the limits of one statement, and gives way to other requests in between. */
+export class Reader {
+  readonly #context: QueryContext;
+  /** Of the widest rows that the statement has. */
+  columns = 1;
+  #rowsLeft: number;
+  #heldRows = 0;
+  #heldBytes = 0;
+  #seriesBytes = 0;
+
+  constructor(context: QueryContext) {
+    this.#context = context;
+    this.#rowsLeft = context.limits.queryPointsMax;
+  }
+
+  /** Returns the timestamp at which to go on if `onRow` ended the scan early. */
+  async scan(measurement: Measurement, series: Series, options: ScanOptions): Promise<bigint | undefined> {
+    const { fields, isDescending, onRow } = options;
+    const pageRows = Math.min(PAGE_ROWS, Math.ceil(PAGE_VALUES / fields.length));
+    let { fromNs, toNs, rowsExpected = pageRows } = options;
+    while (fromNs <= toNs) {
+      const range = { fromNs, toNs, descending: isDescending, rowsMax: Math.min(pageRows, rowsExpected) };
+      if (measurement.fetch !== undefined) await measurement.fetch([series], fields, range);
+      const rows = measurement.page(series, fields, range);
+      const stop = rows.findIndex((row) => !onRow(row));
+      const taken = stop < 0 ? rows.length : stop + 1;
+      await this.passed(taken);
+      if (taken === rows.length && taken < range.rowsMax) break;
+      const nextNs = (rows[taken - 1] as ScanRow)[0] + (isDescending ? -1n : 1n);
+      if (stop >= 0) return nextNs;
+      if (isDescending) toNs = nextNs;
+      else fromNs = nextNs;
+      rowsExpected *= 4;
+    }
+    return undefined;
+  }
+
+  /** Counts rows that were read, of a level of rollups perhaps, and gives way. Throws QUERY_LIMIT. */
+  async passed(rows: number, level?: RollupLevel): Promise<void> {
+    const source: keyof RunningQuery['rowsRead'] = level ?? 'readings';
+    this.#context.query.rowsRead[source] += rows;
+    this.#rowsLeft -= rows;
+    if (this.#rowsLeft >= 0) return giveWay(this.#context);
+    const { queryPointsMax } = this.#context.limits;
+    const read = queryPointsMax - this.#rowsLeft;
+    throw new LatticeError('QUERY_LIMIT', `max-select-point limit exceeed: (${read}/${queryPointsMax})`);
+  }
+
+  /** Counts memory, and the rows in it; negative numbers release them. Throws QUERY_LIMIT, STORE_BUSY. */
+  hold(bytes: number, rows = 0): void {
+    if (rows > 0) this.assertRoom(rows);
+    this.#context.running.hold(this.#context.query, bytes);
+    this.#heldBytes += bytes;
+    this.#heldRows += rows;
+  }
+
+  /** Counts a list of selected series. Each function makes its own, one after the other, so only the largest counts. */
+  holdSeries(bytes: number): void {
+    if (bytes <= this.#seriesBytes) return;
+    this.#context.running.hold(this.#context.query, bytes - this.#seriesBytes);
+    this.#seriesBytes = bytes;
+  }
+
+  /** Runs a step, and releases what it held. The caller counts what it keeps of the result. */
+  async step<T>(work: () => Promise<T>): Promise<T> {
+    const [bytes, rows] = [this.#heldBytes, this.#heldRows];
+    const result = await work();
+    this.hold(bytes - this.#heldBytes, rows - this.#heldRows);
+    return result;
+  }
+
+  /** Throws QUERY_LIMIT when what a function holds for now, beside the rows that are counted, is beyond the limit. */
+  assertRoom(rows: number): void {
+    const { queryRowsMax } = this.#context.limits;
+    if ((this.#heldRows + rows) * Math.ceil(this.columns / ROW_COLUMNS) <= queryRowsMax) return;
+    throw new LatticeError('QUERY_LIMIT', `the query holds more than limits.queryRowsMax = ${queryRowsMax} rows`);
+  }
+
+  /** Releases all memory of the statement. */
+  close(): void {
+    this.hold(-this.#heldBytes - this.#seriesBytes);
+  }
+}
