@@ -1,3 +1,4 @@
+import { LatticeError } from '../../core/errors/index.ts';
 import type { CardinalityStatement, KeyMatch, MeasurementSource, Statement } from './ast.ts';
 import { type Cursor, unsupported } from './cursor.ts';
 import { parseGroupBy, parseSources, parseWhere } from './parse-select.ts';
@@ -29,7 +30,7 @@ export function parseShow(cursor: Cursor): Statement {
       return { type: 'showPolicies', ...parseOn(cursor) };
     case 'FIELD':
       if (cursor.expectWord('KEY', 'KEYS') === 'KEY') return parseCardinality(cursor, 'FIELD KEY');
-      return { type: 'showFieldKeys', ...parseBase(cursor) };
+      return { type: 'showFieldKeys', ...parseOn(cursor), sources: parseFrom(cursor), rows: parsePage(cursor) };
     case 'SERIES':
       return isCardinality(cursor) ? parseCardinality(cursor, 'SERIES') : { type: 'showSeries', ...parseBase(cursor) };
     case 'TAG':
@@ -95,13 +96,18 @@ function parseFrom(cursor: Cursor): MeasurementSource[] {
 
 function parseRest(cursor: Cursor): Pick<Base, 'where' | 'rows'> {
   const where = parseWhere(cursor);
+  return { ...(where === undefined ? {} : { where }), rows: parsePage(cursor) };
+}
+
+function parsePage(cursor: Cursor): Base['rows'] {
   if (cursor.takeWord('ORDER') !== undefined) {
     cursor.expectWord('BY');
-    cursor.expectName();
+    if (cursor.expectName() !== 'time') {
+      throw new LatticeError('QUERY_SYNTAX', 'error parsing query: only ORDER BY time supported at this time');
+    }
     cursor.takeWord('ASC');
   }
-  const rows = cursor.page('LIMIT', 'OFFSET');
-  return { ...(where === undefined ? {} : { where }), rows };
+  return cursor.page('LIMIT', 'OFFSET');
 }
 
 function parseKeyMatch(cursor: Cursor): KeyMatch {

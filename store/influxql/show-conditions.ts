@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { BinaryExpr, Expr, KeyMatch } from './ast.ts';
+import { unsupported } from './cursor.ts';
 import { refsOf } from './expression.ts';
 import { bindCondition, FieldReader } from './select/index.ts';
 import { type Found, tagKeysIn, tagValuesIn } from './sources.ts';
@@ -33,6 +34,21 @@ function comparisonFilter({ op, left, right }: BinaryExpr): (found: Found) => bo
     const values = tag.name === '_name' ? [measurement.name] : tagValuesIn(series, tag.name);
     return values.length > 0 && values.some(isMatch) === (op === '=' || op === '=~');
   };
+}
+
+/** Refuses, as influxd does, the comparisons that the index of tags cannot decide. Throws QUERY_SYNTAX. */
+export function checkTagOperators(expr: Expr): void {
+  if (expr.type !== 'binary') return;
+  if (expr.op === 'AND' || expr.op === 'OR') for (const side of [expr.left, expr.right]) checkTagOperators(side);
+  else if (!['=', '!=', '=~', '!~'].includes(expr.op)) {
+    throw new LatticeError('QUERY_SYNTAX', 'invalid tag comparison operator');
+  }
+}
+
+/** To influxd these are the measurement and the tag key. As tags, they would match nothing. Throws QUERY_UNSUPPORTED. */
+export function refuseSystemNames(expr: Expr): void {
+  const ref = refsOf(expr).find(({ name, cast }) => cast !== 'tag' && (name === '_name' || name === '_tagKey'));
+  if (ref !== undefined) unsupported(`${ref.name} in this WHERE clause`);
 }
 
 /** The rows of SHOW TAG VALUES. In the condition, `value` is the row's value, unless the measurement has a tag of that name. */

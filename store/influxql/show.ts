@@ -1,12 +1,15 @@
+import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import type { Expr, MeasurementSource, Page, Statement } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 import { formatDuration } from './duration.ts';
-import { splitTime } from './plan/index.ts';
+import { refsOf } from './expression.ts';
+import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './plan/index.ts';
 import type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 import { bindCondition, FieldReader } from './select/index.ts';
-import { measurementFilter, tagValuesWhere } from './show-conditions.ts';
+import { checkTagOperators, measurementFilter, refuseSystemNames, tagValuesWhere } from './show-conditions.ts';
+import { seriesWithPoints } from './show-series.ts';
 import { type Found, matching, tagKeysIn } from './sources.ts';
 
 type Show = Extract<Statement, { type: `show${'Measurements' | 'Series' | 'TagKeys' | 'TagValues' | 'FieldKeys'}` }>;
@@ -40,13 +43,41 @@ function shardDurationNs(durationNs: bigint): bigint {
 }
 
 /** The SHOW statements about what a database holds. */
-export function showContents(statement: Show, context: QueryContext): StatementResult {
+export async function showContents(statement: Show, context: QueryContext): Promise<StatementResult> {
   const { rows } = statement;
   const { where, ...unfiltered } = statement;
-  const { rest } = splitTime(where, context.nowNs);
+  const { fromNs, toNs, rest } = splitTime(where, context.nowNs);
+  const hasTime = fromNs !== undefined || toNs !== undefined;
+  if (hasTime && statement.type === 'showMeasurements') {
+    throw new LatticeError('QUERY_SYNTAX', "SHOW MEASUREMENTS doesn't support time in WHERE clause");
+  }
+  if (statement.type !== 'showMeasurements' && rest !== undefined) refuseSystemNames(rest);
+  if (hasTime && statement.type === 'showSeries') {
+    const range = { fromNs: fromNs ?? TIME_MIN_NS, toNs: toNs ?? TIME_MAX_NS };
+    return seriesList(
+      await seriesWithPoints(measurementsFor(statement, context, undefined), rest, range, context),
+      rows,
+    );
+  }
+  if (statement.type !== 'showMeasurements' && rest !== undefined) checkTagOperators(rest);
   // The conditions of these two do not select series.
   const hasOwnFilter = statement.type === 'showMeasurements' || statement.type === 'showTagValues';
   const found = seriesByMeasurement(hasOwnFilter ? unfiltered : statement, context);
+  const result = contentsOf(statement, found, rest);
+  // influxd ignores these too, and Grafana's query editor may send them.
+  const ignored = refsOf(statement.type === 'showMeasurements' ? undefined : rest).find(({ name, cast }) => {
+    if (cast === 'tag' || (name === 'value' && statement.type === 'showTagValues')) return false;
+    return found.some(({ measurement }) => measurement.fields.has(name));
+  });
+  if (ignored === undefined) return result;
+  return {
+    ...result,
+    messages: [{ level: 'warning', text: `the condition on the field ${ignored.name} was ignored` }],
+  };
+}
+
+function contentsOf(statement: Show, found: readonly Found[], rest: Expr | undefined): StatementResult {
+  const { rows } = statement;
   switch (statement.type) {
     case 'showMeasurements':
       return list(
@@ -57,17 +88,8 @@ export function showContents(statement: Show, context: QueryContext): StatementR
           rows,
         ),
       );
-    case 'showSeries': {
-      const keys = found.flatMap(({ series }) => series.map((one) => one.key)).sort(compareBytes);
-      return list(
-        undefined,
-        ['key'],
-        slice(
-          keys.map((key) => [key]),
-          rows,
-        ),
-      );
-    }
+    case 'showSeries':
+      return seriesList(found.flatMap(({ series }) => series.map((one) => one.key)).sort(compareBytes), rows);
     case 'showTagKeys':
       return perMeasurement(found, rows, ['tagKey'], ({ series }) => tagKeysIn(series).map((key) => [key]));
     case 'showTagValues':
@@ -82,8 +104,8 @@ export function showContents(statement: Show, context: QueryContext): StatementR
 }
 
 /**
- * The measurements and series that a FROM and a WHERE on tags leave. A condition on time is taken and does not narrow
- * anything, as with influxd, whose index has no time either. Without a FROM, the measurements of every policy count.
+ * The measurements and series that a FROM and a WHERE on tags leave. A condition on time does not narrow anything: Grafana
+ * sends one with SHOW TAG VALUES, and influxd's index has no time either. Without a FROM, the measurements of every policy count.
  */
 export function seriesByMeasurement(
   statement: { database?: string; sources: MeasurementSource[]; where?: Expr },
@@ -141,6 +163,14 @@ function perMeasurement(
     return { name: one.measurement.name, columns, values: slice(rowsOf(one), page), isTimed: false };
   });
   return { series: series.filter((one) => one.values.length > 0) };
+}
+
+function seriesList(keys: string[], page: Page): StatementResult {
+  return list(
+    undefined,
+    ['key'],
+    slice(keys, page).map((key) => [key]),
+  );
 }
 
 function list(name: string | undefined, columns: string[], values: ResultValue[][]): StatementResult {

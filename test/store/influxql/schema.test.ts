@@ -38,7 +38,12 @@ test.each([
   ['SHOW TAG VALUES FROM o WITH KEY = k WHERE value = 5000', []],
   ['SHOW SERIES CARDINALITY ON nope', 'database not found: nope'],
   ['SHOW MEASUREMENTS WHERE host !~ /a/', [['n']]],
-  ["SHOW MEASUREMENTS WHERE 'a' = host AND time > 0", [['m']]],
+  ["SHOW MEASUREMENTS WHERE 'a' = host", [['m']]],
+  ["SHOW MEASUREMENTS WHERE 'a' = host AND time > 0", "SHOW MEASUREMENTS doesn't support time in WHERE clause"],
+  ['SHOW SERIES WHERE time >= 2', [['m,host=b'], ['m,host=c']]],
+  ['SHOW SERIES WHERE time > 0 AND v > 2', [['m,host=c']]],
+  ['SHOW SERIES WHERE v > 1', 'invalid tag comparison operator'],
+  ["SHOW SERIES WHERE _name = 'm'", '_name in this WHERE clause is not supported by the embedded store'],
   ['SHOW SERIES CARDINALITY', [[5]]],
   ['SHOW SERIES EXACT CARDINALITY', [[3], [1], [1]]],
   ['SHOW SERIES CARDINALITY WHERE v > 1', "SHOW SERIES CARDINALITY doesn't support fields in WHERE clause"],
@@ -48,6 +53,14 @@ test.each([
   ['CREATE DATABASE c; SELECT top(v, host, 2) INTO c..t FROM m; SHOW SERIES ON c', [['t,host=b'], ['t,host=c']]],
 ])('%s', async (q, expected) => {
   expect(await rowsOf(q)).toEqual(expected);
+});
+
+test('a condition that has no effect is refused or warned of', async () => {
+  const { text } = await ask(server.url, { q: 'SHOW TAG KEYS FROM m WHERE v = 7', db: 'db' });
+  expect(JSON.parse(text).results[0].messages).toEqual([
+    { level: 'warning', text: 'the condition on the field v was ignored' },
+  ]);
+  expect((await ask(server.url, { q: "SHOW FIELD KEYS WHERE host = 'a'", db: 'db' })).status).toBe(400);
 });
 
 test('an existing database whose name CREATE DATABASE refuses still opens and works', async () => {

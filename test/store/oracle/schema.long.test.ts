@@ -24,6 +24,24 @@ const TAG_VALUES = ["region != 'x'", "host = 'a' OR region = 'y'", 'host !~ /a/'
   (where) => `SHOW TAG VALUES WITH KEY IN (host, region) WHERE ${where}`,
 );
 
+/** influxd narrows SHOW SERIES to shards and not to points; ../influxql/schema.test.ts has that, and the warnings. */
+const CONDITIONS = [
+  ...['MEASUREMENTS', 'SERIES', 'TAG KEYS', 'TAG VALUES WITH KEY = host'].flatMap((what) =>
+    [
+      'WHERE time > 0',
+      "WHERE host = 'a' AND time >= 1s AND time < 1m",
+      'WHERE n > 0',
+      "WHERE host > 'a'",
+      'ORDER BY host',
+    ].map((rest) => `SHOW ${what} ${rest}`),
+  ),
+  'SHOW SERIES WHERE time > 1000w',
+  'SHOW SERIES WHERE time > 0 LIMIT 2 OFFSET 1',
+  // As Grafana sends them.
+  'SHOW TAG VALUES FROM "cpu" WITH KEY = "host" WHERE ("region"::tag =~ /^x$/) AND time >= 0ms and time <= 90000ms',
+  'SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)c/ WHERE "host" = \'a\' LIMIT 100',
+];
+
 /** Where the store differs on purpose; ../influxql/schema.test.ts has its answers. */
 const DIFFERENT = [
   // influxd estimates 0 for a database that does not exist.
@@ -96,15 +114,18 @@ describeWithPeers('a store and a group answer schema statements as influxd does'
   });
   afterAll(() => Promise.all([influxd?.stop(), embedded?.stop(), group?.stop()]));
 
-  test.each(Object.entries({ MEASUREMENTS, TAG_VALUES, CARDINALITIES, INTO, CREATE }))('%s', async (_, statements) => {
-    const [expected = [], ...actual] = await Promise.all(
-      urls.map(async (url) => {
-        const answers: string[] = [];
-        // One at a time: askAll repeats the statements of a batch that fails.
-        for (const one of statements) answers.push(`${one}: ${JSON.stringify(await askAll(url, 'db', [one]))}`);
-        return answers;
-      }),
-    );
-    for (const answers of actual) expect(answers).toEqual(expected);
-  });
+  test.each(Object.entries({ MEASUREMENTS, TAG_VALUES, CONDITIONS, CARDINALITIES, INTO, CREATE }))(
+    '%s',
+    async (_, statements) => {
+      const [expected = [], ...actual] = await Promise.all(
+        urls.map(async (url) => {
+          const answers: string[] = [];
+          // One at a time: askAll repeats the statements of a batch that fails.
+          for (const one of statements) answers.push(`${one}: ${JSON.stringify(await askAll(url, 'db', [one]))}`);
+          return answers;
+        }),
+      );
+      for (const answers of actual) expect(answers).toEqual(expected);
+    },
+  );
 });
