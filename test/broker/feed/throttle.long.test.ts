@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { findingsOf } from '../../../cli/commands/status/findings.ts';
@@ -116,12 +115,12 @@ describe('a flooding client', () => {
     flooder.mqtt.keepaliveManager.destroy();
     let pingresps = 0;
     flooder.mqtt.on('packetreceive', ({ cmd }) => cmd === 'pingresp' && pingresps++);
-    const closed = once(flooder.mqtt, 'close');
+
     // It takes seconds to pay for this one, in which nothing is read.
     flooder.mqtt.publish(stateTopic(1), Buffer.alloc(1_000_000));
     flood(flooder, { qos: 1, protocolVersion: 4 });
     for (let tick = 0; tick < 17; tick++) {
-      await Promise.race([delay(systemClock, 200), closed]);
+      await delay(systemClock, 200);
       clock.advance(250);
     }
     expect(flooder.mqtt.connected).toBe(true);
