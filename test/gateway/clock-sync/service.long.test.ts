@@ -135,7 +135,12 @@ describe('the clocks of a site', () => {
       lonely.lead('g1');
       await eventually(() => expect(service.status().kind).toBe('relative'));
       await lonely.remove('g1');
-      expect(JSON.parse(await readFile(path, 'utf8'))).toEqual({ version: 1, frequencyPpm: 0, isSettled: false });
+      expect(JSON.parse(await readFile(path, 'utf8'))).toEqual({
+        version: 1,
+        frequencyPpm: 0,
+        isSettled: false,
+        lastMs: expect.closeTo(service.wallMs(), -6),
+      });
     } finally {
       await lonely.close();
     }

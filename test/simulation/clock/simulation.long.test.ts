@@ -37,11 +37,10 @@ it('accepts the forward step on the first sample of a reference', () => {
   expect(violation).toBeUndefined();
 });
 
-it('does not step a gateway that kept running when the others restart and step to the reference', () => {
-  const lines: string[] = [];
-  const { violation } = simulateClock({ seed: 325, scenario: 'faults', onLine: (line) => lines.push(line) });
-  expect(lines.some((line) => line.includes('"cause":"reference"'))).toBe(true);
+it('steps no clock that is nearly right when most gateways restart together (seed 325)', () => {
+  const { violation, counts } = simulateClock({ seed: 325, scenario: 'faults' });
   expect(violation).toBeUndefined();
+  expect(counts['looks']).toBeGreaterThan(50);
 });
 
 it('goes the same way twice from the same seed', () => {

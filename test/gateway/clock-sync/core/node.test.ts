@@ -159,6 +159,24 @@ describe('a site of clocks', () => {
     },
   );
 
+  it('slews a member that kept running while the others restarted and stepped to the reference', () => {
+    const site = new Site({ a: 68, b: 68, c: 68 });
+    site.lead('a', 1);
+    site.run(5_000);
+    site.cut('c');
+    for (const name of ['a', 'b']) site.add(name, -30_000);
+    site.lead('a', 2);
+    site.run(5_000);
+    const atMs = site.nowMs + site.get('a').aheadMs;
+    site.do('a', { type: 'reference', atMs, utcMs: WALL_MS + site.nowMs, uncertaintyMs: 5 });
+    site.run(2_000);
+    expect(site.causes('b').at(-1)).toBe('reference');
+    site.reconnect('c');
+    site.run(5_000);
+    expect(site.get('c').node.clock.kind).toBe('absolute');
+    expect(site.causes('c')).toEqual(['first']);
+  });
+
   it('keeps its frequency over a restart', () => {
     const saved: SavedClock = { version: 1, frequencyPpm: 42, isSettled: true };
     const site = new Site({ a: 0 });

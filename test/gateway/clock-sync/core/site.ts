@@ -86,6 +86,10 @@ export class Site {
     this.#away.add(name);
   }
 
+  reconnect(name: string): void {
+    this.#away.delete(name);
+  }
+
   /** These machines stand still for so long, and their monotonic clocks with them; they notice it when they go on. */
   sleep(names: readonly string[], forMs: number): void {
     this.nowMs += forMs;
