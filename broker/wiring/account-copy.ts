@@ -1,10 +1,11 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import {
   ACCOUNTS_FILE,
   AccountCacheWriter,
   type CachedMessages,
+  cachesOfMesh,
   issuedSinceIn,
   readAccountCache,
 } from '../../core/accounts/index.ts';
@@ -24,8 +25,6 @@ type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previou
   clock: Clock;
   log: Logger;
 };
-
-const FOLLOWER_FOLDER = /^((gateway|store)(-\d+)?|console|node)$/;
 
 /** A broker's saved accounts. One that has none yet, as after an upgrade, reads those of the other parts of its mesh. */
 export class AccountCopy {
@@ -127,9 +126,7 @@ export class AccountCopy {
 function cachesBeside(dataDir: string): CachedMessages[] {
   const meshDir = dirname(resolve(dataDir));
   if (!existsSync(join(meshDir, 'secrets.json'))) return [];
-  const caches = readdirSync(meshDir)
-    .filter((name) => FOLLOWER_FOLDER.test(name))
-    .map((name) => readAccountCache(join(meshDir, name)));
+  const caches = cachesOfMesh(meshDir);
   const intact = caches.filter((cache) => typeof cache !== 'string');
   return caches.length > 0 && caches.every((cache) => cache === 'missing') ? [new Map()] : intact;
 }

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
@@ -14,6 +15,7 @@ import {
 import type { Clock, Timer } from '../time/index.ts';
 
 export const ACCOUNTS_FILE = 'accounts.json';
+const FOLLOWER_FOLDER = /^((gateway|store)(-\d+)?|console|node)$/;
 const RETRY_MS = 5_000;
 /** Payloads in base64, by topic. */
 const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.string(), z.string()) });
@@ -33,6 +35,12 @@ export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 
     if (isRefusedData(error)) throw error;
     return errnoOf(error) === 'ENOENT' ? 'missing' : 'damaged';
   }
+}
+
+/** The caches of every part in a mesh's data folder that follows the brokers. */
+export function cachesOfMesh(meshDir: string): ReturnType<typeof readAccountCache>[] {
+  const names = readdirSync(meshDir).filter((name) => FOLLOWER_FOLDER.test(name));
+  return names.map((name) => readAccountCache(join(meshDir, name)));
 }
 
 /** Saves a part's account messages in the background, one write at a time, and retries on a full disk. */

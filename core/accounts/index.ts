@@ -1,4 +1,4 @@
-export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, readAccountCache } from './cache.ts';
+export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
 export { addDevice, firstIssue, nextIssue, removeDevice, rotateDevice } from './devices.ts';
 export { AccountEditor, assertName, isReservedName } from './editor.ts';
 export { followAccounts } from './follower.ts';

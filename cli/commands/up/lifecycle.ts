@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } from '../../../core/files/index.ts';
 import { repairMeshFiles } from '../../../core/local-mesh/index.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 
@@ -10,6 +11,11 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
   try {
     await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
+    const secretsFile = join(dataDir, 'secrets.json');
+    if (existsSync(secretsFile) && !existsSync(secretsFile + MIRROR_SUFFIX)) {
+      const { correctSiteKey } = await import('./site-key-check.ts');
+      if (await correctSiteKey(dataDir)) process.stderr.write(`${secretsFile} was damaged; corrected its site key.\n`);
+    }
     await repairMeshFiles(dataDir, { warn: (_, message) => process.stderr.write(`${message}\n`) });
     return await work();
   } finally {

@@ -6,8 +6,8 @@ import { readRetained } from '../../../core/accounts/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
 import { damageProblems } from '../../../core/files/index.ts';
 import { newKeyFile } from '../../support/encryption.ts';
-import { removeDevice } from '../support/accounts.ts';
-import { connect, credentials, startBroker, type TestBroker } from '../support/harness.ts';
+import { accountWriter, removeDevice } from '../support/accounts.ts';
+import { connect, credentials, startBroker, startChain, type TestBroker } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 
 /* A broker's folder after its journal has rolled over: some accounts are in the checkpoint alone, and one in the journal alone. */
@@ -140,6 +140,29 @@ describe('a damaged checkpoint of a release that kept no copies', () => {
     execSync(remedy.split('run: ')[1] as string);
     await startBroker(JOURNAL, {}, dataDir);
   });
+});
+
+it('lets a broker of three restore a record alone, without undoing a later change at its peers', async () => {
+  const folder = await newFolder();
+  const before = await startChain(3, JOURNAL, folder);
+  const write = await accountWriter(...before.map(({ port }) => port));
+  await write('removed', { issuedSince: 2, isRemoved: true });
+  await write('rotated', {});
+  await before[0]?.stop();
+  await (await accountWriter(before[2]?.port as number))('rotated', { issuedSince: 2 });
+  for (const { stop } of before) await stop();
+  for (const name of ['checkpoint', 'checkpoint.mirror', 'journal'])
+    rmSync(join(folder, 'b1', name), { recursive: true });
+  const login = (port: number, device: string) =>
+    connect(port, credentials('device', device)).catch(({ code }) => code);
+
+  const alone = await startBroker({ ...JOURNAL, id: 'b1' }, {}, join(folder, 'b1'));
+  expect(await login(alone.port, 'removed')).toBe(4);
+  await alone.stop();
+  for (const { port } of await startChain(3, JOURNAL, folder)) {
+    expect(await login(port, 'removed')).toBe(4);
+    await expect.poll(() => login(port, 'rotated')).toBe(4);
+  }
 });
 
 it('does not bring back a lock-out that was lifted', async () => {

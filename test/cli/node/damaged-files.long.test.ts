@@ -126,11 +126,12 @@ it('keeps a rotation whose journal segment is emptied, and reports the loss', as
   await expectStatus(1, 'JOURNAL_DAMAGED');
 });
 
-it('keeps every account when the folder has no mirrors, as after an upgrade, and its checkpoint is damaged', async () => {
+it('keeps every account when the folder has no mirrors, as after an upgrade, and its checkpoint and site key are damaged', async () => {
   await node.interrupt();
   const names = readdirSync(node.dataDir, { recursive: true, encoding: 'utf8' });
   for (const name of [...names.filter((each) => each.endsWith('.mirror')), 'broker-1/accounts.json']) rmSync(at(name));
   flip('broker-1/checkpoint', 'accounts/plug');
+  flip('secrets.json', '"siteKey": "');
   await node.up();
   await expectAccess();
   await expectStatus(1, 'checkpoint was damaged');
