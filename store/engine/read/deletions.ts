@@ -13,17 +13,21 @@ export interface Deletion {
   generation: number;
 }
 
-/** What the deletions leave of a run of that generation. */
+/** What the deletions leave of a run of that generation. One pass, since correcting a clock can add thousands. */
 export function withoutDeleted(run: Run, series: number, generation: number, deletions: readonly Deletion[]): Run[] {
-  let left = [run];
-  for (const deletion of deletions) {
-    if (generation > deletion.generation || !deletion.series.has(series)) continue;
-    const firstNs = offsetIn(run.era, deletion.from);
-    const lastNs = offsetIn(run.era, deletion.to);
-    left = left.flatMap((each) => [between(each, 0, firstNs - 1), between(each, lastNs + 1, ERA_NS)]);
-    left = left.filter(({ from, to }) => from < to);
+  if (deletions.length === 0) return [run];
+  const ranges = deletions
+    .filter((deletion) => generation <= deletion.generation && deletion.series.has(series))
+    .map(({ from, to }) => ({ firstNs: offsetIn(run.era, from), lastNs: offsetIn(run.era, to) }))
+    .sort((one, other) => one.firstNs - other.firstNs);
+  const left: Run[] = [];
+  let fromNs = 0;
+  for (const { firstNs, lastNs } of ranges) {
+    if (firstNs > fromNs) left.push(between(run, fromNs, firstNs - 1));
+    fromNs = Math.max(fromNs, lastNs + 1);
   }
-  return left;
+  left.push(between(run, fromNs, ERA_NS));
+  return left.filter(({ from, to }) => from < to);
 }
 
 /** Whether the deletions leave nothing of a series between two stamps of an era. */
