@@ -396,7 +396,7 @@ class RunningBroker implements Broker {
     await this.#server.stop();
     // Those whom the server does not know, since they never sent a CONNECT, would hold the listeners open.
     await this.#listeners?.close();
-    this.#feed.stop();
+    await this.#feed.stop();
     this.#watch.stop();
     await this.#store.close();
   }

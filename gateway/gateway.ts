@@ -22,7 +22,7 @@ import {
   shardsOwnedBy,
   sumAccounts,
 } from '../core/protocol/index.ts';
-import { delay, repeat, type Timer } from '../core/time/index.ts';
+import { delay, repeat, type TimeDoubt, type Timer } from '../core/time/index.ts';
 import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
@@ -55,6 +55,8 @@ import {
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
 /** These come through the feed. Only those that a broker journalled in format 1 come through the session. */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
+/** With these doubts the clock is behind, and cannot judge a device's timestamp. */
+const UNKNOWN_TIME = new Set<TimeDoubt | undefined>(['implausible', 'behind']);
 
 export interface GatewayService extends Service {
   agreement: SiteParts['agreement'];
@@ -149,7 +151,7 @@ class Gateway {
     this.#readings = new Readings({
       ...{ config, deps, buffer, recovered, letters, meshClock: this.#site.meshClock },
       ...{ stores: this.#copies, asked: asked.length, group: asGroup(this.#store) },
-      knowsTime: () => this.#site.knowsTime,
+      knowsTime: () => this.#site.knowsTime && !UNKNOWN_TIME.has(this.#site.timeTrust.doubt()),
       publish: (topic, payload, retain, qos = 1) => this.#client.publish(topic, payload, { qos, retain }),
       devices: this.#fleet,
       inputs: createInputs(
@@ -180,6 +182,7 @@ class Gateway {
   async start(): Promise<GatewayService> {
     const { clock } = this.#deps;
     await this.#readings.saveProgress();
+    await this.#readings.retimer.open();
     const { recovered, replicator } = this.#readings;
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
     await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed });
@@ -383,7 +386,12 @@ class Gateway {
       ...this.#status(),
       delivery: this.#readings.delivery(),
       // /health has only the faults that a restart may fix.
-      problems: [...this.#problems(), ...damageProblems(this.#config.dataDir), ...(this.#site.duties?.problems ?? [])],
+      problems: [
+        ...this.#problems(),
+        ...this.#readings.retimer.problems(),
+        ...damageProblems(this.#config.dataDir),
+        ...(this.#site.duties?.problems ?? []),
+      ],
       alerts: this.#alerts?.engine.status(),
     };
     if (agreement === undefined) return status;

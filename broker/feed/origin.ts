@@ -3,6 +3,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import type { BrokerFindings, FeedCursor, FeedRequest, FeedResult, Inquiry } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
+import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { FeedBacklog } from './backlog.ts';
 import { FeedReader, type Offsets, type ReadOptions } from './reader.ts';
@@ -21,6 +22,7 @@ export interface FeedOriginOptions {
   backlog: FeedBacklog;
   clock: Clock;
   random: Random;
+  eras?: Pick<ClockEras, 'addTo'> | undefined;
   /** How long commits are gathered into one record. */
   commitDelayMs: number;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
@@ -56,7 +58,7 @@ export class FeedOrigin {
     if (this.#requests >= REQUESTS_MAX) return { type: 'error', reason: 'failed', detail: 'Too many open requests.' };
     this.#requests += 1;
     try {
-      if (request.type === 'state') return await this.#state(consumer);
+      if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
         if (consumer.site !== this.#options.site) return { type: 'otherSite' };
         return { type: 'findings', findings: this.#options.inspect(request.inquiry, request.topics, consumer.allows) };
@@ -66,7 +68,7 @@ export class FeedOrigin {
       if (!this.#checkEpoch(request.epoch, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
       if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors);
-      return await this.#fetch(offsets, request.waitMs, consumer);
+      return await this.#withEras(await this.#fetch(offsets, request.waitMs, consumer));
     } catch (error) {
       return { type: 'error', reason: 'failed', detail: messageOf(error) };
     } finally {
@@ -77,6 +79,10 @@ export class FeedOrigin {
   stop(): void {
     for (const wake of this.#polls.keys()) wake();
     this.#saveNow();
+  }
+
+  #withEras(result: FeedResult): FeedResult | Promise<FeedResult> {
+    return this.#options.eras?.addTo(result) ?? result;
   }
 
   /** A consumer that is ahead of the journal proves that its end was lost, as after restoring a backup. */

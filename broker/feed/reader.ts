@@ -159,6 +159,7 @@ class Scan implements ReceiptVisitor {
       sequence: sequenceOf({ position: this.position, index }),
       receivedMs: context.receivedMs,
       isClockSynced: context.isClockSynced,
+      eraTag: context.eraTag,
       account: context.account,
       topic,
       payload,

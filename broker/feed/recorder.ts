@@ -27,6 +27,7 @@ export interface FeedRecorderOptions {
   store: BrokerStore;
   clock: Clock;
   isClockSynced: () => boolean;
+  eras?: { readonly tag: number } | undefined;
   /** How long a QoS 0 message may wait for another write. */
   delayMs: number;
   onRefused: (error: unknown, messages: number) => void;
@@ -65,8 +66,8 @@ export class FeedRecorder {
   }
 
   contextOf(account: string): ReceiptContext {
-    const { clock, isClockSynced } = this.#options;
-    return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), account };
+    const { clock, isClockSynced, eras } = this.#options;
+    return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), eraTag: eras?.tag, account };
   }
 
   /** The context of one message among those that arrived together. */

@@ -1,4 +1,7 @@
+import { uptime } from 'node:os';
 import { createInputRouter } from '../../core/inputs/index.ts';
+import { randomDigits } from '../../core/random/index.ts';
+import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
@@ -21,10 +24,10 @@ export interface Feed {
   monitor: IntakeMonitor;
   isClockSynced(): boolean;
   /** Appends all deferred records. Call it before the store closes. */
-  stop(): void;
+  stop(): Promise<void>;
 }
 
-export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
+export function createFeed({ site, dataDir, ingest, inputs, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
   const { store, federation, clock, onRefused, inspect } = deps;
   const random = deps.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
@@ -33,6 +36,16 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
   const backlog = new FeedBacklog({ site, feed: store.state.feed, clock });
   const intake = new FairIntake(backlog, clock);
   const monitor = new IntakeMonitor({ intake, routeOf, clock, log: deps.log });
+  const eras =
+    deps.timeTrust &&
+    new ClockEras({
+      run: randomDigits(deps.random.fork('eras'), 2, 36),
+      clock,
+      trust: deps.timeTrust,
+      uptimeMs: uptime() * 1_000,
+      lastNtpSyncMs,
+      file: eraFile(dataDir, deps.log),
+    });
   const recorder = new FeedRecorder({
     site,
     topics: ingest.topics,
@@ -41,10 +54,11 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
     store,
     clock,
     isClockSynced,
+    eras,
     delayMs: delaysMs.qos0,
     onRefused,
   });
-  const origin = new FeedOrigin({ site, store, backlog, clock, random, commitDelayMs: delaysMs.commit, inspect });
+  const origin = new FeedOrigin({ site, store, backlog, clock, random, eras, commitDelayMs: delaysMs.commit, inspect });
   const relay = new FeedRelay({
     site,
     origin,
@@ -53,11 +67,12 @@ export function createFeed({ site, ingest, inputs, wear, links }: BrokerConfig, 
     firstToken: random.below(2 ** 31),
     compresses: links.compresses,
   });
-  const stop = (): void => {
+  const stop = async (): Promise<void> => {
     intake.stop();
     relay.stop();
     recorder.stop();
     origin.stop();
+    await eras?.stop();
   };
   return { recorder, relay, intake, monitor, isClockSynced, stop };
 }

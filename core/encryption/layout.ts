@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const PART_FOLDER = /^((broker|gateway|store)(-\d+)?|console|shim)$/;
 
 const LOGS = [
-  ...['journal', 'buffer', 'dead-letters', 'standby', 'consensus/log', 'consensus/former', 'state/log'],
+  ...['journal', 'buffer', 'dead-letters', 'provisional', 'standby', 'consensus/log', 'consensus/former', 'state/log'],
   ...['log', 'readings', 'calls'],
 ];
 const SET_ASIDE = /^\d{20}\.log\.set-aside$/;

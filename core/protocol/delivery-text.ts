@@ -6,5 +6,7 @@ const DEVICES_SHOWN = 5;
 export function gapText({ node, cause, count, devices }: DeliveryGap): string {
   const amount = count === null ? 'an unknown number of' : count.toLocaleString('en');
   const among = devices.length === 0 ? '' : `; devices include ${devices.slice(0, DEVICES_SHOWN).join(', ')}`;
-  return `${node} lost ${amount} ${count === 1 ? 'reading' : 'readings'} (${cause})${among}`;
+  const readings = `${amount} ${count === 1 ? 'reading' : 'readings'}`;
+  const what = cause === 'READINGS_MISTIMED' ? `has ${readings} at a wrong time` : `lost ${readings}`;
+  return `${node} ${what} (${cause})${among}`;
 }

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
+import type { ClockEra } from './clock-era.ts';
 import { SHARD_COUNT } from './shards.ts';
 import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from './trace.ts';
 
@@ -70,6 +71,8 @@ export interface FeedMessage {
   receivedMs: number;
   /** False when the origin had not yet synchronized its clock. */
   isClockSynced: boolean;
+  /** The era of `receivedMs`; absent if the origin records none. */
+  eraTag?: number | undefined;
   /** The publishing account; empty for the broker itself. */
   account: string;
   topic: string;
@@ -104,8 +107,10 @@ export type FeedResult =
       site: string;
       /** All shards, in order, with the cursors of the requesting site. */
       shards: FeedShardState[];
+      /** All that the origin remembers. */
+      eras?: ClockEra[];
     }
-  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean }
+  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean; eras?: ClockEra[] }
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** A broker is inspected only by its own site. */
@@ -116,6 +121,7 @@ export type FeedResponse = FeedResult & { id: number };
 
 const FLAG_CLOCK_SYNCED = 1;
 const FLAG_PROPERTIES = 2;
+const ERA_TAG_SHIFT = 2;
 const MESSAGE_OVERHEAD_BYTES = 32;
 
 const malformed = (detail: string): Error => new LatticeError('PACKET_MALFORMED', `Invalid feed packet: ${detail}`);
@@ -147,7 +153,8 @@ export function encodeFeedResponse(response: FeedResponse): Buffer {
     writer.text(text);
   };
   for (const message of messages) {
-    writer.byte((message.isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (message.properties ? FLAG_PROPERTIES : 0));
+    const flags = (message.isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (message.properties ? FLAG_PROPERTIES : 0);
+    writer.byte(flags | ((message.eraTag ?? 0) << ERA_TAG_SHIFT));
     writer.byte(message.shard);
     writer.varint(message.offset);
     writer.varint(message.sequence);
@@ -181,6 +188,7 @@ export function decodeFeedResponse(bytes: Uint8Array): FeedResponse {
       sequence: reader.varint(),
       receivedMs: reader.finite(),
       isClockSynced: (flags & FLAG_CLOCK_SYNCED) !== 0,
+      eraTag: flags >> ERA_TAG_SHIFT || undefined,
       account: readName(),
       topic: readName(),
       payload: reader.sized(),

@@ -38,6 +38,7 @@ export {
   parseBrokerList,
 } from './broker-list.ts';
 export { brokerUrlSchema } from './broker-url.ts';
+export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './clock-era.ts';
 export {
   type ClockMemberStatus,
   type ClockStatus,
@@ -168,6 +169,7 @@ export {
 } from './points.ts';
 export {
   assertPayloadSize,
+  checkStamp,
   encodeReading,
   identityOf,
   type MetricValue,

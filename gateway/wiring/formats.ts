@@ -7,6 +7,7 @@ import { checkStateFormat } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { PROGRESS_VERSIONS } from '../pipeline/checkpoint/index.ts';
 import { unknownLetterFormat } from '../pipeline/dead-letters/index.ts';
+import { unknownProvisionalFormat } from '../pipeline/retime/index.ts';
 import { unknownMirroredFormat } from '../pipeline/shards/index.ts';
 import { bufferDirectoryOf } from './buffer-care.ts';
 import { progressFileOf } from './readings.ts';
@@ -19,6 +20,7 @@ export async function checkGatewayFormats(config: GatewayConfig): Promise<void> 
     await checkJsonVersion(at(name));
   await checkLogFormat(bufferDirectoryOf(config));
   await checkLogFormat(at('dead-letters'), unknownLetterFormat);
+  await checkLogFormat(at('provisional'), unknownProvisionalFormat);
   await checkLogFormat(at('standby'), unknownMirroredFormat);
   await checkStateFormat(at('state'));
   await checkRaftFormat(at('consensus'), { command: unknownCommandFormat, snapshot: unknownSnapshotFormat });

@@ -47,10 +47,12 @@ import {
   Replicator,
   RewriteProbes,
 } from '../pipeline/replication/index.ts';
+import type { Amendment, Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
 import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
+import { createRetimer } from './retiming.ts';
 import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
@@ -104,6 +106,7 @@ export class Readings {
   readonly intake: Intake;
   readonly feed: FeedConsumer;
   readonly replicator: Replicator;
+  readonly retimer: Retimer;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
   /** Evaluates alert rules; undefined without an agreement. */
@@ -175,6 +178,7 @@ export class Readings {
         assertRoom: () => this.#care.bounds.assertRoom(),
         chunkBytes: segmentBytesOf(config.buffer) / 4,
         onRefused: (refusal) => this.#unstored.invalid(refusal),
+        onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onTaken: (reading, keptMs) => {
           devices.gatherer?.note(reading, keptMs);
           this.alerts.note(reading);
@@ -187,10 +191,11 @@ export class Readings {
       },
       recovered.takenPosition,
     );
+    const owners = group && placedOwners(new Placement(group), asked, stores.length);
     this.replicator = new Replicator({
       ...{ log: buffer, recent, stores, clock: meshClock, random, latency: this.latency },
       start: recovered.replication,
-      owners: group && placedOwners(new Placement(group), asked, stores.length),
+      owners,
       handOffBytesMax: config.buffer.bytesMax / 2,
       ...config.replication,
       onSettled: (record, fate, position) => this.#settle(record, fate, position),
@@ -219,6 +224,17 @@ export class Readings {
         for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.durablePosition);
       },
     });
+    this.retimer = createRetimer({
+      ...options,
+      owners,
+      lacking: (below) => this.replicator.lacking(below),
+      replayLetters: (ids, amend) => this.replayLetters(ids, amend),
+      save: () => {
+        this.#progress.invalidate();
+        return this.#progress.save();
+      },
+    });
+    options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
     this.feed = new FeedConsumer({
       ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer },
       ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
@@ -244,6 +260,7 @@ export class Readings {
     }
     for (const store of this.#options.stores) this.#rewrites.look(store);
     this.#care.start();
+    this.retimer.start();
     this.discovery.start();
     this.#timers.push(
       repeat(clock, DECODED_INTERVAL_MS, () => this.#decoded.flush()),
@@ -256,6 +273,7 @@ export class Readings {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.discovery.stop();
+    await this.retimer.stop();
     await this.#care.stop();
     await this.#rewrites.stop();
     await this.replicator.stop();
@@ -342,8 +360,8 @@ export class Readings {
     return this.#options.letters;
   }
 
-  /** Writes what stores refused again. Rejects with STORE_UNREACHABLE. */
-  replayLetters(choice: Choice): Promise<ReplayResult> {
+  /** Writes what stores refused again. `amend` gives them their true time. Rejects with STORE_UNREACHABLE. */
+  replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
     const { letters, stores, recovered } = this.#options;
     const onStored = (record: Readable): void => {
       if (!isCounted(record)) return;
@@ -354,8 +372,8 @@ export class Readings {
       if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };
     const ingest = (letter: MessageLetter): Promise<string | undefined> =>
-      this.#unstored.replay(letter, this.intake, this.replicator.isStoreUp);
-    return replay({ letters, stores, onStored, ingest }, choice).finally(() => this.#progress.save());
+      this.#unstored.replay(letter, this.intake, this.replicator.isStoreUp, amend && letter.atMs);
+    return replay({ letters, stores, onStored, ingest, amend }, choice).finally(() => this.#progress.save());
   }
 
   /** Lets them go; says how many. */

@@ -91,19 +91,23 @@ export class Unstored {
     }
   }
 
-  /** Decodes a rejected message again, into the buffer. Resolves with the reason if it is still rejected. */
+  /** Decodes a rejected message again, into the buffer. Resolves with the reason if it is still rejected; see `takeOne` for `nowMs`. */
   async replay(
     { atMs, reason, message }: MessageLetter,
     intake: Intake,
     isStoreUp: boolean,
+    nowMs?: number,
   ): Promise<string | undefined> {
     if (!isStoreUp) throw new LatticeError('STORE_UNREACHABLE', 'The store does not accept writes.');
     const { topic, tieBreak, account = '', payloadBase64, payloadBytes } = message;
     if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
-    const [refusal] = await intake.takeOne({
-      ...{ topic, tieBreak, account, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
-      ...{ isLive: false, isInherited: false, mayBeReplay: false, counts: undefined },
-    });
+    const [refusal] = await intake.takeOne(
+      {
+        ...{ topic, tieBreak, account, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
+        ...{ isLive: false, isInherited: false, mayBeReplay: false, counts: undefined },
+      },
+      nowMs,
+    );
     if (refusal === undefined && message.isCounted) this.#options.recovered.delivery.noteReplayed('gateway');
     return refusal?.error.message;
   }

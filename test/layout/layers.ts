@@ -16,7 +16,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['device', 'line-protocol', 'local-mesh'],
   ],
   broker: [
-    ['properties', 'topic-filters'],
+    ['clock-eras', 'properties', 'topic-filters'],
     ['federation', 'persistence'],
     ['config', 'load-balancing', 'session-migration'],
     ['feed'],

@@ -7,8 +7,8 @@ import type { Qos } from './message.ts';
  *
  *   u8 version, f64 time of sealing
  *   packets    MQTT 3.1.1 encoding, or MQTT 5 with MQTT5_MARK set in the first byte. Message expiry counts from the sealing.
- *   contexts   each: varint index of its first packet, u8 flags (1 clock synchronized, 2 properties), f64 receive time,
- *              u16 length and account, varint length and MQTT 5 properties. It applies until the next context.
+ *   contexts   each: varint index of its first packet, u8 flags (1 clock synchronized, 2 properties, the era's tag times 4),
+ *              f64 receive time, u16 length and account, varint length and MQTT 5 properties. It applies until the next context.
  *   shards     one byte per packet; NO_SHARD for a packet that is not ingested
  *   u32 end of the packets, u16 number of packets
  *
@@ -21,6 +21,8 @@ export const MQTT5_MARK = 0x80;
 export interface ReceiptContext {
   receivedMs: number;
   isClockSynced: boolean;
+  /** See ClockEra. */
+  eraTag?: number | undefined;
   account: string;
   /** MQTT 5 properties in their wire encoding, as base64. */
   properties?: string;
@@ -36,6 +38,7 @@ const HEADER_BYTES = 9;
 const FOOTER_BYTES = 6;
 const FLAG_CLOCK_SYNCED = 1;
 const FLAG_PROPERTIES = 2;
+const ERA_TAG_SHIFT = 2;
 const PUBLISH_QOS_MASK = 6;
 const PUBLISH_RETAIN = 1;
 
@@ -106,10 +109,11 @@ export class ReceiptsWriter {
   }
 
   #addContext(context: ReceiptContext): void {
-    const { receivedMs, isClockSynced, account, properties } = context;
+    const { receivedMs, isClockSynced, eraTag = 0, account, properties } = context;
     this.#context = context;
     this.#contexts.varint(this.count);
-    this.#contexts.byte((isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (properties === undefined ? 0 : FLAG_PROPERTIES));
+    const flags = (isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (properties === undefined ? 0 : FLAG_PROPERTIES);
+    this.#contexts.byte(flags | (eraTag << ERA_TAG_SHIFT));
     this.#contexts.finite(receivedMs);
     this.#contexts.prefixedText(2, account);
     if (properties !== undefined) this.#contexts.sized(Buffer.from(properties, 'base64'));
@@ -190,7 +194,13 @@ export function readPacket(reader: ByteReader, stampMs: number): JournalledPacke
 function readContext(reader: ByteReader): ReceiptContext {
   const flags = reader.byte();
   const isClockSynced = (flags & FLAG_CLOCK_SYNCED) !== 0;
-  const context: ReceiptContext = { receivedMs: reader.double(), isClockSynced, account: reader.prefixedText(2) };
+  const eraTag = flags >> ERA_TAG_SHIFT || undefined;
+  const context: ReceiptContext = {
+    receivedMs: reader.double(),
+    isClockSynced,
+    eraTag,
+    account: reader.prefixedText(2),
+  };
   if ((flags & FLAG_PROPERTIES) !== 0) context.properties = reader.sized().toString('base64');
   return context;
 }

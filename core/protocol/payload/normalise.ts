@@ -92,7 +92,7 @@ export function normaliseObject(json: Json, context: TimeContext, { units, issue
 
 /** An input decoder's sample; undefined if it has no values. Throws READING_SCHEMA if it has only invalid ones. */
 export function normaliseSample(
-  { time, values = {}, units, labels, issues }: Sample,
+  { time, isTimeRelative, values = {}, units, labels, issues }: Sample,
   context: TimeContext,
 ): NormalReading | undefined {
   const reading = emptyReading();
@@ -102,6 +102,7 @@ export function normaliseSample(
   if (labels !== undefined) reading.labels = { ...reading.labels, ...labels };
   if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
+  if (isTimeRelative) reading.isTimeRelative = true;
   return fields.count === 0 ? undefined : reading;
 }
 

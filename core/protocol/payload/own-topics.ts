@@ -17,6 +17,7 @@ interface Part extends Sample {
   json: Json;
   /** Other messages may carry other values for the same instant. */
   sharesTime?: boolean;
+  isTimeRelative?: boolean;
 }
 
 const LIST_KEYS = ['readings', 'measurements', 'samples', 'records', 'data', 'values'];
@@ -116,6 +117,7 @@ function decodeSenml(source: Source, pack: unknown, context: TimeContext): Devic
       units,
       issues,
       sharesTime: isRelative,
+      isTimeRelative: isRelative,
     }),
   );
   return decodeParts(source, parts, context, []);
@@ -139,6 +141,7 @@ function decodeParts(
       const reading = normaliseObject(stated?.values ?? part.json, context, stated ?? part);
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;
+      if (part.isTimeRelative) reading.isTimeRelative = true;
       times.add(reading.tsMs);
       return { site, device, reading, toPayload };
     } catch (error) {

@@ -20,6 +20,8 @@ export interface FieldIssue {
 export interface Sample {
   /** In any form that `parseTimestamp` reads. Default: the receive time. */
   time?: unknown;
+  /** `time` was computed from the receive time. */
+  isTimeRelative?: boolean | undefined;
   /** A JSON tree. */
   values?: Record<string, unknown> | undefined;
   /** The units that the values were sent in, by flattened name. */
@@ -54,6 +56,8 @@ export type InputDecoder = (message: InputMessage) => Observation[] | undefined;
 export interface NormalReading extends Reading {
   /** Whether the timestamp identifies the reading, so that another one with it overwrites the point. */
   isKeyedByTime: boolean;
+  /** `tsMs` was computed from the receive time. */
+  isTimeRelative?: true;
   /** Whether the payload was flat JSON that any subscriber can use as it is. */
   isCanonical: boolean;
   /** Original strings that are stored beside the values parsed from them. */

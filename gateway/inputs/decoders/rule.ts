@@ -22,6 +22,7 @@ import { type Field, leavesOf, reportOf } from '../fields.ts';
 /** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
 interface Row {
   time: unknown;
+  isTimeRelative?: boolean;
   fields: Field[];
   /** The measurement and tags of a line. */
   tags?: [string, string][];
@@ -43,6 +44,7 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
   if (rule.format === 'senml') {
     return senmlSamples(json, receivedMs, key).map((sample) => ({
       time: sample.time,
+      isTimeRelative: sample.isRelative,
       fields: leavesOf(sample.values).map((field) => ({ ...field, unit: own(sample.units, field.source) })),
       issues: [...issues.splice(0), ...sample.issues],
     }));
@@ -97,7 +99,8 @@ function lineRows(payload: Uint8Array): Row[] {
   return rows;
 }
 
-function applyRule(rule: InputRule, { time, fields, tags = [], issues }: Row, { captures }: RoutedMessage): Report[] {
+function applyRule(rule: InputRule, row: Row, { captures }: RoutedMessage): Report[] {
+  const { time, isTimeRelative, fields, tags = [], issues } = row;
   const labels = [...Object.entries(captures), ...tags];
   const consumed = new Set<Field | undefined>();
   const lookUp = (name: string): string => {
@@ -115,7 +118,7 @@ function applyRule(rule: InputRule, { time, fields, tags = [], issues }: Row, { 
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
-  return reportOf({ device, time, issues }, stored);
+  return reportOf({ device, time, isTimeRelative, issues }, stored);
 }
 
 function prefixed(prefix: string, source: string): string {

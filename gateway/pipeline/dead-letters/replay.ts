@@ -9,6 +9,8 @@ export interface ReplayOptions {
   onStored: (record: Readable) => void;
   /** Decodes a rejected message again. Resolves with the reason if it is still rejected. */
   ingest?: (letter: MessageLetter) => Promise<string | undefined>;
+  /** Changes each letter before it is replayed. */
+  amend?: ((letter: StoredDeadLetter) => StoredDeadLetter) | undefined;
 }
 
 /** Which letters are meant: these, or all that there are. */
@@ -26,9 +28,10 @@ const PAGE = 1_000;
 
 /** Writes letters again to the stores that refused them, and forgets those that are taken. Rejects with STORE_UNREACHABLE. */
 export async function replay(options: ReplayOptions, choice: Choice): Promise<ReplayResult> {
-  const { letters, stores, onStored } = options;
+  const { letters, stores, onStored, amend } = options;
   const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
-  for await (const page of pagesOf(letters, choice)) {
+  for await (const stored of pagesOf(letters, choice)) {
+    const page = amend === undefined ? stored : stored.map(amend);
     await replayMessages(
       options,
       page.filter((letter) => 'message' in letter),
@@ -86,7 +89,8 @@ export async function discard(letters: Pick<DeadLetterStore, 'list' | 'letGo'>, 
 
 async function* pagesOf(letters: Pick<DeadLetterStore, 'list'>, choice: Choice): AsyncGenerator<StoredDeadLetter[]> {
   const wanted = choice === 'all' ? undefined : new Set(choice);
-  let from = wanted === undefined ? 0 : Math.min(...wanted);
+  const sorted = [...(wanted ?? [0, Number.POSITIVE_INFINITY])].sort((one, other) => one - other);
+  let from = sorted[0] ?? Number.POSITIVE_INFINITY;
   for (;;) {
     const page = await letters.list(from, PAGE);
     const last = page.at(-1);
@@ -94,6 +98,6 @@ async function* pagesOf(letters: Pick<DeadLetterStore, 'list'>, choice: Choice):
     const chosen = wanted === undefined ? page : page.filter(({ id }) => wanted.has(id));
     if (chosen.length > 0) yield chosen;
     from = last.id + 1;
-    if (wanted !== undefined && from > Math.max(...wanted)) return;
+    if (from > (sorted.at(-1) as number)) return;
   }
 }

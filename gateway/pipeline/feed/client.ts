@@ -11,6 +11,8 @@ type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never;
 
 /** Matches feed requests with their responses. */
 export class FeedClient {
+  /** Sees a broker's response before the requester does. */
+  onResponse: ((origin: string, result: FeedResult) => void) | undefined;
   readonly #clock: Clock;
   readonly #publish: (payload: Buffer) => Promise<void>;
   readonly #waiting = new Map<number, (result: FeedResult) => void>();
@@ -35,6 +37,7 @@ export class FeedClient {
     timer.cancel();
     signal?.removeEventListener('abort', cancel);
     this.#waiting.delete(id);
+    if (request.type !== 'origins') this.onResponse?.(request.origin, result);
     return result;
   }
 

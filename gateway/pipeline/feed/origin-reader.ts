@@ -6,6 +6,7 @@ import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Arrival, Intake } from '../ingest/index.ts';
+import { eraOf } from '../retime/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
 
 type Batch = Extract<FeedResult, { type: 'batch' }>;
@@ -183,7 +184,8 @@ export class OriginReader {
     try {
       // Shard by shard, so that each device's state stays in the CPU cache through all stages.
       const messages = [...Map.groupBy(batch.messages, ({ shard }) => shard).values()].flat();
-      const arrivals = messages.map(({ shard, offset, sequence, topic, payload, receivedMs, account }): Arrival => {
+      const arrivals = messages.map((message): Arrival => {
+        const { shard, offset, sequence, topic, payload, receivedMs, account } = message;
         const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
         return {
           topic,
@@ -192,6 +194,7 @@ export class OriginReader {
           account,
           shard,
           origin: this.#origin,
+          era: eraOf(batch.eras, message.eraTag, receivedMs),
           tieBreak: salt + sequence,
           isLive: nowMs - receivedMs < LIVE_MS,
           isInherited: offset < inheritedEnd,

@@ -1,5 +1,7 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
+  type ClockEra,
+  checkStamp,
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
@@ -22,6 +24,7 @@ import {
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
 import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
+import { isOnEarlierClock, type Taken } from '../retime/index.ts';
 import { Classifier, keyOf, type Verdict } from './classifier.ts';
 
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -32,6 +35,8 @@ export interface Arrival extends InputMessage {
   shard?: number;
   /** The broker whose feed brought it. */
   origin?: string;
+  /** Of `receivedMs`, unless that broker's clock is beyond doubt. */
+  era?: ClockEra | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
   /** Whether it shows the device's present state, even if the clock was set back. */
@@ -47,6 +52,7 @@ export interface Arrival extends InputMessage {
 
 export interface Refusal extends InputMessage {
   tieBreak: number;
+  era?: ClockEra | undefined;
   /** Undefined if the message names no valid device. */
   source?: Source | undefined;
   error: LatticeError;
@@ -54,7 +60,7 @@ export interface Refusal extends InputMessage {
   isCounted: boolean;
 }
 
-export interface DecodedRecord {
+export interface DecodedRecord extends Pick<Taken['records'][number], 'timed' | 'bytes'> {
   record: Readable;
   /** The receive time of an inherited message. */
   keptMs?: number | undefined;
@@ -109,6 +115,7 @@ export class Decoder {
   readonly #removedMs = new Map<string, number>();
   #decoded: Decoded = { records: [], refusals: [] };
   readonly #decoding: DecodeOptions;
+  #nowMs = 0;
   /** Of the message being decoded, while a trace runs. */
   #duplicates: StampedReading[] | undefined;
 
@@ -122,7 +129,7 @@ export class Decoder {
   decode(arrivals: readonly Arrival[], nowMs: number): Decoded {
     const decoded: Decoded = { records: [], refusals: [] };
     this.#decoded = decoded;
-    this.#decoding.nowMs = nowMs;
+    this.#nowMs = nowMs;
     const { observer } = this.#options;
     if (observer?.isTracing) for (const arrival of arrivals) observer.decoded(arrival, this.#decodeTraced(arrival));
     else for (const arrival of arrivals) this.#decodeOne(arrival);
@@ -153,13 +160,13 @@ export class Decoder {
 
   /** Any failure rejects the message: a retry would fail again and block its broker's feed. */
   #refuse(source: Source | undefined, arrival: Arrival, cause: unknown): void {
-    const { topic, payload, receivedMs, tieBreak, account, counts } = arrival;
+    const { topic, payload, receivedMs, tieBreak, era, account, counts } = arrival;
     const error =
       cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
     const isCounted = counts !== undefined;
     this.counters.refused++;
     if (isCounted) counts.rejected++;
-    this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, account, source, error, isCounted });
+    this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, era, account, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
     if (source === undefined || identity === undefined) return;
     const { site, device } = source;
@@ -201,6 +208,8 @@ export class Decoder {
   /** One by one, so that a rejected reading costs no other. */
   #decodeUpdates(message: Arrival, isBackfill: boolean): void {
     this.counters.received++;
+    // After a step backwards, devices that follow mesh time are ahead for a while. `#checkFuture` refuses the others.
+    this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
     const updates = decodeMessage(message, this.#decoding);
     this.counters.received += Math.max(0, updates.length - 1);
     const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
@@ -222,6 +231,7 @@ export class Decoder {
   #takeUpdate(update: DeviceUpdate, arrival: Arrival, isHistory: boolean): void {
     const { site, device, reading: parsed } = update;
     const { registry } = this.#options;
+    if (parsed !== undefined && isSetBack(arrival.era)) this.#checkFuture(parsed, arrival.receivedMs, arrival.era);
     const isRemoved =
       this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);
     if (!isRemoved) registry.noteUpdate?.(update, arrival);
@@ -238,19 +248,36 @@ export class Decoder {
       !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
     if (isNewest && !isHistory && (!parsed.isCanonical || update.input)) registry.noteDecoded?.(site, device, parsed);
     reading.metrics = stored;
-    this.#takeReading(reading, arrival);
+    this.#takeReading(reading, arrival, parsed.tsMs === undefined || parsed.isTimeRelative === true);
   }
 
-  #takeReading(reading: StampedReading, arrival: Arrival): void {
-    const { counts } = arrival;
+  #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {
+    if (tsMs === undefined || isOnEarlierClock({ tsMs, timeQuality, seq, boot }, receivedMs, era)) return;
+    checkStamp(tsMs, Math.max(receivedMs, this.#nowMs));
+  }
+
+  #takeReading(reading: StampedReading, arrival: Arrival, isReceiveTimed: boolean): void {
+    const { counts, era, receivedMs } = arrival;
     const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
     if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict, arrival);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
     if (verdict === 'duplicate') {
       this.#options.dedupIndex.countDuplicate();
       this.#duplicates?.push(reading);
-    } else this.#decoded.records.push({ record: { type: 'reading', reading }, keptMs: keptMsOf(arrival) });
+      return;
+    }
+    const timed = era && { reading, receivedMs, era, isReceiveTimed };
+    this.#decoded.records.push({
+      record: { type: 'reading', reading },
+      keptMs: keptMsOf(arrival),
+      timed,
+      bytes: undefined,
+    });
   }
+}
+
+function isSetBack(era: ClockEra | undefined): era is ClockEra {
+  return (era?.stepMs ?? 0) < 0;
 }
 
 /** Throws READING_SCHEMA if a limit has left the reading no field. */

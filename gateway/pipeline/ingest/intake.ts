@@ -3,6 +3,7 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
 import { type BufferRecord, encodeRecord, isCounted, type Readable, type RecentRecords } from '../buffer/index.ts';
+import type { Taken } from '../retime/index.ts';
 import { keyOf } from './classifier.ts';
 import {
   type Arrival,
@@ -31,6 +32,8 @@ export interface IntakeOptions extends DecoderOptions {
   knowsTime?: (() => boolean) | undefined;
   /** Keeps an invalid message, which is acknowledged once the result resolves. Never rejects. */
   onRefused: (refusal: Refusal) => unknown;
+  /** Called last for a batch of a broker's feed with an era, which is acknowledged once the result resolves. Never rejects. */
+  onProvisional?: (origin: string, taken: Taken) => Promise<void>;
 }
 
 /** Decodes messages and appends their records to the buffer. */
@@ -76,7 +79,7 @@ export class Intake {
 
   /** Takes a batch of the feed and `extra` records. Retries until all is durable; rejects when the signal aborts first. */
   async takeBatch(arrivals: readonly Arrival[], signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
-    const { clock, chunkBytes, onRefused } = this.#options;
+    const { clock, chunkBytes, onRefused, onProvisional } = this.#options;
     const { records, refusals } = this.#decode(arrivals);
     let left = records.concat(extra.map((record) => ({ record })));
     try {
@@ -95,6 +98,8 @@ export class Intake {
       this.#stalled.delete(records);
     }
     await Promise.all(refusals.map(onRefused));
+    const origin = arrivals.find(({ era }) => era !== undefined)?.origin;
+    if (origin !== undefined) await onProvisional?.(origin, { records, refusals });
   }
 
   /** Takes a message of the MQTT session, received now or at `keptMs`. Rejects if it has to be delivered again. */
@@ -109,9 +114,9 @@ export class Intake {
     await Promise.all(refusals.map(this.#options.onRefused));
   }
 
-  /** One attempt. Resolves with the refusals, which the caller has to keep. */
-  async takeOne(arrival: Arrival): Promise<Refusal[]> {
-    const { records, refusals } = this.#decode([arrival]);
+  /** One attempt. Resolves with the refusals, which the caller has to keep. `nowMs` replaces the clock in judging `ts`. */
+  async takeOne(arrival: Arrival, nowMs?: number): Promise<Refusal[]> {
+    const { records, refusals } = this.#decode([arrival], nowMs);
     if (records.length > 0) {
       const taken = this.#append(records).then(({ error }) => {
         if (this.#lastTaken === taken) this.#lastTaken = undefined;
@@ -127,9 +132,12 @@ export class Intake {
     return refusals;
   }
 
-  #decode(arrivals: readonly Arrival[]): Decoded {
+  #decode(arrivals: readonly Arrival[], nowMs?: number): Decoded {
     const { clock, knowsTime } = this.#options;
-    return this.#decoder.decode(arrivals, knowsTime?.() === false ? Number.POSITIVE_INFINITY : clock.wallMs());
+    return this.#decoder.decode(
+      arrivals,
+      nowMs ?? (knowsTime?.() === false ? Number.POSITIVE_INFINITY : clock.wallMs()),
+    );
   }
 
   /** Appends about `bytesMax` of the records, of which there is at least one. `rest`: those that are not in the buffer. */
@@ -154,6 +162,7 @@ export class Intake {
     for (let total = 0; count < records.length && total < bytesMax; count++) {
       const decoded = records[count] as DecodedRecord;
       const bytes = encodeRecord(decoded.record);
+      if (decoded.timed !== undefined) decoded.bytes = bytes;
       total += bytes.length;
       waiting++;
       const durable = (position: number): void => {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
+import type { ClockEras } from '../../../../broker/clock-eras/index.ts';
 import {
   decodeFeedRequest,
   encodeFeedResponse,
@@ -13,9 +14,10 @@ import {
   shardOf,
 } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { type Clock, systemClock as clock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
 import { gatewayConfigSchema } from '../../../../gateway/config.ts';
+import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import { logOptionsOf } from '../../../../gateway/pipeline/buffer/index.ts';
 import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index.ts';
@@ -35,6 +37,7 @@ export class TestOrigin {
   cursor: FeedCursor = { shard: SHARD, offset: 0, counts: {} };
   losesCommits = false;
   hasLeft = false;
+  eras: ClockEras | undefined;
 
   publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state', device = 'd1' } = {}): void {
     for (const payload of payloads) {
@@ -42,6 +45,7 @@ export class TestOrigin {
       this.messages.push({
         ...{ shard: SHARD, offset, sequence: offset, receivedMs, isClockSynced: true, account: 'd1' },
         ...{ topic: `mesh/v1/home/${device}/${kind}`, payload: Buffer.from(JSON.stringify(payload)) },
+        eraTag: this.eras?.tag,
       });
     }
   }
@@ -88,38 +92,45 @@ export function testSite() {
   return {
     ...{ origin, store },
     points: (name = 'reading') => [...store.points.values()].filter(({ measurement }) => measurement === name),
-    start: (options: GatewayOptions = {}) => startPipeline(origin, store, options),
+    start: (options: GatewayOptions = {}) => startPipeline(origin, [store], options),
   };
 }
 
-interface GatewayOptions {
+export interface GatewayOptions {
+  config?: object;
+  meshClock?: Clock;
   dataDir?: string;
   buffer?: object;
   prepare?: (readings: Readings) => void;
 }
 
-async function startPipeline(origin: TestOrigin, store: PointStore, options: GatewayOptions) {
+export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[], options: GatewayOptions) {
   const dataDir = options.dataDir ?? (await scratchFolder());
   const config = gatewayConfigSchema.parse({
     ...{ id: 'g1', site: 'home', dataDir, members: ['g1'], siteKey: 'k'.repeat(16), http: { port: 0 } },
     ...{ broker: { url: 'mqtt://127.0.0.1:1' }, store: { url: 'http://127.0.0.1:1' }, buffer: options.buffer },
     replication: { lingerMs: 0, backoffMsMin: 5, backoffMsMax: 20, backfillRateMin: 100_000 },
+    ...options.config,
   });
   const deps = { clock, random: seededRandom(1), log: pino({ level: 'silent' }) };
   const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock });
   const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
     const request = decodeFeedRequest(payload);
-    feedClient.deliver(encodeFeedResponse({ ...origin.answer(request), id: request.id }));
+    const result = origin.answer(request);
+    feedClient.deliver(
+      encodeFeedResponse({ ...(origin.eras ? await origin.eras.addTo(result) : result), id: request.id }),
+    );
   });
   const ignore = (): void => {};
   const readings = new Readings({
-    ...{ config, deps, buffer, feedClient, stores: [store], meshClock: clock },
+    ...{ config, deps, buffer, feedClient, stores, meshClock: options.meshClock ?? clock },
     ...{ owns: () => true, beforeCommit: ignore, publish: async () => {} },
     recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
     devices: { noteReading: ignore, noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
   });
   options.prepare?.(readings);
+  await readings.retimer.open();
   readings.start();
   readings.feed.start();
   readings.feed.restart();

@@ -1,0 +1,104 @@
+import { type ClockEra, type FeedResult, nextEraTag } from '../../core/protocol/index.ts';
+import {
+  type Clock,
+  type ClockStep,
+  DISAGREEMENT_MS,
+  repeat,
+  type Timer,
+  type TimeTrust,
+} from '../../core/time/index.ts';
+
+export interface ClockErasOptions {
+  run: string;
+  clock: Clock;
+  trust: TimeTrust;
+  /** Since the machine booted. */
+  uptimeMs: number;
+  lastNtpSyncMs: () => Promise<number | undefined>;
+  /** Neither fails. */
+  file: { read(): ClockEra[]; write(eras: readonly ClockEra[]): Promise<void> };
+}
+
+const ERAS_MAX = 16;
+const NTP_CHECK_MS = 10_000;
+/** NTP clients poll at least every 35 minutes. */
+const NTP_AGE_MS_MAX = 3_600_000;
+/** A device may have taken readings for this long before the broker started, and timestamp them once it has the time. */
+const HEAD_START_MS_MAX = 600_000;
+
+/** Records the steps of a broker's clock, so that gateways can correct the receive times that it gave before. */
+export class ClockEras {
+  readonly #options: ClockErasOptions;
+  readonly #timer: Timer;
+  readonly #unsubscribe: () => void;
+  #eras: ClockEra[];
+  #saved: Promise<void> = Promise.resolve();
+
+  constructor(options: ClockErasOptions) {
+    const { clock, trust, file, uptimeMs } = options;
+    this.#options = options;
+    this.#eras = file.read().map((era) => ({ ...era, isOpen: false }));
+    const fromMs = Math.floor(clock.wallMs());
+    this.#begin({ fromMs, earliestMs: fromMs - Math.round(Math.min(uptimeMs, HEAD_START_MS_MAX)) });
+    this.#unsubscribe = trust.onStep((step) => this.#stepped(step));
+    this.#timer = repeat(clock, NTP_CHECK_MS, () => this.#closeIfConfirmed());
+  }
+
+  /** For a message that is received now. */
+  get tag(): number {
+    return this.#current.tag;
+  }
+
+  /** Adds all eras to a state, and to a batch those of this run and of its messages' runs. They are on disk by then. */
+  async addTo(result: FeedResult): Promise<FeedResult> {
+    const eras = this.#eras;
+    await this.#saved;
+    if (result.type === 'state') return { ...result, eras };
+    if (result.type !== 'batch') return result;
+    const tags = new Set([eras.at(-1)?.tag]);
+    for (const { eraTag } of result.messages) tags.add(eraTag);
+    const runs = eras.filter(({ tag }) => tags.has(tag)).map(({ run }) => run);
+    return { ...result, eras: eras.filter(({ run }) => runs.includes(run)) };
+  }
+
+  stop(): Promise<void> {
+    this.#timer.cancel();
+    this.#unsubscribe();
+    return this.#saved;
+  }
+
+  get #current(): ClockEra {
+    return this.#eras.at(-1) as ClockEra;
+  }
+
+  #stepped({ byMs, toMs, cause }: ClockStep): void {
+    if (cause === 'suspend' || Math.abs(byMs) <= DISAGREEMENT_MS) return;
+    const stepMs = Math.round(byMs);
+    this.#eras = this.#eras.map((era) =>
+      era.isOpen ? { ...era, offsetsMs: [...era.offsetsMs, (era.offsetsMs.at(-1) ?? 0) + stepMs] } : era,
+    );
+    this.#begin({ fromMs: Math.floor(toMs), earliestMs: this.#current.earliestMs + stepMs, stepMs });
+  }
+
+  #begin(times: Pick<ClockEra, 'fromMs' | 'earliestMs' | 'stepMs'>): void {
+    const tag = nextEraTag(this.#eras.at(-1)?.tag ?? 0);
+    this.#save([...this.#eras, { run: this.#options.run, tag, ...times, offsetsMs: [], isOpen: true }]);
+  }
+
+  /** A time that NTP has confirmed is right, so a later step can only be wrong. */
+  async #closeIfConfirmed(): Promise<void> {
+    const { clock, trust, lastNtpSyncMs } = this.#options;
+    if (!this.#current.isOpen) return;
+    const syncMs = (await lastNtpSyncMs()) ?? Number.NEGATIVE_INFINITY;
+    const ageMs = clock.wallMs() - syncMs;
+    const agreesWithSystem = (trust.doubt() ?? 'stepped') === 'stepped';
+    if (agreesWithSystem && ageMs > -DISAGREEMENT_MS && ageMs < NTP_AGE_MS_MAX)
+      this.#save(this.#eras.map((era) => ({ ...era, isOpen: false })));
+  }
+
+  #save(eras: ClockEra[]): void {
+    const kept = eras.slice(-ERAS_MAX);
+    this.#eras = kept;
+    this.#saved = this.#saved.then(() => this.#options.file.write(kept));
+  }
+}

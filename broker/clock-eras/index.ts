@@ -1,0 +1,3 @@
+export { ClockEras } from './clock-eras.ts';
+export { eraFile } from './era-file.ts';
+export { lastNtpSyncMs } from './ntp-status.ts';

@@ -1,0 +1,29 @@
+import { z } from 'zod';
+
+/**
+ * An era is the time between two steps of a broker's clock, or its start and the first. Within it, receive times are a base plus monotonic
+ * time, so they are all wrong by the same amount, which later steps reveal. See docs/design/wrong-clocks.md.
+ */
+export const clockEraSchema = z.object({
+  /** Names the broker's process. A step says nothing about the eras of an earlier one. */
+  run: z.string(),
+  /** 1 to ERA_TAGS, in rotation. Each message carries the tag of its era. */
+  tag: z.int(),
+  /** When it began, by its own clock. */
+  fromMs: z.int(),
+  /** The earliest timestamp that a device can have derived from its clock. */
+  earliestMs: z.int(),
+  /** The step that began it, from the era with the previous tag. */
+  stepMs: z.int().optional(),
+  /** What to add to its receive times, as of each later step. */
+  offsetsMs: z.array(z.int()),
+  /** Whether a further step would add to `offsetsMs`. False once NTP has confirmed the clock, or the broker has restarted. */
+  isOpen: z.boolean(),
+});
+export type ClockEra = z.infer<typeof clockEraSchema>;
+
+/** A tag takes six bits, and 0 is for a message without one. */
+const ERA_TAGS = 63;
+
+export const nextEraTag = (tag: number): number => (tag % ERA_TAGS) + 1;
+export const previousEraTag = (tag: number): number => tag - 1 || ERA_TAGS;

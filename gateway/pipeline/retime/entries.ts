@@ -1,0 +1,85 @@
+import { ByteReader, type ByteWriter } from '../../../core/bytes/index.ts';
+import type { ClockEra, StampedReading } from '../../../core/protocol/index.ts';
+import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
+import { decodeRecord } from '../buffer/index.ts';
+
+/** Something that depends on the clock of an era. */
+export type Entry =
+  /** Its timestamp is the receive time, or derived from it. */
+  | { kind: 'received'; reading: StampedReading }
+  /** From a device that follows some time server, perhaps the mesh. `leadMs`: its timestamp minus the receive time. */
+  | { kind: 'synced'; reading: StampedReading; leadMs: number }
+  /** From such a device after the era's end, with a timestamp that fits the era better than its successor. */
+  | { kind: 'late'; reading: StampedReading }
+  /** A dead letter whose timestamp seemed to be in the future. */
+  | { kind: 'refused'; receivedMs: number; tieBreak: number };
+
+export const KINDS = { received: 0, synced: 1, late: 2, refused: 3 } as const;
+
+/** How long after a step a device may still be on the earlier time. */
+export const FOLLOWER_LAG_MS_MAX = 15 * 60_000;
+
+/** Whether the era's timestamps are wrong, or may turn out to be. */
+export function isProvisional({ isOpen, offsetsMs, fromMs }: ClockEra): boolean {
+  return isOpen || offsetsMs.length > 0 || fromMs < PLAUSIBLE_SINCE_MS;
+}
+
+/** A message's era; undefined if its clock is beyond doubt, as on a site with NTP. */
+export function eraOf(
+  eras: readonly ClockEra[] | undefined,
+  eraTag: number | undefined,
+  receivedMs: number,
+): ClockEra | undefined {
+  const era = eras?.find(({ tag }) => tag === eraTag);
+  // A message that waited in the journal for long can have a tag that is in use again.
+  if (era === undefined || receivedMs < era.fromMs - DISAGREEMENT_MS) return undefined;
+  return isProvisional(era) || (era.stepMs && receivedMs - era.fromMs < FOLLOWER_LAG_MS_MAX) ? era : undefined;
+}
+
+/** Whether a device's timestamp is best explained by the time before the step that began the era. */
+export function isOnEarlierClock(
+  { tsMs, timeQuality, seq, boot }: Pick<StampedReading, 'tsMs' | 'timeQuality' | 'seq' | 'boot'>,
+  receivedMs: number,
+  { stepMs, fromMs, earliestMs }: ClockEra,
+): boolean {
+  if (stepMs === undefined || timeQuality !== 'sync' || seq === undefined || boot === undefined) return false;
+  const steppedMs = tsMs + stepMs;
+  return (
+    receivedMs - fromMs < FOLLOWER_LAG_MS_MAX &&
+    steppedMs >= earliestMs &&
+    steppedMs <= receivedMs + DISAGREEMENT_MS &&
+    Math.abs(steppedMs - receivedMs) < Math.abs(tsMs - receivedMs)
+  );
+}
+
+/** An entry is its kind, then: `synced` an f64 lead and a buffer record; `refused` two f64; the others a buffer record. */
+export function writeReadingEntry(writer: ByteWriter, kind: number, record: Uint8Array, leadMs: number): void {
+  writer.byte(kind);
+  if (kind === KINDS.synced) writer.finite(leadMs);
+  writer.sized(record);
+}
+
+export function writeRefusedEntry(writer: ByteWriter, receivedMs: number, tieBreak: number): void {
+  writer.byte(KINDS.refused);
+  writer.finite(receivedMs);
+  writer.finite(tieBreak);
+}
+
+export function readEntries(bytes: Buffer): Entry[] {
+  const reader = new ByteReader(bytes, RangeError);
+  const entries: Entry[] = [];
+  while (reader.hasMore) {
+    const kind = reader.byte();
+    if (kind === KINDS.refused) {
+      entries.push({ kind: 'refused', receivedMs: reader.finite(), tieBreak: reader.finite() });
+      continue;
+    }
+    const leadMs = kind === KINDS.synced ? reader.finite() : undefined;
+    const record = decodeRecord(reader.sized());
+    if (record.type !== 'reading') continue;
+    const { reading } = record;
+    if (leadMs !== undefined) entries.push({ kind: 'synced', reading, leadMs });
+    else entries.push({ kind: kind === KINDS.late ? 'late' : 'received', reading });
+  }
+  return entries;
+}

@@ -1,0 +1,93 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { type ClockEra, deviceKey, ReadingPoint, type StampedReading } from '../../../core/protocol/index.ts';
+import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
+import type { TimeSeriesStore } from '../../outputs/index.ts';
+import { type Deleter, removePoints } from './remove-points.ts';
+
+export interface RetimeTarget {
+  store: Pick<TimeSeriesStore, 'name' | 'write'>;
+  /** Undefined for a store that cannot delete points. */
+  deleter: Deleter | undefined;
+  isOwner: (reading: StampedReading) => boolean;
+}
+
+/** Where an era's readings belong, and where a store may have them instead. */
+export interface Correction {
+  offsetMs: number;
+  staleOffsetsMs: number[];
+}
+
+export interface MoveOptions extends Correction {
+  target: RetimeTarget;
+  /** False: the store has the right points already. */
+  writes: boolean;
+  clock: Clock;
+  signal: AbortSignal;
+  /** Called with the time of each point that is written or deleted. */
+  onTouched: (atMs: number) => void;
+}
+
+export interface MoveResult {
+  written: number;
+  removed: number;
+  /** Readings that the store still has at a wrong time. */
+  remaining: number;
+  /** Some of their devices. */
+  devices: Set<string>;
+}
+
+/** Limits memory. Fewer at a time would take more deletes. */
+const POINTS_PER_ROUND = 100_000;
+
+/** Undefined while no step has led to a plausible time. A step to 1970 is no correction, and is ignored. */
+export function correctionOf({ fromMs, offsetsMs }: ClockEra): Correction | undefined {
+  const plausible = [0, ...offsetsMs].filter((offsetMs) => fromMs + offsetMs >= PLAUSIBLE_SINCE_MS);
+  const offsetMs = plausible.at(-1);
+  if (offsetMs === undefined) return undefined;
+  return { offsetMs, staleOffsetsMs: [...new Set([0, ...plausible])].filter((each) => each !== offsetMs) };
+}
+
+export function shifted(reading: StampedReading, offsetMs: number): StampedReading {
+  return { ...reading, tsMs: reading.tsMs + offsetMs };
+}
+
+/** Writes readings at their true time, and only then deletes their old points. A repeat changes nothing. Rejects as the store does. */
+export async function move(batches: AsyncIterable<StampedReading[]>, options: MoveOptions): Promise<MoveResult> {
+  const { target, offsetMs, staleOffsetsMs, writes, clock, signal, onTouched } = options;
+  const { store, deleter, isOwner } = target;
+  const result: MoveResult = { written: 0, removed: 0, remaining: 0, devices: new Set() };
+  const stale = new Map<string, { site: string; device: string; timesNs: bigint[] }>();
+  let points = 0;
+  const removeStale = async (): Promise<void> => {
+    for (const series of deleter === undefined ? [] : stale.values()) {
+      const removed = await removePoints(deleter as Deleter, series, clock.wallMs(), signal);
+      result.removed += removed;
+      if (removed > 0) for (const timeNs of series.timesNs) onTouched(Number(timeNs / 1_000_000n));
+    }
+    stale.clear();
+    points = 0;
+  };
+  for await (const readings of batches) {
+    signal.throwIfAborted();
+    const own = writes ? readings.filter(isOwner) : [];
+    const moved = own.map((reading) => new ReadingPoint(shifted(reading, offsetMs)));
+    const { rejected } = moved.length === 0 ? { rejected: [] } : await store.write(moved, signal);
+    for (const { reading } of moved) onTouched(reading.tsMs);
+    result.written += moved.length - rejected.length;
+    const kept = new Set(deleter === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
+    result.remaining += kept.size;
+    // Also those of other owners: a store keeps the parts that it had before the group changed.
+    for (const reading of readings) {
+      const { site, device } = reading;
+      if (kept.has(reading)) result.devices.add(deviceKey(site, device));
+      else if (deleter !== undefined) {
+        const { timesNs } = getOrCreate(stale, deviceKey(site, device), () => ({ site, device, timesNs: [] }));
+        for (const each of staleOffsetsMs) timesNs.push(new ReadingPoint(shifted(reading, each)).timeNs);
+        points += staleOffsetsMs.length;
+      }
+    }
+    if (points >= POINTS_PER_ROUND) await removeStale();
+  }
+  await removeStale();
+  return result;
+}

@@ -1,0 +1,299 @@
+import type { Logger } from 'pino';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import type { Delivery } from '../accounting/index.ts';
+import type { DeadLetterStore } from '../dead-letters/index.ts';
+import { FOLLOWER_LAG_MS_MAX } from './entries.ts';
+import { Followers } from './followers.ts';
+import { entriesOf, type Taken } from './intake-entries.ts';
+import { type Amendment, amendment, lettersOf } from './letters.ts';
+import { type Correction, correctionOf, type MoveResult, move, type RetimeTarget } from './move.ts';
+import { eraKey, type HeldEra, type ProvisionalLog } from './provisional-log.ts';
+
+export interface RetimerOptions {
+  gateway: string;
+  provisional: ProvisionalLog;
+  targets: readonly RetimeTarget[];
+  /** Its wall time is mesh time. */
+  clock: Clock;
+  log: Logger;
+  buffer: { readonly durablePosition: number };
+  /** The targets, by index, that have yet to be sent something below a position of the buffer. */
+  lacking: (below: number) => number[];
+  letters: Pick<DeadLetterStore, 'list'>;
+  replayLetters: (ids: number[], amend: Amendment) => Promise<unknown>;
+  delivery: Pick<Delivery, 'addLoss'>;
+  /** Saves `delivery` and what `onTouched` was told. */
+  save: () => Promise<void>;
+  onTouched: (atMs: number) => void;
+}
+
+type Mark = HeldEra['settled'];
+
+/** What a restart may forget, since it only repeats work. */
+interface Progress {
+  /** The buffer has the era's readings below this position. */
+  bufferEnd: number;
+  /** By target. */
+  moved: Mark[];
+  /** Every target and the dead letters are done up to here. */
+  done?: Mark | undefined;
+  /** Targets that refused readings at their true time, and so keep the old points. */
+  refusing: Set<number>;
+  changedAtMs: number;
+  fault?: string | undefined;
+}
+
+const INTERVAL_MS = 1_000;
+const RETRY_MS = 5_000;
+/** A repair between stores that read an old point before it was deleted writes it within this time. */
+const SWEEP_AFTER_MS = 10_000;
+const CAUSE = 'READINGS_MISTIMED';
+
+const isAt = (mark: Mark | undefined, { steps, below }: Mark): boolean => mark?.steps === steps && mark.below >= below;
+const markOf = ({ era, end }: HeldEra): Mark => ({ steps: era.offsetsMs.length, below: end });
+
+/** Moves readings to their true time when a broker's clock turns out to have been wrong. See docs/design/wrong-clocks.md. */
+export class Retimer {
+  readonly #options: RetimerOptions;
+  /** By broker, then by `eraKey`. */
+  readonly #known = new Map<string, Map<string, ClockEra>>();
+  readonly #progress = new WeakMap<HeldEra, Progress>();
+  readonly #stopped = new AbortController();
+  #running: Promise<void> | undefined;
+
+  constructor(options: RetimerOptions) {
+    this.#options = options;
+  }
+
+  async open(): Promise<void> {
+    await this.#options.provisional.open();
+  }
+
+  start(): void {
+    this.#wake();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#running;
+    await this.#options.provisional.close();
+    await Promise.all(this.#options.targets.map(({ deleter }) => deleter?.close()));
+  }
+
+  /** Call with each response of a broker's feed. Responses may be out of order. */
+  noteResponse(origin: string, result: FeedResult): void {
+    if (result.type !== 'state' && result.type !== 'batch') return;
+    const { eras = [] } = result;
+    const known = getOrCreate(this.#known, origin, () => new Map<string, ClockEra>());
+    for (const era of eras) known.set(eraKey(era), later(known.get(eraKey(era)), era));
+    // A state lists every run that the broker remembers.
+    const isOver = ({ run }: ClockEra): boolean => result.type === 'state' && !eras.some((era) => era.run === run);
+    for (const [key, era] of known) if (isOver(era)) known.delete(key);
+    for (const [key, held] of this.#options.provisional.eras) {
+      if (held.origin !== origin) continue;
+      held.era = later(held.era, known.get(key) ?? { ...held.era, isOpen: !isOver(held.era) });
+    }
+  }
+
+  /** Keeps what a later step would have to correct. Never rejects. */
+  async keep(origin: string, taken: Taken): Promise<void> {
+    const { provisional, buffer } = this.#options;
+    const known = (run: string, tag: number): ClockEra | undefined =>
+      this.#known.get(origin)?.get(eraKey({ run, tag }));
+    const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined => known(run, previousEraTag(tag));
+    for (const { era, writer, readings } of entriesOf(taken, previousOf, (each) => provisional.isFull(each))) {
+      const held = await provisional.add(origin, later(known(era.run, era.tag), era), writer.written(), readings);
+      this.#progressOf(held).bufferEnd = buffer.durablePosition;
+    }
+    this.#wake();
+  }
+
+  /** Whether no correction has anything left to do. */
+  get isSettled(): boolean {
+    return [...this.#options.provisional.eras.values()].every((held) => this.#correctionDue(held) === undefined);
+  }
+
+  /** Present while some store has readings at a time that is known to be wrong. */
+  problems(): { code: string; reason: string }[] {
+    const due = [...this.#options.provisional.eras.values()].filter(
+      (held) => this.#correctionDue(held) !== undefined && !isAt(this.#progressOf(held).done, markOf(held)),
+    );
+    if (due.length === 0) return [];
+    const readings = due.reduce((sum, held) => sum + held.readings, 0).toLocaleString('en');
+    const fault = due.map((held) => this.#progressOf(held).fault).find(Boolean);
+    const reason = `The clock was corrected; up to ${readings} readings are still being moved to their true time.`;
+    return [{ code: CAUSE, reason: fault === undefined ? reason : `${reason} ${fault}` }];
+  }
+
+  /** The loop runs only while there are provisional readings. */
+  #wake(): void {
+    if (this.#options.provisional.eras.size === 0 || this.#stopped.signal.aborted) return;
+    this.#running ??= this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { provisional, clock, log } = this.#options;
+    const { signal } = this.#stopped;
+    let pauseMs = INTERVAL_MS;
+    do {
+      await delay(clock, pauseMs, signal);
+      pauseMs = INTERVAL_MS;
+      for (const held of [...provisional.eras.values()]) {
+        try {
+          if (!signal.aborted) await this.#advance(held);
+        } catch (error) {
+          const progress = this.#progressOf(held);
+          if (progress.fault !== messageOf(error) && !signal.aborted)
+            log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to correct timestamps; retrying');
+          progress.fault = messageOf(error);
+          pauseMs = RETRY_MS;
+        }
+      }
+    } while (provisional.eras.size > 0 && !signal.aborted);
+    this.#running = undefined;
+  }
+
+  async #advance(held: HeldEra): Promise<void> {
+    const { provisional, clock, targets } = this.#options;
+    const progress = this.#progressOf(held);
+    const correction = this.#correctionDue(held);
+    const mark = markOf(held);
+    const quietMs = clock.monotonicMs() - progress.changedAtMs;
+    if (correction === undefined) {
+      // Devices that have yet to follow the step are recognized by their earlier entries.
+      if (held.era.isOpen || (mark.steps > 0 && quietMs < FOLLOWER_LAG_MS_MAX)) return;
+      if (correctionOf(held.era) === undefined) await this.#report(held, held.readings + held.omitted);
+      await provisional.release(held);
+    } else if (!isAt(progress.done, mark) || held.omitted > 0) await this.#move(held, mark, correction);
+    else if (targets.length === 1 || quietMs >= SWEEP_AFTER_MS) await this.#sweep(held, mark, correction);
+  }
+
+  async #move(held: HeldEra, mark: Mark, correction: Correction): Promise<void> {
+    const { provisional, targets, lacking, letters, replayLetters, clock, log } = this.#options;
+    const progress = this.#progressOf(held);
+    if (progress.moved.length === 0) await provisional.save(held).catch(() => {});
+    // A target that is behind would be sent the old points after they were deleted.
+    const behind = lacking(progress.bufferEnd);
+    const due = [...targets.keys()].filter((at) => !isAt(progress.moved[at], mark));
+    const ready = due.filter((at) => !behind.includes(at));
+    const waiting = due.filter((at) => behind.includes(at)).map((at) => targets[at]?.store.name);
+    if (waiting.length > 0) progress.fault = `Waiting for ${waiting.join(', ')}.`;
+    if (ready.length === 0 && waiting.length > 0) return;
+    const followers = await this.#followers(held, mark);
+    const errors: unknown[] = [];
+    for (const at of ready) {
+      const target = targets[at] as RetimeTarget;
+      try {
+        const since = progress.moved[at] ?? held.settled;
+        const result = await this.#pass(held, { since, mark, correction, followers, target, writes: true });
+        const { written, removed, remaining, devices } = result;
+        const fields = { store: target.store.name, offsetMs: correction.offsetMs, written, removed };
+        if (written > 0) log.info(fields, 'moved readings to their true time');
+        if (remaining > 0) progress.refusing.add(at);
+        await this.#report(held, remaining, target.store.name, [...devices]);
+        progress.moved[at] = mark;
+      } catch (error) {
+        errors.push(error);
+      }
+    }
+    if (errors.length > 0) throw errors[0];
+    if (waiting.length > 0) return;
+    const entries = provisional.entries(held, 0, mark.below);
+    const ids = await lettersOf(letters, entries, (entry) => followers.wrongReading(entry));
+    if (ids.size > 0) await replayLetters([...ids], amendment(correction.offsetMs));
+    const { omitted } = held;
+    held.omitted = 0;
+    await this.#report(held, (await provisional.isDamaged(held)) ? null : omitted);
+    Object.assign(progress, { done: mark, changedAtMs: clock.monotonicMs(), fault: undefined });
+  }
+
+  /** Deletes old points that a repair has copied back. The era is settled once there are none. */
+  async #sweep(held: HeldEra, mark: Mark, correction: Correction): Promise<void> {
+    const { provisional, targets, clock, save } = this.#options;
+    const progress = this.#progressOf(held);
+    const swept = targets.length === 1 ? [] : targets.filter((each, at) => each.deleter && !progress.refusing.has(at));
+    const followers = await this.#followers(held, mark);
+    let removed = 0;
+    for (const target of swept) {
+      const pass = { since: held.settled, mark, correction, followers, target, writes: false };
+      removed += (await this.#pass(held, pass)).removed;
+    }
+    progress.changedAtMs = clock.monotonicMs();
+    if (removed > 0) return;
+    await save();
+    await provisional.save({ ...held, settled: mark });
+    held.settled = mark;
+  }
+
+  #pass(
+    held: HeldEra,
+    pass: {
+      since: Mark;
+      mark: Mark;
+      correction: Correction;
+      followers: Followers;
+      target: RetimeTarget;
+      writes: boolean;
+    },
+  ): Promise<MoveResult> {
+    const { provisional, clock, onTouched } = this.#options;
+    const { since, mark, correction, followers, target, writes } = pass;
+    async function* readings(): AsyncGenerator<StampedReading[]> {
+      for await (const entries of provisional.entries(held, since.steps === mark.steps ? since.below : 0, mark.below))
+        yield entries.flatMap((entry) => followers.wrongReading(entry) ?? []);
+    }
+    return move(readings(), { ...correction, target, writes, clock, onTouched, signal: this.#stopped.signal });
+  }
+
+  async #followers(held: HeldEra, { below }: Mark): Promise<Followers> {
+    const followers = new Followers(held.era);
+    for await (const entries of this.#options.provisional.entries(held, 0, below))
+      for (const entry of entries) followers.note(entry);
+    return followers;
+  }
+
+  #correctionDue(held: HeldEra): Correction | undefined {
+    const correction = correctionOf(held.era);
+    const isSettled = isAt(held.settled, markOf(held)) && held.omitted === 0;
+    return isSettled || !correction?.staleOffsetsMs.length ? undefined : correction;
+  }
+
+  /** Readings that stay at a wrong time fail `status` until an operator acknowledges them. `count` is null if unknown. */
+  async #report({ era }: HeldEra, count: number | null, store?: string, devices: string[] = []): Promise<void> {
+    if (count === 0) return;
+    const { gateway, delivery, clock, log, save } = this.#options;
+    const node = store ?? gateway;
+    const loss = {
+      id: `${gateway}/mistimed/${era.run}${store ? `/${store}` : ''}`,
+      node,
+      cause: CAUSE,
+      count,
+      devices,
+    };
+    delivery.addLoss(loss, Math.max(0, Math.round(clock.wallMs())), Math.max(0, era.fromMs));
+    log.error({ code: CAUSE, node, count, fromMs: era.fromMs }, 'readings remain at a wrong time');
+    await save();
+  }
+
+  #progressOf(held: HeldEra): Progress {
+    const { buffer, clock } = this.#options;
+    const progress = this.#progress.get(held) ?? {
+      bufferEnd: buffer.durablePosition,
+      moved: [],
+      refusing: new Set<number>(),
+      changedAtMs: clock.monotonicMs(),
+    };
+    this.#progress.set(held, progress);
+    return progress;
+  }
+}
+
+/** An era only gains offsets, and closes once. */
+function later(one: ClockEra | undefined, other: ClockEra): ClockEra {
+  if (one === undefined) return other;
+  const longer = other.offsetsMs.length > one.offsetsMs.length ? other : one;
+  return longer.isOpen && !(one.isOpen && other.isOpen) ? { ...longer, isOpen: false } : longer;
+}

@@ -1,0 +1,110 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { fullStatus } from '../../../../cli/commands/status/status.ts';
+import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../../../support/fake-clock.ts';
+import { lattice, TestMesh } from '../../../support/mesh.ts';
+import { describeWithPeers } from '../../../support/peers.ts';
+import { storedPoints, TimedDevices } from '../../../support/timed-devices.ts';
+
+const SLOW = { timeout: 180_000 };
+
+describeWithPeers('a node that boots with a wrong clock, which is then corrected', ['faketime'], () => {
+  const devices = new TimedDevices();
+  let clock: FakeClock;
+  let node: TestMesh;
+  beforeAll(async () => {
+    clock = new FakeClock();
+    node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: clock.env });
+  });
+  afterAll(async () => {
+    await node?.destroy();
+    clock?.destroy();
+  });
+
+  async function boot(offsetMs: number): Promise<void> {
+    await node.interrupt();
+    clock.set(offsetMs);
+    await node.up();
+  }
+
+  /** Waits until the store has some new readings of each device at about the true time plus `offsetMs`. */
+  async function storedAt(offsetMs: number, ...names: string[]): Promise<void> {
+    const firstId = devices.count;
+    const isNew = ({ id, atMs }: { id: number; atMs: number }): boolean =>
+      id >= firstId && Math.abs(atMs - offsetMs - Date.now()) < HOUR_MS;
+    await eventually(
+      async () => {
+        const points = (await storedPoints(node)).filter(isNew);
+        for (const name of names) expect(points.filter(({ device }) => device === name).length).toBeGreaterThan(3);
+      },
+      60_000,
+      200,
+    );
+  }
+
+  const allAtTrueTime = () =>
+    eventually(
+      async () => {
+        devices.assertStored(await storedPoints(node));
+        const { closed, delivery, gateways } = await fullStatus(node.dataDir);
+        expect(gateways).toMatchObject([{ problems: [], deadLetters: 0 }]);
+        expect(delivery).toMatchObject({ counts: { rejected: 0, dropped: 0, queued: 0 }, gaps: [] });
+        expect(closed).toBe(true);
+      },
+      60_000,
+      500,
+    );
+
+  it('3 hours behind: moves the readings, also those of a shim, out of the earlier history', SLOW, async () => {
+    const offsetMs = -3 * HOUR_MS;
+    await boot(offsetMs);
+    // Like the readings in every way but their values, over all the time that the wrong clock may show.
+    const fromMs = Date.now() + offsetMs - 10_000;
+    const history = Array.from({ length: 400 }, (_, at) => {
+      const [device, atMs] = [at % 2 ? 'plain' : 'numbered', fromMs + at * 250];
+      return `reading,device=${device},site=home id=${devices.expectAt(device, atMs)},tq="none" ${atMs}`;
+    });
+    const { store, username, password } = node.endpoints;
+    const request = { method: 'POST', headers: { authorization: basicAuthHeader(username, password) } };
+    const url = `${store.url}/write?db=${store.db}&precision=ms`;
+    await eventually(async () => expect((await fetch(url, { ...request, body: history.join('\n') })).status).toBe(204));
+
+    const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'shim')]);
+    await storedAt(offsetMs, 'plain', 'numbered', 'shim');
+    clock.set(0);
+    await storedAt(0, 'plain', 'numbered', 'shim');
+    await Promise.all(stops.map((stop) => stop()));
+    await allAtTrueTime();
+    expect((await lattice('status', '--data', node.dataDir)).code).toBe(0);
+  });
+
+  it('in 1970, with retention: loses none, although it is killed right after the correction', SLOW, async () => {
+    node.configure({ gateway: { retention: { readingsDays: 30 } } });
+    const offsetMs = offsetTo1970Ms();
+    await boot(offsetMs);
+    await eventually(async () =>
+      expect((await lattice('jobs', 'run', 'retention', '--data', node.dataDir)).code).toBe(0),
+    );
+    const stop = await devices.publish(node, node.broker(0));
+    await storedAt(offsetMs, 'plain', 'numbered');
+    clock.set(0);
+    // The move follows the first readings with the right time by up to a second.
+    await storedAt(0, 'plain');
+    await stop();
+    process.kill(node.pid, 'SIGKILL');
+    await boot(0);
+    await allAtTrueTime();
+  });
+
+  it('a year ahead, with retention: keeps the history, and moves the readings of a shim too', SLOW, async () => {
+    await boot(YEAR_MS);
+    const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'other-shim')]);
+    await storedAt(YEAR_MS, 'plain', 'numbered', 'other-shim');
+    clock.set(0);
+    await storedAt(0, 'plain', 'numbered', 'other-shim');
+    await Promise.all(stops.map((stop) => stop()));
+    await allAtTrueTime();
+    expect((await lattice('status', '--data', node.dataDir)).code).toBe(0);
+  });
+});

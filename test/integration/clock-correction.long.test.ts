@@ -1,0 +1,75 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { fullStatus } from '../../cli/commands/status/status.ts';
+import { eventually } from '../support/eventually.ts';
+import { FakeClock, HOUR_MS } from '../support/fake-clock.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { describeWithPeers } from '../support/peers.ts';
+import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
+
+const SLOW = { timeout: 240_000 };
+const BEHIND_MS = -3 * HOUR_MS;
+
+describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
+  const devices = new TimedDevices();
+  const clocks: FakeClock[] = [];
+  const nodes: TestMesh[] = [];
+  let first: TestMesh;
+
+  async function command(...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await lattice(...args, '--data', first.dataDir);
+    expect(code, stderr).toBe(0);
+    return stdout;
+  }
+
+  beforeAll(async () => {
+    for (let count = 0; count < 3; count++) {
+      const clock = new FakeClock(BEHIND_MS);
+      const node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: clock.env });
+      clocks.push(clock);
+      nodes.push(node);
+      first ??= node;
+      await node.up(...(count === 0 ? [] : ['--join', await token()]));
+    }
+    await eventually(async () => expect((await fullStatus(first.dataDir)).gateways).toHaveLength(3), 120_000, 500);
+  }, SLOW.timeout);
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.destroy()));
+    for (const clock of clocks) clock.destroy();
+  });
+
+  const token = async (): Promise<string> => JSON.parse(await command('token', 'create', '--json')).token;
+
+  /** Waits until a new reading through each broker is stored at about the true time plus `offsetMs`. */
+  async function storedAt(offsetMs: number): Promise<void> {
+    const firstId = devices.count;
+    await eventually(
+      async () => {
+        const points = (await storedPoints(first)).filter(
+          ({ id, atMs }) => id >= firstId && Math.abs(atMs - offsetMs - Date.now()) < HOUR_MS,
+        );
+        expect(points.map(({ device }) => device)).toEqual(expect.arrayContaining(['plain-0', 'plain-1', 'plain-2']));
+      },
+      120_000,
+      250,
+    );
+  }
+
+  it('move the readings of every broker in every store once the clocks are corrected', SLOW, async () => {
+    const brokerOf = ({ endpoints, pid }: TestMesh) => endpoints.brokers.find((broker) => broker.pid === pid)!;
+    const stops = await Promise.all(nodes.map((node, at) => devices.publish(node, brokerOf(node), `-${at}`)));
+    await storedAt(BEHIND_MS);
+    for (const clock of clocks) clock.set(0);
+    await storedAt(0);
+    await Promise.all(stops.map((stop) => stop()));
+    const inEveryStore = async (): Promise<void> => {
+      for (const node of nodes) devices.assertStored(await storedPoints(node, { isOwn: true }));
+      const { closed, delivery, gateways, storePoints } = await fullStatus(first.dataDir);
+      expect(gateways).toMatchObject(nodes.map(() => ({ problems: [], deadLetters: 0 })));
+      expect(delivery).toMatchObject({ counts: { stored: devices.count, rejected: 0, dropped: 0 }, gaps: [] });
+      expect({ closed, storePoints }).toEqual({ closed: true, storePoints: devices.count });
+    };
+    await eventually(inEveryStore, 120_000, 500);
+    await eventually(() => command('jobs', 'run', 'repair'), 60_000, 500);
+    await eventually(inEveryStore, 60_000, 500);
+  });
+});
