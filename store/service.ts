@@ -12,6 +12,7 @@ import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
 import { buildStoreApp } from './http/index.ts';
 import { RollupChecker } from './rollups/index.ts';
+import { Scrubber } from './scrubber.ts';
 
 export interface StoreService extends Service {
   detail: { url: string; db: string };
@@ -34,14 +35,13 @@ export async function startStore(
   const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
   const engine = await openEngine({
     ...{ dataDir: config.dataDir, clock, limits: config.limits },
+    onRepaired: (file) => log.warn({ file }, 'repaired a damaged file; nothing was lost'),
     onClockAhead: (aheadMs) =>
       log.warn(
         { aheadHours: Math.round(aheadMs / MS_PER_HOUR) },
         "clock is far ahead of this store's last activity; retention is paused for an hour",
       ),
   });
-  const { damaged } = engine.stats();
-  if (damaged > 0) log.warn({ damaged }, 'skipped unreadable parts of the store; see `lattice store check`');
   const { limits, site } = config;
   const shared = await openGroup(config, { engine, clock, log });
   const app = buildStoreApp({ engine, authenticator, limits, clock, site, log, shared });
@@ -71,6 +71,8 @@ export async function startStore(
   });
   const checker = new RollupChecker({ engine, clock, log });
   checker.start();
+  const scrubber = new Scrubber({ engine, group: shared?.group, clock, log });
+  scrubber.start();
   accounts.start();
   const bound = (app.server.address() as AddressInfo).port;
   let stopped: Promise<void> | undefined;
@@ -80,6 +82,7 @@ export async function startStore(
     detail: { url, db: config.database },
     stop() {
       expiry.cancel();
+      scrubber.stop();
       shared?.group.close();
       stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()]).then(() => engine.close());
       return stopped;

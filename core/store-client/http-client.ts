@@ -27,12 +27,17 @@ export interface Answer {
   influxVersion?: string | undefined;
   /** The wait that its `Retry-After` asks for. */
   retryAfterMs?: number | undefined;
+  /** The value of DAMAGE_HEADER. */
+  damage?: string | undefined;
 }
 
 /** An answer whose body need not be text. */
 export interface RawAnswer extends Omit<Answer, 'body'> {
   bytes: Buffer;
 }
+
+/** From one store of a group to another: a warning about the data in the response, URL-encoded. */
+export const DAMAGE_HEADER = 'x-lattice-damage';
 
 /** Connections at once to one store; more requests wait for a free one. */
 const SOCKETS_MAX = 8;
@@ -145,6 +150,7 @@ function answerTo(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Prom
           isFromInflux: response.headers['x-influxdb-version'] !== undefined,
           influxVersion: response.headers['x-influxdb-version']?.toString(),
           retryAfterMs: retryAfterMsOf(response.headers, clock.wallMs()),
+          damage: response.headers[DAMAGE_HEADER]?.toString(),
         });
       });
     });

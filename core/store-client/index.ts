@@ -1,4 +1,5 @@
 export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
+export { readStoreDamage, storeDamageSchema } from './damage.ts';
 export { withDeadline } from './deadline.ts';
 export {
   escapeMeasurement,
@@ -13,6 +14,7 @@ export {
 export { createReader, readHistory } from './history.ts';
 export {
   type Answer,
+  DAMAGE_HEADER,
   HttpClient,
   type HttpRequest,
   type RawAnswer,

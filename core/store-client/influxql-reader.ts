@@ -24,6 +24,7 @@ const bucketsSchema = z.object({
 
 /** Reads the embedded store and InfluxDB through the 1.x query API, which InfluxDB 2 and 3 also serve. */
 export class InfluxQlReader implements EngineReader {
+  readonly warnings = new Set<string>();
   readonly #target: ReadTarget;
   readonly #url: string;
   readonly #http: HttpClient;
@@ -95,6 +96,8 @@ export class InfluxQlReader implements EngineReader {
     const response = tryParseJson(answer.body, responseSchema);
     const error = response?.error ?? response?.results[0]?.error;
     if (error !== undefined) throw new LatticeError('QUERY_SYNTAX', `${error}.`);
+    for (const { level, text } of response?.results[0]?.messages ?? [])
+      if (level === 'warning') this.warnings.add(text);
     if (response !== undefined && answer.status === 200) return response.results[0]?.series ?? [];
     const detail = `The response of ${this.#url} (HTTP ${answer.status}) is not in InfluxDB format.`;
     throw new LatticeError('STORE_UNREACHABLE', detail);

@@ -12,7 +12,11 @@ const seriesSchema = z.object({
 export type Series = z.output<typeof seriesSchema>;
 
 /** The result of one statement in a response of the InfluxDB 1.x API. */
-export const resultSchema = z.object({ error: z.string().optional(), series: z.array(seriesSchema).default([]) });
+export const resultSchema = z.object({
+  error: z.string().optional(),
+  series: z.array(seriesSchema).default([]),
+  messages: z.array(z.object({ level: z.string(), text: z.string() })).optional(),
+});
 export const responseSchema = z.object({ error: z.string().optional(), results: z.array(resultSchema).default([]) });
 
 /**

@@ -50,7 +50,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const mark = await readEndMark(fs, directory);
       const machineBoot = await fs.machineBoot();
       const onDiskTo = knownOnDiskTo(mark, machineBoot);
-      const recovered = await recover(segmentFs, directory, random, onDiskTo, options.checkRecord, key);
+      const recovered = await recover(segmentFs, directory, random, onDiskTo, options, key);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
       // A reader that was further than what is left has read records that are gone. Positions go on behind those, or it

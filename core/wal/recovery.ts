@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { LatticeError, unsupportedFormat } from '../errors/index.ts';
 import { type EncryptionKey, type FormatCheck, missingKey, requireKey, unknownVersion } from '../files/index.ts';
 import type { Random } from '../random/index.ts';
+import { correctFrame } from './correct.ts';
 import {
   decodeSegmentHeader,
   FORMAT_VERSIONS,
@@ -18,6 +19,7 @@ import { diskError, type LogFile, type LogFs, readTolerantly } from './fs.ts';
 import { Gaps } from './gaps.ts';
 import { isPadding } from './padding.ts';
 import { baseOfName, Segment, segmentName } from './segment.ts';
+import type { LogOptions } from './types.ts';
 
 /*
  * Opening reads every segment and believes only frames whose CRC and position fit. What it finds decides:
@@ -56,7 +58,7 @@ export async function recover(
   directory: string,
   random: Random,
   onDiskTo: number,
-  checkRecord?: FormatCheck,
+  { checkRecord, correctsBits, onRepaired }: Pick<LogOptions, 'checkRecord' | 'correctsBits' | 'onRepaired'>,
   key?: EncryptionKey,
 ): Promise<Recovered> {
   const foreign = new Set<number>();
@@ -81,7 +83,21 @@ export async function recover(
       const own = file.header?.marker ?? marker ?? findMarker(bytes, bytes.length, file.base);
       marker ??= own;
       const segment = new Segment(fs, directory, file.base, own ?? 0, key);
-      const doubtfulFrom = scan(segment, bytes, limit, gaps, onDiskTo, checkRecord);
+      const corrected: number[] = [];
+      const doubtfulFrom = scan(
+        segment,
+        bytes,
+        limit,
+        gaps,
+        onDiskTo,
+        checkRecord,
+        correctsBits ? corrected : undefined,
+      );
+      for (const offset of corrected) {
+        const frame = bytes.subarray(offset, offset + frameBytesAt(bytes, offset, bytes.length, segment.marker));
+        // If the disk does not take it, reading finds a gap there.
+        if (await settle(handle, frame, offset)) onRepaired?.(segment.path);
+      }
       segments.push(segment);
       const isLast = index === found.length - 1;
       if (!isLast) return;
@@ -127,7 +143,7 @@ export async function checkSegments(fs: LogFs, directory: string, checkRecord?: 
 
 /**
  * Notes every good frame in the segment, and what is missing between them as gaps. Returns the offset from which on all frames are good, and
- * may not be on disk.
+ * may not be on disk. With `corrected`, single flipped bits are corrected in `bytes`, and the offsets of their frames added to it.
  */
 function scan(
   segment: Segment,
@@ -136,6 +152,7 @@ function scan(
   gaps: Gaps,
   onDiskTo: number,
   checkRecord?: FormatCheck,
+  corrected?: number[],
 ): number {
   const { marker, key } = segment;
   let offset = SEGMENT_HEADER_BYTES;
@@ -154,6 +171,10 @@ function scan(
       expected++;
       offset += length;
       if (expected <= onDiskTo) doubtfulFrom = offset;
+      continue;
+    }
+    if (length <= 0 && corrected !== undefined && correctFrame(bytes, offset, marker)) {
+      corrected.push(offset);
       continue;
     }
     const next = resync(bytes, offset, bytes.length, marker, expected, limit);

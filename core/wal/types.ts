@@ -124,7 +124,9 @@ export interface LogOptions {
   atBound?: 'reject' | 'drop-oldest';
   /** Writes each segment twice, and repairs either file from the other at opening. `bytesMax` counts one of them. Default false. */
   isMirrored?: boolean;
-  /** Told of each segment that was repaired from its mirror. */
+  /** Corrects a record with one flipped bit at opening, from its CRC. Default false. */
+  correctsBits?: boolean;
+  /** Told of each segment that was repaired from its mirror, or corrected. */
   onRepaired?: (path: string) => void;
   /** The largest record. Default 1 MiB. */
   recordBytesMax?: number;

@@ -74,6 +74,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     events: {
       gateway: (id, status) => apply({ type: 'gatewayStatus', id, status }),
       store: (up, roundTripMs) => apply({ type: 'storeProbe', up, roundTripMs }),
+      storeDamage: (problems) => apply({ type: 'storeDamage', problems }),
     },
   });
 

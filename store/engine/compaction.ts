@@ -6,7 +6,8 @@ import { type Deletion, isDeleted } from './read/index.ts';
 /*
  * Every sealing leaves a small file, and a query has to look into each. So neighbours of a similar size are merged, four or
  * more at a time, and a point is rewritten once for each fourfold growth of its file (size-tiered compaction; O'Neil et al.
- * 1996). Only neighbours, since of two writes of a point the later one must stay the later one.
+ * 1996). Only neighbours, since of two writes of a point the later one must stay the later one. A damaged file is left as it is
+ * until its loss is healed or accepted.
  */
 const FILES_MIN = 4;
 const FILES_MAX = 16;
@@ -61,6 +62,7 @@ function longest(
     let goesFirstNs = lastNs;
     while (end < files.length && end - start < most) {
       const next = files[end] as StoredFile;
+      if (next.file.isDamaged) break;
       rows += next.rows;
       if (next.firstNs < firstNs) firstNs = next.firstNs;
       if (next.lastNs > lastNs) lastNs = next.lastNs;
@@ -78,8 +80,8 @@ function longest(
 }
 
 /** Whether the policy keeps nothing of the file. */
-export function isExpired({ lastNs }: StoredFile, { durationNs, nowNs }: Retention): boolean {
-  return durationNs !== 0n && lastNs < nowNs - durationNs;
+export function isExpired({ file, lastNs }: StoredFile, { durationNs, nowNs }: Retention): boolean {
+  return durationNs !== 0n && file.isComplete && lastNs < nowNs - durationNs;
 }
 
 /** What a policy has by now, by the ids of its measurements. */
@@ -101,6 +103,7 @@ export function contentsOf({ measurements }: PolicyRecord): Contents {
  */
 export function isMostlyGone(stored: StoredFile, { durationNs, nowNs }: Retention, contents: Contents): boolean {
   const { file, firstNs, rows, generation } = stored;
+  if (file.isDamaged) return false;
   const { entries } = file;
   const oldestNs = nowNs - durationNs;
   const hasExpired = durationNs !== 0n && firstNs < oldestNs;

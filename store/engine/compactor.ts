@@ -4,7 +4,7 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
 import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
-import { chunkPath, type Helper, type JobResult, type Places } from './maintenance/index.ts';
+import { chunkPath, type FileDamage, type Helper, type JobResult, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
 import type { StoreState } from './state.ts';
@@ -125,9 +125,22 @@ export class Compactor {
 
   async check(): Promise<JobResult> {
     await this.seal();
-    return this.#queue(() => {
-      const files = this.#state.points.files.map(({ file }) => file.id);
-      return this.#options.compactor.run({ type: 'check', places: this.#options.places, files });
+    return this.#queue(async () => {
+      const { points } = this.#state;
+      const files = points.files.map(({ file }) => file.id);
+      const result = await this.#options.compactor.run({ type: 'check', places: this.#options.places, files });
+      const known = points.files.flatMap(({ file }) => (file.needsRewrite ? [file.id] : []));
+      points.reopenFiles([...known, ...(result.faulty ?? [])]);
+      return result;
+    });
+  }
+
+  /** Replaces a file with what can be read of it, unless it has more damage than `expendable`. */
+  rewrite(id: number, expendable: FileDamage): Promise<void> {
+    return this.#queue(async () => {
+      const stored = this.#state.points.files.find(({ file }) => file.id === id);
+      const policy = stored && this.#policyOf(stored);
+      if (stored && policy) await this.#merge(policy, [stored], expendable);
     });
   }
 
@@ -248,16 +261,24 @@ export class Compactor {
     }
   }
 
-  /** Resolves with the number of points that are left. */
-  async #merge(policy: PolicyRecord, inputs: readonly StoredFile[]): Promise<number> {
+  /** Resolves with the number of points that are left. Inputs that turn out to be damaged all stay. */
+  async #merge(policy: PolicyRecord, inputs: readonly StoredFile[], expendable?: FileDamage): Promise<number> {
     const { places, compactor } = this.#options;
     const { points, catalogue } = this.#state;
     const id = catalogue.newId();
     const result = await compactor.run({
       type: 'compact',
       places,
+      expendable,
       ...mergeOf(policy, inputs, { id, nowNs: this.#options.expiry.nowNs(policy) }),
     });
+    const { faulty = [] } = result;
+    if (faulty.length > 0) {
+      points.reopenFiles(faulty);
+      const isFound = points.files.some(({ file }) => faulty.includes(file.id) && file.isDamaged);
+      if (!isFound) throw new LatticeError('DISK_FAILED', `Reading a file in ${places.chunks} failed once.`);
+      return inputs.reduce((sum, { rows }) => sum + rows, 0);
+    }
     const { generation } = inputs.at(-1) as StoredFile;
     try {
       await this.#note([

@@ -41,11 +41,12 @@ function chunkFilesOf({ chunks }: Places): string[] {
 
 function encryptChunkFile(path: string, temporary: string): void {
   const file = new ChunkFile(0, path);
+  if (file.isMissing) throw new Error(`${path} cannot be opened`);
   const writer = new ChunkFileWriter(temporary);
   try {
     for (let at = 0; at < file.entries.count; at++)
       writer.addFrame(Buffer.from(file.entries.header(at)), file.packed(at, true));
-    writer.finish(file.lostBytes > 0);
+    writer.finish(!file.isComplete);
     renameSync(temporary, path);
   } catch (error) {
     writer.abandon();

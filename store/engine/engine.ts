@@ -8,6 +8,7 @@ import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
+import type { Damage } from './damage/index.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
@@ -31,6 +32,7 @@ export interface EngineParts {
   state: StoreState;
   log: SegmentedLog;
   compactor: Compactor;
+  damage: Damage;
   clock: Clock;
   expiry: ExpiryClock;
   catalogueFile: string;
@@ -46,6 +48,7 @@ export interface EngineParts {
  * crash the files and the rest of the log lead to the same store.
  */
 export class ColumnarEngine implements Engine {
+  readonly damage: Damage;
   readonly #state: StoreState;
   readonly #log: SegmentedLog;
   readonly #compactor: Compactor;
@@ -64,7 +67,8 @@ export class ColumnarEngine implements Engine {
   #fenced = 0;
 
   /** Use openEngine. */
-  constructor({ state, log, compactor, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
+  constructor({ state, log, compactor, damage, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
+    this.damage = damage;
     this.#state = state;
     this.#log = log;
     this.#compactor = compactor;
@@ -72,7 +76,7 @@ export class ColumnarEngine implements Engine {
     this.#expiry = expiry;
     this.#catalogueFile = catalogueFile;
     this.#queueBytesMax = writeQueueBytesMax;
-    this.#view = { points: state.points, nowNs: (policy) => expiry.nowNs(policy) };
+    this.#view = { points: state.points, damage, nowNs: (policy) => expiry.nowNs(policy) };
     this.#openedMs = clock.monotonicMs();
   }
 
@@ -214,7 +218,9 @@ export class ColumnarEngine implements Engine {
   }
 
   async check(): Promise<Maintenance> {
-    return summaryOf(await this.#compactor.check());
+    const found = summaryOf(await this.#compactor.check());
+    await this.damage.mend();
+    return { ...found, damaged: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0) };
   }
 
   async backup(directory: string): Promise<Maintenance> {

@@ -1,5 +1,5 @@
 import { escapeName, quoteString } from '../../core/store-client/index.ts';
-import type { Database, Field, FieldValue, RetentionPolicy } from './types.ts';
+import type { Database, Field, FieldValue, RetentionPolicy, ScanRow } from './types.ts';
 
 const PAGE_ROWS = 4_096;
 const NS_PER_HOUR = 3_600_000_000_000n;
@@ -28,7 +28,6 @@ export async function* exportDatabase(database: Database): AsyncGenerator<string
 async function* exportPolicy(policy: RetentionPolicy): AsyncGenerator<string> {
   for (const measurement of policy.measurements()) {
     const fields = [...measurement.fields.values()];
-    const names = fields.map((field) => escapeName(field.name));
     for (const series of measurement.series()) {
       let fromNs = -(2n ** 63n);
       for (;;) {
@@ -37,19 +36,24 @@ async function* exportPolicy(policy: RetentionPolicy): AsyncGenerator<string> {
         const rows = measurement.page(series, fields, range);
         const last = rows.at(-1);
         if (last === undefined) break;
-        yield rows
-          .map(([time, ...values]) => {
-            const sets = values.flatMap((value, at) =>
-              value === null ? [] : `${names[at]}=${valueText(value, fields[at] as Field)}`,
-            );
-            return `${series.key} ${sets.join(',')} ${time}\n`;
-          })
-          .join('');
+        yield linesOf(series.key, fields, rows);
         fromNs = last[0] + 1n;
       }
       measurement.release?.(series);
     }
   }
+}
+
+/** Rows of a series as line protocol. */
+export function linesOf(key: string, fields: readonly Field[], rows: readonly ScanRow[]): string {
+  const names = fields.map((field) => escapeName(field.name));
+  const lines = rows.map(([time, ...values]) => {
+    const sets = values.flatMap((value, at) =>
+      value === null ? [] : `${names[at]}=${valueText(value, fields[at] as Field)}`,
+    );
+    return `${key} ${sets.join(',')} ${time}\n`;
+  });
+  return lines.join('');
 }
 
 function valueText(value: FieldValue, { type }: Field): string {

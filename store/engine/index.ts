@@ -1,6 +1,6 @@
 export { type Column, ColumnBuilder, type Run, valueAt } from './columns.ts';
 export { eraStartNs, offsetIn, toEraTime, toTimeNs } from './era.ts';
-export { exportDatabase } from './export.ts';
+export { exportDatabase, linesOf } from './export.ts';
 export { type EngineLimits, type EngineOptions, openEngine } from './open.ts';
 export { between, mergeRuns } from './read/index.ts';
 export { addRun, type Buckets, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';
@@ -12,6 +12,8 @@ export type {
   Field,
   FieldType,
   FieldValue,
+  Loss,
+  LostExtent,
   Maintenance,
   Measurement,
   PolicyChange,
@@ -20,6 +22,7 @@ export type {
   ScanRange,
   ScanRow,
   Series,
+  StoreDamage,
   WriteOutcome,
   WriteRequest,
 } from './types.ts';

@@ -1,9 +1,11 @@
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync } from 'node:fs';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
-import { changeCatalogue, isCatalogueLost, readCatalogue } from './catalogue/index.ts';
+import { changeCatalogue, isCatalogueLost, readOrResetCatalogue } from './catalogue/index.ts';
+import { removeChunkFile } from './chunks/index.ts';
 import { Compactor } from './compactor.ts';
+import { Damage, LogLoss } from './damage/index.ts';
 import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
 import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
@@ -33,6 +35,8 @@ export interface EngineOptions {
   logBytesMax?: number;
   /** Who packs and merges; threads of their own when left out. */
   helper?: () => Helper;
+  /** Told of a log or catalogue file that was damaged, and repaired at opening without a loss. */
+  onRepaired?: (path: string) => void;
   /** See ExpiryClock. */
   onClockAhead?: (aheadMs: number) => void;
 }
@@ -44,6 +48,8 @@ const LOG_BYTES_MAX = 2048 * MIB;
 /** Beyond it points are packed though they take little memory: the rest has to last while that is done. */
 const LOG_PART_PACKED = 1 / 4;
 const REPLAY_BYTES = 4 * MIB;
+/** Verified before the first request. The rest is left to the paced scrub. */
+const SCRUB_BYTES = 32 * MIB;
 
 /** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, and REFUSED_FOR_SAFETY without its catalogue. */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
@@ -60,6 +66,8 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       recordBytesMax: limits.bodyBytesMax + RECORD_HEAD_BYTES,
       pendingBytesMax: 2 * limits.writeQueueBytesMax,
       adaptiveGroupDelay: true,
+      correctsBits: true,
+      onRepaired: (path) => options.onRepaired?.(path),
       checkRecord: unknownRecordFormat,
     },
     { clock, ...(options.fs === undefined ? {} : { fs: options.fs }) },
@@ -67,7 +75,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   try {
     await encryptStoreFiles(places);
     const state = new StoreState(limits);
-    const { position, seenMs } = load(state, places, log);
+    const { position, seenMs, logLoss } = load(state, places, log, options);
     const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });
     const compactor = new Compactor(state, {
       ...{ places, clock, expiry },
@@ -77,10 +85,21 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       compactor: helper(),
       onSealed: (below) => log.trim(below).catch(() => {}),
     });
-    await replay({ state, compactor, log, expiry }, position);
+    const damage = new Damage({ state, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
+    damage.scrub(SCRUB_BYTES);
+    await replay({ state, compactor, log, expiry }, { position, logLoss });
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
-    const engine = new ColumnarEngine({ state, log, compactor, clock, expiry, catalogueFile, writeQueueBytesMax });
+    const engine = new ColumnarEngine({
+      state,
+      log,
+      compactor,
+      damage,
+      clock,
+      expiry,
+      catalogueFile,
+      writeQueueBytesMax,
+    });
     await takeOverRows(dataDir, engine);
     return engine;
   } catch (error) {
@@ -94,10 +113,11 @@ interface Loaded {
   position: number;
   /** See ExpiryClock. */
   seenMs: number | undefined;
+  logLoss: LogLoss;
 }
 
 /** Reads the catalogue and opens its files. */
-function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
+function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, onRepaired }: EngineOptions): Loaded {
   const found = readdirSync(places.chunks).filter((name) => chunkFileId(name) !== undefined);
   if (found.length > 0 && isCatalogueLost(places.catalogue)) {
     throw new LatticeError(
@@ -106,14 +126,17 @@ function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
         'Restore the whole directory from a backup, or move those files elsewhere to start the store without their points.',
     );
   }
-  const stored = readCatalogue(places.catalogue);
-  if (stored.isRestored) state.points.noteDamage();
+  const stored = readOrResetCatalogue(places.catalogue, found.length === 0 && log.firstPosition === 0);
+  if (stored.isRestored) {
+    state.points.noteDamage();
+    onRepaired?.(places.catalogue);
+  }
   state.catalogue.load(stored);
   for (const { scope, token } of stored.fences) state.fences.set(scope, token);
   const known = new Set(stored.files.map(({ id }) => id));
   for (const name of found) {
     // Left by a crash between writing the file and naming it in the catalogue, or between the reverse.
-    if (!known.has(chunkFileId(name) as number)) rmSync(`${places.chunks}/${name}`);
+    if (!known.has(chunkFileId(name) as number)) removeChunkFile(`${places.chunks}/${name}`);
   }
   state.points.addFiles(
     stored.files.map(({ id, policyId, generation }) => openFile(chunkPath(places, id), id, policyId, generation)),
@@ -121,24 +144,29 @@ function load(state: StoreState, places: Places, log: SegmentedLog): Loaded {
   const noted = (name: string): number | undefined => stored.state.find((one) => one.name === name)?.value;
   const position = noted('log_position') ?? 0;
   const seenMs = noted('seen_ms');
-  if (position <= log.nextPosition) return { position, seenMs };
+  const logLoss = new LogLoss(`${dataDir}/log`, state.catalogue, noted);
+  if (position <= log.nextPosition) return { position, seenMs, logLoss };
   // The log is another one, as in a folder that was restored from a backup: all of it is new. Or it has lost its end: then the files have
   // what is left, and a deletion in there would reach what was written after it.
   const from = log.isTailCut ? log.nextPosition : log.firstPosition;
   changeCatalogue(places.catalogue, [['putState', 'log_position', from]]);
-  return { position: from, seenMs };
+  return { position: from, seenMs, logLoss };
 }
 
-async function replay(parts: Pick<EngineParts, 'state' | 'compactor' | 'log' | 'expiry'>, from: number): Promise<void> {
-  const { state, compactor, log, expiry } = parts;
-  state.points.active.nextPosition = from;
-  let position = from;
+async function replay(
+  { state, compactor, log, expiry }: Pick<EngineParts, 'state' | 'compactor' | 'log' | 'expiry'>,
+  { position, logLoss }: Omit<Loaded, 'seenMs'>,
+): Promise<void> {
+  state.points.active.nextPosition = position;
+  let previousMs = 0;
   while (position < log.durablePosition) {
     const records = await log.read(position, REPLAY_BYTES);
     if (records.length === 0) break;
     for (const record of records) {
       const { nowMs, ...entry } = decodeRecord(record.payload);
       expiry.noteSeen(nowMs);
+      logLoss.add(record.position - position, previousMs, nowMs);
+      previousMs = nowMs;
       if (entry.type === 'write') state.replay(entry.request, nowMs);
       else state.change(entry.change);
       position = record.position + 1;
@@ -148,4 +176,6 @@ async function replay(parts: Pick<EngineParts, 'state' | 'compactor' | 'log' | '
     // With a full disk there is none, and queries are to be answered all the same: memory held as much before.
     if (compactor.isFull) await compactor.room().catch(() => {});
   }
+  logLoss.add(log.durablePosition - position, previousMs, 0);
+  state.points.active.nextPosition = Math.max(position, log.durablePosition);
 }

@@ -1,6 +1,5 @@
-import { rmSync } from 'node:fs';
 import type { CatalogueChange, MeasurementRecord } from './catalogue/index.ts';
-import { ChunkCache, ChunkFile } from './chunks/index.ts';
+import { ChunkCache, ChunkFile, isMarkedDamaged, removeChunkFile } from './chunks/index.ts';
 import type { Run } from './columns.ts';
 import { type EraTime, toEraTime, toTimeNs } from './era.ts';
 import { type HeadMemory, HeadTable } from './head/index.ts';
@@ -41,8 +40,6 @@ export class Points {
   readonly cache: ChunkCache;
   /** What could not be read of files that are gone by now. */
   #damagedBefore = 0;
-  /** Files that could not be opened. */
-  #missing = 0;
 
   constructor(cacheBytesMax: number) {
     this.cache = new ChunkCache(cacheBytesMax);
@@ -66,13 +63,13 @@ export class Points {
   }
 
   get damagedChunks(): number {
-    const lost = ({ file }: StoredFile): number => file.damagedChunks + (file.lostBytes > 0 ? 1 : 0);
-    return this.files.reduce((sum, file) => sum + lost(file), this.#damagedBefore + this.#missing);
+    const lost = ({ file }: StoredFile): number => file.damaged.size + Number(!file.isComplete);
+    return this.files.reduce((sum, file) => sum + lost(file), this.#damagedBefore);
   }
 
   /** Whether there are files that cannot be read, or not as a whole. */
   get lacksFiles(): boolean {
-    return this.#missing > 0 || this.files.some(({ file }) => file.damagedChunks > 0 || file.lostBytes > 0);
+    return this.files.some(({ file }) => file.isDamaged);
   }
 
   tableOf(measurement: MeasurementRecord, era: number): HeadTable {
@@ -104,25 +101,34 @@ export class Points {
   }
 
   /** Reads from files what was read from memory before. */
-  sealed(batch: Batch, files: readonly (StoredFile | undefined)[]): void {
+  sealed(batch: Batch, files: readonly StoredFile[]): void {
     this.frozen.splice(this.frozen.indexOf(batch), 1);
     this.addFiles(files);
   }
 
-  addFiles(files: readonly (StoredFile | undefined)[]): void {
-    const found = files.filter((file) => file !== undefined);
-    this.#missing += files.length - found.length;
-    this.files = [...this.files, ...found].sort((a, b) => a.generation - b.generation);
+  addFiles(files: readonly StoredFile[]): void {
+    this.files = [...this.files, ...files].sort((a, b) => a.generation - b.generation);
+  }
+
+  /** Opens files again and verifies them: the disk may no longer have what the open ones show, or have it again. */
+  reopenFiles(ids: readonly number[]): void {
+    this.files = this.files.map((stored) => {
+      const { file, policy, generation } = stored;
+      if (!ids.includes(file.id)) return stored;
+      this.cache.forget(file);
+      file.close();
+      return openFile(file.path, file.id, policy, generation, true);
+    });
   }
 
   /** Lets go of files that nothing names any more, and removes them. */
   removeFiles(gone: ReadonlySet<StoredFile>): void {
     this.files = this.files.filter((file) => !gone.has(file));
     for (const { file } of gone) {
-      this.#damagedBefore += file.damagedChunks;
+      this.#damagedBefore += file.damaged.size;
       this.cache.forget(file);
       file.close();
-      rmSync(file.path, { force: true });
+      removeChunkFile(file.path);
     }
   }
 
@@ -147,10 +153,10 @@ export class Points {
     );
   }
 
-  /** Whether a series has no point at all. */
+  /** Whether a series is sure to have no point at all. */
   isEmpty(measurement: MeasurementRecord, series: number): boolean {
     const everything = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, isDescending: false, oldest: undefined };
-    return this.runs(measurement, series, everything).next().done === true;
+    return this.runs(measurement, series, everything).next().done === true && !this.lacksFiles;
   }
 
   #sources(measurement: MeasurementRecord, series: number, from: EraTime, to: EraTime): Source[] {
@@ -180,14 +186,10 @@ export interface RunQuery {
   oldest: bigint | undefined;
 }
 
-/** Undefined when the file is missing or the disk does not open it. */
-export function openFile(path: string, id: number, policy: number, generation: number): StoredFile | undefined {
-  let file: ChunkFile;
-  try {
-    file = new ChunkFile(id, path);
-  } catch {
-    return undefined;
-  }
+/** A file that is missing opens as one whose chunks are all damaged. */
+export function openFile(path: string, id: number, policy: number, generation: number, isSuspect = false): StoredFile {
+  const file = new ChunkFile(id, path, true);
+  if (isSuspect || isMarkedDamaged(path)) file.verify();
   const { entries } = file;
   let firstNs = 2n ** 63n;
   let lastNs = -firstNs;

@@ -50,6 +50,8 @@ export interface Measurement {
   runs(series: Series, range: Omit<ScanRange, 'rowsMax'>): Iterable<Run>;
   /** Only where points are in other stores: has those of these series here, so that page() and runs() within the range find them. */
   fetch?(series: readonly Series[], fields: readonly Field[], range: ScanRange): Promise<void>;
+  /** Sentences about the damage known so far in a range, of these series or of all. Reading may find more. */
+  warnings?(range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): readonly string[];
   /** Lets go of what was fetched of a series. */
   release?(series: Series): void;
 }
@@ -156,6 +158,39 @@ export interface EngineStats {
   damaged: number;
 }
 
+/** Points that the store had and cannot read. */
+export interface Loss {
+  /** The file and what is lost, as a sentence. */
+  readonly text: string;
+  /** Damaged chunks or log records. */
+  readonly parts: number;
+  /** Where the points were; undefined when that is unknown. */
+  readonly extents: readonly LostExtent[] | undefined;
+  /** Ends the loss, because it is healed or accepted. Rejects with DISK_FULL, DISK_FAILED. */
+  settle(): Promise<void>;
+}
+
+export interface LostExtent {
+  database: string;
+  policy: string;
+  measurement: string;
+  keys: readonly string[];
+  /** Both ends belong to it. */
+  fromNs: bigint;
+  toNs: bigint;
+  /** It has at least so many points once it is healed. */
+  rowsMin: number;
+}
+
+export interface StoreDamage {
+  /** What is known to be lost, and neither healed nor accepted. It is found again after a restart. */
+  losses(): Loss[];
+  /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
+  scrub(bytesMax: number): boolean;
+  /** Rewrites the files whose faults have cost nothing, and resolves with their paths. */
+  mend(): Promise<string[]>;
+}
+
 export interface Maintenance {
   files: number;
   chunks: number;
@@ -169,6 +204,7 @@ export interface Maintenance {
  * STORE_BUSY or LOG_CLOSED.
  */
 export interface Engine {
+  readonly damage: StoreDamage;
   /** Sorted by name. */
   databases(): Database[];
   database(name: string): Database | undefined;

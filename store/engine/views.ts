@@ -9,6 +9,7 @@ import {
   sortedSeries,
 } from './catalogue/index.ts';
 import { type Column, type Run, valueAt } from './columns.ts';
+import type { Damage } from './damage/index.ts';
 import { eraStartNs } from './era.ts';
 import { keepMsOf } from './horizon.ts';
 import { newestValue } from './newest.ts';
@@ -21,6 +22,7 @@ import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, 
 /** What readers see of the store at a time. */
 export interface ViewContext {
   points: Points;
+  damage: Pick<Damage, 'warnings'>;
   nowNs(policy: PolicyRecord): bigint;
 }
 
@@ -82,6 +84,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
         : found;
     },
     rollups: () => LONGEST_FIRST.flatMap((level) => rollupView(record, level, context) ?? []),
+    warnings: (range, series) => context.damage.warnings(record, range, series),
     runs,
     page: (series, fields, range) => pageOf(runs(series, range), fields, range),
   };

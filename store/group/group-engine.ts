@@ -12,6 +12,7 @@ import {
   type PolicyChange,
   type RetentionPolicy,
   type Series,
+  type StoreDamage,
   type WriteOutcome,
   type WriteRequest,
 } from '../engine/index.ts';
@@ -51,6 +52,10 @@ export class GroupEngine implements Engine {
         return [name, databaseOf(name, policies)];
       }),
     );
+  }
+
+  get damage(): StoreDamage {
+    return this.#own.damage;
   }
 
   databases(): Database[] {

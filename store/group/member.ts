@@ -15,7 +15,7 @@ export interface Schema {
   completeness: number;
   /** How long it has run. */
   uptimeMs: number;
-  /** Names of stores that lack readings, as gateways have told this one. */
+  /** Names of stores that lack readings, as gateways have told this one, and its own while it is damaged. */
   behind: string[];
 }
 
@@ -115,6 +115,9 @@ export type GroupChange =
       toNs: bigint;
     };
 
+/** Told of damage within what was read. */
+export type Warn = (text: string) => void;
+
 /**
  * A store of a group, as the one sees it that was asked: itself, or another over HTTP. What is not there any more is left out of the
  * answers. Calls reject with STORE_MEMBER_AWAY when the store does not answer, else with what it says.
@@ -125,9 +128,9 @@ export interface Member {
   schema(isPatient?: boolean): Promise<Schema>;
   series(place: Place): Promise<SeriesList>;
   /** In the order of the series in the request. */
-  columns(request: ColumnsRequest): Promise<SeriesPoints[]>;
-  folds(request: FoldsRequest): Promise<FoldsAnswer>;
-  ends(request: EndsRequest): Promise<(EndPoint | undefined)[]>;
+  columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]>;
+  folds(request: FoldsRequest, warn: Warn): Promise<FoldsAnswer>;
+  ends(request: EndsRequest, warn: Warn): Promise<(EndPoint | undefined)[]>;
   change(change: GroupChange): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;
   close(): void;

@@ -24,8 +24,10 @@ import type {
   Piece,
   Place,
   Schema,
+  Selection,
   SeriesList,
   SeriesPoints,
+  Warn,
 } from './member.ts';
 import { MemberOffline } from './remote-member.ts';
 
@@ -70,7 +72,9 @@ export class OwnMember implements Member {
       })),
     }));
     const { rank: completeness, uptimeMs, behind } = this.#completeness;
-    return { databases, completeness, uptimeMs, behind };
+    // Then every coordinator, also an older one, asks another replica first.
+    const isDamaged = this.#engine.damage.losses().length > 0;
+    return { databases, completeness, uptimeMs, behind: isDamaged ? [...behind, this.name] : behind };
   }
 
   async series(place: Place): Promise<SeriesList> {
@@ -78,7 +82,7 @@ export class OwnMember implements Member {
     return { ids: series.map(({ id }) => id), keys: series.map(({ key }) => key) };
   }
 
-  async columns(request: ColumnsRequest): Promise<SeriesPoints[]> {
+  async columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]> {
     const { fromNs, toNs, isDescending, rowsMax, bytesMax } = request;
     const measurement = this.#measurement(request);
     const fields = request.fields.map((name) => measurement?.fields.get(name));
@@ -107,10 +111,11 @@ export class OwnMember implements Member {
       turnEnd = rows + TURN_ROWS;
       await this.#pause();
     }
+    this.#warn(request, warn);
     return answer;
   }
 
-  async folds({ calls, grid, lists, ...selection }: FoldsRequest): Promise<FoldsAnswer> {
+  async folds({ calls, grid, lists, ...selection }: FoldsRequest, warn: Warn): Promise<FoldsAnswer> {
     const measurement = this.#measurement(selection);
     if (measurement === undefined) return { rows: 0, windows: lists.map(() => calls.map(() => [])) };
     // A field that no series of this store has, and one of another type than elsewhere.
@@ -137,16 +142,22 @@ export class OwnMember implements Member {
       let at = 0;
       windows.push(known.map(({ field }) => (field === undefined ? [] : (found[at++] ?? []))));
     }
+    this.#warn({ ...selection, series: lists.flat() }, warn);
     return { rows, windows };
   }
 
-  async ends({ field: name, isLast, series, ...selection }: EndsRequest): Promise<(EndPoint | undefined)[]> {
+  async ends(
+    { field: name, isLast, series, ...selection }: EndsRequest,
+    warn: Warn,
+  ): Promise<(EndPoint | undefined)[]> {
     const measurement = this.#measurement(selection);
     const field = measurement?.fields.get(name);
-    return this.#seriesOf(measurement, series).map((one) => {
+    const ends = this.#seriesOf(measurement, series).map((one) => {
       if (measurement === undefined || field === undefined || one === undefined) return undefined;
       return endOf(measurement, one, field, selection, isLast);
     });
+    this.#warn({ ...selection, series }, warn);
+    return ends;
   }
 
   async change(change: GroupChange): Promise<void> {
@@ -192,6 +203,13 @@ export class OwnMember implements Member {
   }
 
   close(): void {}
+
+  #warn(selection: Selection, warn: Warn): void {
+    const measurement = this.#measurement(selection);
+    if (!measurement?.warnings?.(selection).length) return;
+    const series = this.#seriesOf(measurement, selection.series).filter((one) => one !== undefined);
+    for (const text of measurement.warnings(selection, series)) warn(text);
+  }
 
   #has(database: string, policy?: string): boolean {
     const found = this.#engine.database(database);

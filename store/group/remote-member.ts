@@ -22,6 +22,7 @@ import type {
   Schema,
   SeriesList,
   SeriesPoints,
+  Warn,
 } from './member.ts';
 import { outcomeSchema, schemaSchema, seriesSchema, toJson } from './requests.ts';
 import { decodeEnds, decodeFolds, decodePoints } from './responses.ts';
@@ -60,23 +61,23 @@ export class RemoteMember implements Member {
 
   schema(isPatient = false): Promise<Schema> {
     const http = isPatient ? this.#patient : this.#quick;
-    return this.#ask('schema', {}, (bytes) => schemaSchema.parse(decodeJson(bytes)), http);
+    return this.#ask('schema', {}, (bytes) => schemaSchema.parse(decodeJson(bytes)), { http });
   }
 
   series(place: Place): Promise<SeriesList> {
     return this.#ask('series', place, (bytes) => seriesSchema.parse(decodeJson(bytes)));
   }
 
-  columns(request: ColumnsRequest): Promise<SeriesPoints[]> {
-    return this.#ask('columns', request, decodePoints);
+  columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]> {
+    return this.#ask('columns', request, decodePoints, { warn });
   }
 
-  folds(request: FoldsRequest): Promise<FoldsAnswer> {
-    return this.#ask('folds', request, (bytes) => decodeFolds(bytes, request.calls));
+  folds(request: FoldsRequest, warn: Warn): Promise<FoldsAnswer> {
+    return this.#ask('folds', request, (bytes) => decodeFolds(bytes, request.calls), { warn });
   }
 
-  ends(request: EndsRequest): Promise<(EndPoint | undefined)[]> {
-    return this.#ask('ends', request, (bytes) => decodeEnds(bytes.toString('utf8')));
+  ends(request: EndsRequest, warn: Warn): Promise<(EndPoint | undefined)[]> {
+    return this.#ask('ends', request, (bytes) => decodeEnds(bytes.toString('utf8')), { warn });
   }
 
   change(change: GroupChange): Promise<void> {
@@ -105,12 +106,18 @@ export class RemoteMember implements Member {
     this.#patient.close();
   }
 
-  #ask<T>(what: string, question: object, read: (bytes: Buffer) => T, http = this.#http): Promise<T> {
+  #ask<T>(
+    what: string,
+    question: object,
+    read: (bytes: Buffer) => T,
+    { http = this.#http, warn }: { http?: HttpClient; warn?: Warn } = {},
+  ): Promise<T> {
     const contentType = 'application/json';
     return this.#send(
       http,
       { method: 'POST', path: `/store/group/${what}`, contentType, body: toJson(question) },
       read,
+      warn,
     );
   }
 
@@ -132,12 +139,13 @@ export class RemoteMember implements Member {
     }
   }
 
-  async #send<T>(http: HttpClient, request: HttpRequest, read: (bytes: Buffer) => T): Promise<T> {
-    const { status, bytes } = await this.#watched(http, request).catch((error: unknown) => {
+  async #send<T>(http: HttpClient, request: HttpRequest, read: (bytes: Buffer) => T, warn?: Warn): Promise<T> {
+    const { status, bytes, damage } = await this.#watched(http, request).catch((error: unknown) => {
       throw new MemberOffline(this.name, error);
     });
     if (status === 200) {
       try {
+        if (damage !== undefined) warn?.(decodeURIComponent(damage));
         return read(bytes);
       } catch (cause) {
         throw new MemberOffline(this.name, new Error(`invalid response: ${messageOf(cause)}`, { cause }));

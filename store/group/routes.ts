@@ -1,27 +1,36 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
+import { DAMAGE_HEADER } from '../../core/store-client/index.ts';
+import type { Warn } from './member.ts';
 import type { SharedStore } from './open.ts';
 import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';
 import { encodeEnds, encodeFolds, encodePoints } from './responses.ts';
+
+/** It has to fit into a header. */
+const WARNING_LENGTH_MAX = 1_500;
 
 /** Answers nobody but machines of the site; undefined when the reply is on its way already. */
 export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<boolean>;
 
 /** POST /store/group/…: what the other stores of a group ask this one about its own data. The other end is remote-member.ts. */
 export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedStore, admit: Admit): void {
-  const serve = (what: string, answer: (request: FastifyRequest) => Promise<string | Buffer>): void => {
+  const serve = (what: string, answer: (request: FastifyRequest, warn: Warn) => Promise<string | Buffer>): void => {
     app.post(`/store/group/${what}`, async (request, reply) => {
       if (!(await admit(request, reply))) return reply;
-      const body = await answer(request);
+      const warnings: string[] = [];
+      const body = await answer(request, (text) =>
+        warnings.push(encodeURIComponent(text.slice(0, WARNING_LENGTH_MAX).toWellFormed())),
+      );
+      if (warnings.length > 0) reply.header(DAMAGE_HEADER, warnings[0]);
       return reply.type(typeof body === 'string' ? 'application/json' : 'application/octet-stream').send(body);
     });
   };
   serve('schema', async () => toJson(await own.schema()));
   serve('series', async (request) => toJson(await own.series(read(request, placeSchema))));
-  serve('columns', async (request) => encodePoints(await own.columns(read(request, columnsSchema))));
-  serve('folds', async (request) => encodeFolds(await own.folds(read(request, foldsSchema))));
-  serve('ends', async (request) => encodeEnds(await own.ends(read(request, endsSchema))));
+  serve('columns', async (request, warn) => encodePoints(await own.columns(read(request, columnsSchema), warn)));
+  serve('folds', async (request, warn) => encodeFolds(await own.folds(read(request, foldsSchema), warn)));
+  serve('ends', async (request, warn) => encodeEnds(await own.ends(read(request, endsSchema), warn)));
   serve('change', async (request) => {
     await own.change(read(request, changeSchema));
     return '{}';

@@ -3,7 +3,7 @@ import { type Field, pageOf, type Run, type ScanRange, type ScanRow, type Series
 import type { EndPoint, FarMeasurement, FoldRange, Grid, VectorCall, VectorWindow } from '../influxql/index.ts';
 import { HeldPoints } from './held-points.ts';
 import { joinWindows, partsOf } from './join.ts';
-import type { FoldCall, Member, Place, SeriesPoints } from './member.ts';
+import type { FoldCall, Member, Place, SeriesPoints, Warn } from './member.ts';
 import { NONE, type SharedSeries } from './shared-series.ts';
 
 /** Whom to ask about a part of the data, by their places in the group. */
@@ -34,6 +34,8 @@ export class SharedMeasurement implements FarMeasurement {
   readonly #reading: Reading;
   #shared: SharedSeries | undefined;
   readonly #held = new Map<number, HeldPoints>();
+  readonly #warnings = new Set<string>();
+  readonly #warn: Warn = (text) => this.#warnings.add(text);
 
   constructor(place: Place, fields: ReadonlyMap<string, Field>, reading: Reading) {
     this.name = place.measurement;
@@ -60,6 +62,11 @@ export class SharedMeasurement implements FarMeasurement {
     return [];
   }
 
+  /** What the members have reported with the points that were read. */
+  warnings(): string[] {
+    return [...this.#warnings];
+  }
+
   page(series: Series, fields: readonly Field[], range: ScanRange): ScanRow[] {
     return pageOf(this.runs(series, range), fields, range);
   }
@@ -75,11 +82,14 @@ export class SharedMeasurement implements FarMeasurement {
     const { bytesMax } = this.#reading;
     const found = new Map<number, SeriesPoints[]>();
     await this.#each(wanted, async (member, ids, places) => {
-      const answer = await member.columns({
-        ...{ ...this.#place, fromNs, toNs, isDescending, bytesMax },
-        ...{ series: ids, fields: fields.map(({ name }) => name) },
-        ...(Number.isFinite(rowsMax) ? { rowsMax } : {}),
-      });
+      const answer = await member.columns(
+        {
+          ...{ ...this.#place, fromNs, toNs, isDescending, bytesMax },
+          ...{ series: ids, fields: fields.map(({ name }) => name) },
+          ...(Number.isFinite(rowsMax) ? { rowsMax } : {}),
+        },
+        this.#warn,
+      );
       for (const [at, points] of answer.entries()) {
         const { id } = wanted[places[at] as number] as Series;
         found.set(id, [...(found.get(id) ?? []), points]);
@@ -117,7 +127,7 @@ export class SharedMeasurement implements FarMeasurement {
       members.map(async (member) => {
         const own = [...spread.entries()].filter(([, one]) => one.has(member));
         const ids = own.map(([, one]) => one.get(member)?.ids as number[]);
-        const { rows, windows } = await this.#member(member).folds({ ...range, calls: asked, lists: ids });
+        const { rows, windows } = await this.#member(member).folds({ ...range, calls: asked, lists: ids }, this.#warn);
         return { rows, windows: windows && new Map(own.map(([list], at) => [list, windows[at] as VectorWindow[][]])) };
       }),
     );
@@ -147,7 +157,10 @@ export class SharedMeasurement implements FarMeasurement {
   ): Promise<(EndPoint | undefined)[]> {
     const ends: (EndPoint | undefined)[] = series.map(() => undefined);
     await this.#each(series, async (member, ids, places) => {
-      const answer = await member.ends({ ...this.#place, fromNs, toNs, series: ids, field: field.name, isLast });
+      const answer = await member.ends(
+        { ...this.#place, fromNs, toNs, series: ids, field: field.name, isLast },
+        this.#warn,
+      );
       for (const [at, end] of answer.entries()) {
         const place = places[at] as number;
         const known = ends[place];

@@ -2,12 +2,14 @@ import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Placement } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
+import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
 import { sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
+import { heal } from './heal.ts';
 import type { GroupChange, Member, Place, Schema } from './member.ts';
 import { MissedWrites } from './missed-writes.ts';
+import { OwnMember } from './own-member.ts';
 import { MemberOffline } from './remote-member.ts';
 import type { PartSources } from './shared-measurement.ts';
 import { type SharedSeries, shareSeries } from './shared-series.ts';
@@ -105,6 +107,22 @@ export class StoreGroup {
         this.#passOver(member);
       },
     });
+  }
+
+  /** Fetches what this store has lost from the others. Resolves with whether they had all of it. */
+  async heal(loss: Loss): Promise<boolean> {
+    const { members, placement, placedBy, engine } = this.#options;
+    const own = members.findIndex((member) => member instanceof OwnMember);
+    const pause = async (): Promise<void> => {
+      await new Promise((resolve) => setImmediate(resolve));
+      this.#closing.signal.throwIfAborted();
+    };
+    // Not by #ask: a member that is still starting would be passed over by queries.
+    const answers = await Promise.allSettled(members.map((member) => member.schema(true)));
+    const schemas = new Map(
+      answers.flatMap((one, at) => (one.status === 'fulfilled' ? [[at, one.value] as const] : [])),
+    );
+    return heal(loss, { members, own, schemas, placement, placedBy, engine, pause });
   }
 
   close(): void {

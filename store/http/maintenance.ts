@@ -8,8 +8,8 @@ import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 
 /**
- * What `lattice store` asks for, for operators alone: POST /store/compact, /store/check and /store/backup?dir=, and
- * GET /store/export?db=. The folder of a backup is one of the store's machine.
+ * What `lattice store` asks for, for operators alone: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir=,
+ * and GET /store/export?db=. The folder of a backup is one of the store's machine. GET /store/damage is for every account that may query.
  */
 export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
   const asOperator =
@@ -28,6 +28,27 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
   app.post(
     '/store/check',
     asOperator((): Promise<Maintenance> => engine.check()),
+  );
+  app.get('/store/damage', async (request, reply) => {
+    if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
+    const remedy =
+      shared === undefined ? 'Restore a backup, or' : 'It is being restored from the other stores. If none has it,';
+    const problems = engine.damage.losses().map(({ text }) => {
+      return `${shared?.own.name ?? 'The store'} has lost data: ${text} ${remedy} accept the loss: lattice gap ack damage`;
+    });
+    return { problems };
+  });
+  app.post(
+    '/store/damage/accept',
+    asOperator(async () => {
+      const losses = engine.damage.losses();
+      for (const loss of losses) {
+        // Only what no other store has is given up.
+        await shared?.group.heal(loss);
+        await loss.settle();
+      }
+      return { accepted: losses.map(({ text }) => text) };
+    }),
   );
   app.post(
     '/store/backup',

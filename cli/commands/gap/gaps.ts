@@ -6,6 +6,7 @@ import type { DeliveryGap } from '../../../core/protocol/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
 import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
+import { acceptStoreDamage } from '../../clients/store-damage.ts';
 import { fullStatus, type MeshStatus } from '../status/status.ts';
 import { acknowledgeStoreGap } from '../status/store-gap.ts';
 import { acknowledgeNodeDamage, DAMAGE_GAP, nodeDamage } from './damage.ts';
@@ -52,11 +53,12 @@ export async function acknowledgeGaps(
   }
   if (unknown !== undefined) throw new LatticeError('USAGE', `There is no gap ${unknown}; see \`lattice gap list\`.`);
   const chosen = gaps.filter(({ id, acknowledged }) => !acknowledged && (all || ids.includes(id)));
+  const { storeProblems = [] } = mesh;
   const acknowledged = chosen.map(({ id }) => id);
   const details = {
     gaps: chosen.map((gap) => ({ id: gap.id, cause: gap.cause, count: gap.count })),
     missing: mesh.account.missing,
-    ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: nodeDamage(dataDir) }),
+    ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: [...nodeDamage(dataDir), ...storeProblems] }),
     ...(reason === undefined ? {} : { reason }),
   };
   await enteredIfHeard(dataDir, { act: 'gap.ack', details }, async () => {
@@ -64,7 +66,11 @@ export async function acknowledgeGaps(
     for (const gateway of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
       await askGateways({ ...endpoints, gateways: [gateway] }, '/gaps/acknowledge', { ids: all ? 'all' : ids });
     }
-    if (acknowledged.includes(STORE_GAP.id)) await acknowledgeStoreGap(dataDir, mesh.storeLacks ?? 0);
+    const isStoreDamage = acknowledged.includes(DAMAGE_GAP.id) && storeProblems.length > 0;
+    if (isStoreDamage) await acceptStoreDamage(endpoints);
+    // The damaged readings are missing from the store's count too, unless another store had them.
+    if (isStoreDamage) await acknowledgeStoreGap(dataDir, (await fullStatus(dataDir)).storeLacks ?? 0);
+    else if (acknowledged.includes(STORE_GAP.id)) await acknowledgeStoreGap(dataDir, mesh.storeLacks ?? 0);
     if (acknowledged.includes(DAMAGE_GAP.id)) await acknowledgeNodeDamage(dataDir);
   });
   if (options.json) printJson({ acknowledged });
@@ -80,6 +86,6 @@ function gapsOf(mesh: MeshStatus, dataDir: string): DeliveryGap[] {
   return [
     ...(delivery?.gaps ?? []),
     ...(storeLacks > 0 ? [ofStore] : []),
-    ...(nodeDamage(dataDir).length > 0 ? [DAMAGE_GAP] : []),
+    ...(nodeDamage(dataDir).length > 0 || mesh.storeProblems?.length ? [DAMAGE_GAP] : []),
   ];
 }

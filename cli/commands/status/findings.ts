@@ -2,24 +2,24 @@ import { count } from '../../../core/command/output.ts';
 import { clockFaults } from '../../../core/protocol/index.ts';
 import type { MeshStatus } from './status.ts';
 
-/** The faults that brokers and gateways report of themselves. */
-export function problemsOf({ brokers, gateways }: Pick<MeshStatus, 'brokers' | 'gateways'>): string[] {
-  return [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
+type Parts = Pick<MeshStatus, 'brokers' | 'gateways' | 'storeProblems'>;
+
+/** The faults that brokers, gateways and stores report of themselves. */
+export function problemsOf({ brokers, gateways, storeProblems = [] }: Parts): string[] {
+  const ofParts = [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
     problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),
   );
+  return [...ofParts, ...storeProblems];
 }
 
 /** Faults that fail `status` although every process responds, each with the next step for the operator. */
-export function findingsOf({
-  brokers,
-  gateways,
-  delivery,
-}: Pick<MeshStatus, 'brokers' | 'gateways' | 'delivery'>): string[] {
+export function findingsOf(mesh: Parts & Pick<MeshStatus, 'delivery'>): string[] {
+  const { brokers, gateways, delivery } = mesh;
   const findings = [
     ...brokers.flatMap(({ id, journalFault }) =>
       journalFault === undefined ? [] : [`${id} cannot write its journal (${journalFault}); check its disk.`],
     ),
-    ...problemsOf({ brokers, gateways }),
+    ...problemsOf(mesh),
     ...clockFaults(gateways).flatMap(({ fault, text }) => (fault === 'wrong' ? [`${text}.`] : [])),
   ];
   if (delivery === undefined) return findings;

@@ -21,6 +21,7 @@ import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
+import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
@@ -61,6 +62,8 @@ export interface MeshStatus {
   externalStore?: StoreEndpoint;
   /** It keeps a resent reading twice and is too large to count exactly, so a small loss could be hidden. */
   storeMayCountTwice?: true;
+  /** What the embedded stores of all nodes have lost to damaged files. */
+  storeProblems?: string[];
   /** Why the store did not answer. */
   storeError?: string | undefined;
   /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
@@ -97,6 +100,9 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   for (;;) {
     // Queried after the gateways, so that it has at least what they count as stored.
     const answer = await (store.driver === undefined ? askStore(endpoints) : askExternalStore(endpoints, parts));
+    // Counting may have found damage.
+    parts.storeProblems = await storeDamage(endpoints);
+    parts.closed &&= parts.storeProblems.length === 0;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
     if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
     await delay(systemClock, 1_000);
@@ -121,7 +127,8 @@ export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
 
 /** The state of every part but the store, which is asked apart: to count all that it holds is too much for every 2 s. */
 export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<MeshStatus> {
-  const [brokers, gateways] = await Promise.all([
+  const [storeProblems, brokers, gateways] = await Promise.all([
+    storeDamage(endpoints),
     Promise.allSettled(endpoints.brokers.map((broker) => brokerHealth(endpoints, broker, clock))),
     Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway))),
   ]);
@@ -139,6 +146,7 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
     delivery: meshDelivery(gatewaysUp),
     account,
     unownedShards: unowned,
+    storeProblems,
     closed: isClosed(account) && isWhole && brokersUp.length === endpoints.brokers.length,
   };
   return { ...mesh, closed: mesh.closed && findingsOf(mesh).length === 0 };
@@ -160,7 +168,7 @@ async function brokerHealth(
         const told = parseHealth(payload.toString());
         if (told?.kind !== 'broker') return;
         // Its stamp is mesh time, which may be far from our wall clock; what it tells while we listen is of now all the same.
-        if (!retain || clock.wallMs() - told.atMs < HEALTH_AGE_MS_MAX) resolveHealth(told);
+        if (!retain || Math.abs(clock.wallMs() - told.atMs) < HEALTH_AGE_MS_MAX) resolveHealth(told);
       });
     });
     await subscribe(client, [meshFilter({ device: broker.id, kind: 'health' })], 0);
@@ -304,7 +312,8 @@ function brokerState({ journalFault, problems = [], isDraining }: BrokerHealth):
   return isDraining ? 'draining' : 'up';
 }
 
-function lackOf({ gateways, externalStore }: MeshStatus): string {
+function lackOf({ gateways, externalStore, storeProblems }: MeshStatus): string {
+  if (storeProblems?.length) return 'a file is damaged, see below';
   if (externalStore !== undefined) {
     const bursts =
       externalStore.driver === 'victoriametrics' ? ' Readings of a device in the same millisecond count as one.' : '';

@@ -41,7 +41,8 @@ Example:
     .addHelpText(
       'after',
       `
-Exit code 1 if a chunk is damaged. The store skips damaged chunks.
+Corrects single flipped bits and damaged indexes. Exit code 1 if points are lost; it names them. Several stores heal
+each other. Otherwise restore a backup, or accept the loss with \`lattice gap ack damage\`.
 
 Examples:
   $ lattice store check

@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { bytes, count } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { type StoreRemote, type Stores, withStores } from './remote.ts';
 
@@ -34,13 +35,21 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), 'check', async (stores) => {
     const { isPartial, ...found } = await onlineMaintenance(stores, '/store/check');
     const verdict =
-      found.damaged === 0
-        ? 'nothing is damaged'
-        : `${count(found.damaged)} of ${count(found.chunks)} chunks are DAMAGED`;
+      found.damaged === 0 ? 'nothing is damaged' : `${count(found.damaged)} chunks or log records are DAMAGED`;
     print(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
-    if (found.damaged > 0) return EXIT.failed;
+    if (found.damaged > 0) {
+      for (const problem of await storeProblems(stores)) process.stderr.write(`${problem}\n`);
+      return EXIT.failed;
+    }
     return isPartial ? EXIT.unreachable : EXIT.ok;
   });
+}
+
+async function storeProblems(stores: Stores): Promise<string[]> {
+  const online = stores.filter(({ isOffline }) => !isOffline);
+  // An older store has no such route.
+  const answers = await Promise.all(online.map((store) => store.ask('GET', '/store/damage').catch(() => undefined)));
+  return answers.flatMap((answer) => storeDamageSchema.safeParse(answer).data?.problems ?? []);
 }
 
 export function storeBackup({ data, json }: StoreOptions, folder: string): Promise<number> {
@@ -59,11 +68,14 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
 }
 
 export function storeExport({ data, db }: { data: string; db?: string }, file?: string): Promise<number> {
-  return withStores(resolve(data), 'export', async ([store]) => {
+  return withStores(resolve(data), 'export', async (stores) => {
+    const [store] = stores;
     const text = await store.open('GET', '/store/export', { db: db ?? store.database });
     const target: Writable = file === undefined ? process.stdout : (await opened(file)).createWriteStream();
     // The standard output stays open for whoever wrote to it before.
     await pipeline(text, target, { end: file !== undefined });
+    for (const problem of await storeProblems(stores))
+      process.stderr.write(`Warning: the export may be incomplete. ${problem}\n`);
     return EXIT.ok;
   });
 }

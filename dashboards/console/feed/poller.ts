@@ -12,12 +12,13 @@ export interface PollerEvents {
   /** undefined: the gateway did not answer, or not with a status. */
   gateway(id: string, status: GatewayStatus | undefined): void;
   store(up: boolean, roundTripMs: number | null): void;
+  storeDamage(problems: string[]): void;
 }
 
 interface PollerOptions {
   clock: Clock;
   gateways: readonly { id: string; http: string }[];
-  store: Pick<StoreReader, 'ping'>;
+  store: Pick<StoreReader, 'ping' | 'damage'>;
   password: string;
   events: PollerEvents;
   isWatched: () => boolean;
@@ -53,7 +54,11 @@ export class Poller {
   }
 
   async #poll(): Promise<void> {
-    await Promise.all([this.#pollStore(), ...this.#options.gateways.map((gateway) => this.#pollGateway(gateway))]);
+    await Promise.all([
+      this.#pollStore(),
+      this.#pollDamage(),
+      ...this.#options.gateways.map((gateway) => this.#pollGateway(gateway)),
+    ]);
   }
 
   async #pollStore(): Promise<void> {
@@ -61,6 +66,11 @@ export class Poller {
     const startMs = clock.monotonicMs();
     const up = await store.ping(this.#aborter.signal);
     if (!this.#aborter.signal.aborted) events.store(up, up ? clock.monotonicMs() - startMs : null);
+  }
+
+  async #pollDamage(): Promise<void> {
+    const problems = await this.#options.store.damage(this.#aborter.signal);
+    if (!this.#aborter.signal.aborted) this.#options.events.storeDamage(problems);
   }
 
   async #pollGateway({ id, http }: { id: string; http: string }): Promise<void> {

@@ -1,6 +1,13 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { createReader, HttpClient, type ReadTarget, readHistory } from '../../../core/store-client/index.ts';
+import {
+  createReader,
+  HttpClient,
+  type ReadTarget,
+  readHistory,
+  readStoreDamage,
+} from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
+import type { History } from '../model/types.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
@@ -46,13 +53,20 @@ export class StoreReader {
     fromMs: number;
     toMs: number;
     bucketMs: number;
-  }): Promise<[number, number][]> {
+  }): Promise<Pick<History, 'points' | 'warnings'>> {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
-      return await readHistory(reader, { ...request, measurement: MEASUREMENTS.reading }, request.bucketMs);
+      const points = await readHistory(reader, { ...request, measurement: MEASUREMENTS.reading }, request.bucketMs);
+      return reader.warnings?.size ? { points, warnings: [...reader.warnings] } : { points };
     } finally {
       reader.close();
     }
+  }
+
+  /** What the embedded stores have lost to damaged files. */
+  async damage(signal: AbortSignal): Promise<string[]> {
+    const embedded = this.#stores.filter(({ target }) => target.driver === 'embedded');
+    return (await Promise.all(embedded.map(({ ping }) => readStoreDamage(ping, signal)))).flat();
   }
 
   /** Whether the store answers. */

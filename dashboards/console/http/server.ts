@@ -171,7 +171,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     const { toMs = clock.wallMs(), fromMs = Math.max(0, toMs - sinceMs) } = range;
     if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
     const bucketMs = bucketMsOf(toMs - fromMs, points);
-    const rows = await options.store.history({
+    const history = await options.store.history({
       site: options.site,
       device,
       metric,
@@ -179,7 +179,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       toMs,
       bucketMs,
     });
-    return { device, metric, bucketMs, points: rows };
+    return { device, metric, bucketMs, ...history };
   });
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);

@@ -30,6 +30,7 @@ export type MeshEvent =
   | { type: 'brokerConnection'; id: string; up: boolean }
   | { type: 'listeningTo'; id: string | null }
   | { type: 'gatewayStatus'; id: string; status: GatewayStatus | undefined }
+  | { type: 'storeDamage'; problems: string[] }
   | { type: 'storeProbe'; up: boolean; roundTripMs: number | null };
 
 interface Broker {
@@ -101,6 +102,9 @@ export class MeshModel {
         return;
       case 'gatewayStatus':
         this.#gatewayStatus(event.id, event.status, now);
+        return;
+      case 'storeDamage':
+        this.#store = { ...this.#store, problems: event.problems };
         return;
       case 'storeProbe':
         this.#store = { ...this.#store, state: event.up ? 'up' : 'down', roundTripMs: event.roundTripMs };

@@ -31,6 +31,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ),
     ...clockWords(parts, 'wrong'),
     ...clockWords(parts, 'alarmed'),
+    ...(parts.store.problems ?? []),
     ...(parts.store.state === 'down' ? ['The store is unreachable; the gateways are buffering readings'] : []),
   ];
   const losses = [

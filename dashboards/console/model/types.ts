@@ -88,6 +88,8 @@ export interface StoreRow {
   address: string;
   state: PartState;
   roundTripMs: number | null;
+  /** What the embedded stores have lost to damaged files. */
+  problems?: string[];
 }
 
 export interface AccountRow extends ReadingAccount {
@@ -243,6 +245,8 @@ export interface History {
   bucketMs: number;
   /** [wall ms, mean] in order of time. */
   points: [number, number][];
+  /** From the store, such as that data in the range is damaged. */
+  warnings?: string[];
 }
 
 /** What every refusal of the API looks like. */

@@ -1,12 +1,20 @@
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
+import { correctBit } from '../../../core/bytes/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
-import { checkFileFormat, encryptBytes, isEncrypted, keyFor, unknownVersion } from '../../../core/files/index.ts';
+import { LatticeError, messageOf, unsupportedFormat } from '../../../core/errors/index.ts';
+import {
+  checkFileFormat,
+  encryptBytes,
+  isEncrypted,
+  isRefusedData,
+  keyFor,
+  unknownVersion,
+} from '../../../core/files/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
-import { openImage, readImage, writeImage } from './encrypted-image.ts';
+import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-image.ts';
 
 /*
  * What the store knows beside the points themselves: names, ids, which chunk files count, and from which position on the log
@@ -65,6 +73,7 @@ const SCHEMA = `
 const FORM = 2;
 /** Where SQLite's file header holds the form. */
 const USER_VERSION_OFFSET = 60;
+const SQLITE_IOERR_SHMSIZE = 4874;
 /** How often the catalogue was changed, in `state`. */
 const VERSION = 'version';
 
@@ -133,16 +142,23 @@ export async function checkCatalogueFormat(path: string): Promise<void> {
     bytes?.toString('latin1', 0, 15) === 'SQLite format 3'
       ? unknownForm(bytes.readInt32BE(USER_VERSION_OFFSET))
       : undefined;
-  await checkFileFormat(path, check);
+  const copy = readCopy(path);
+  // A file that is one bit away from its copy is damaged, even if that bit is in its form.
+  const isFlipped = (bytes: Buffer): boolean => copy !== undefined && correctBit(bytes, crc32(bytes) ^ copy.crc);
+  await checkFileFormat(path, (bytes) => {
+    const unknown = check(bytes);
+    return unknown === undefined || isFlipped(bytes) ? undefined : unknown;
+  });
   if (isEncryptedFile(`${path}.copy`)) await checkFileFormat(`${path}.copy`, check);
-  const unknown = check(readCopy(path)?.bytes);
+  const unknown = check(copy?.bytes);
   if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
 }
 
 /** Opens the file, which it makes if need be. Throws FORMAT_UNSUPPORTED on one of a later form. */
-function open(path: string, inMemory?: DatabaseSync): DatabaseSync {
+function open(path: string, inMemory?: DatabaseSync, isExclusive = false): DatabaseSync {
   const db = inMemory ?? new DatabaseSync(path);
   try {
+    if (isExclusive) db.exec('PRAGMA locking_mode = EXCLUSIVE');
     if (inMemory === undefined)
       db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2048');
     const form = formOf(db);
@@ -152,6 +168,9 @@ function open(path: string, inMemory?: DatabaseSync): DatabaseSync {
     return db;
   } catch (error) {
     db.close();
+    // A full disk has no room for the shared index of SQLite's log. A sole user keeps that in memory.
+    const isFull = (error as { errcode?: number }).errcode === SQLITE_IOERR_SHMSIZE;
+    if (isFull && !isExclusive) return open(path, undefined, true);
     throw error;
   }
 }
@@ -170,8 +189,28 @@ export function isCatalogueLost(path: string): boolean {
 export function readCatalogue(path: string, key = keyFor(path)): StoredCatalogue & { isRestored: boolean } {
   if (key === undefined) return readPlainCatalogue(path);
   const image = readImage(path, key);
-  if (image?.isRestored) writeImage(path, key, image.bytes);
+  try {
+    if (image !== undefined && (image.isRestored || !hasImageCopy(path, key))) writeImage(path, key, image.bytes);
+  } catch {
+    // The disk is full; the next change writes both files.
+  }
   return { ...read(path, openImage(image?.bytes)), isRestored: image?.isRestored ?? false };
+}
+
+/** As readCatalogue. With `isInLog` the log has the store's whole history, so an unreadable catalogue is set aside and begun again. */
+export function readOrResetCatalogue(path: string, isInLog: boolean): ReturnType<typeof readCatalogue> {
+  try {
+    return readCatalogue(path);
+  } catch (cause) {
+    if (isRefusedData(cause)) throw cause;
+    if (!isInLog || !existsSync(path)) {
+      const remedy = 'Restore the node with `lattice restore`, or move the folder away to start with an empty store.';
+      throw new LatticeError('DISK_FAILED', `${path} cannot be read: ${messageOf(cause)} ${remedy}`, { cause });
+    }
+    renameSync(path, `${path}.damaged`);
+    for (const suffix of ['.copy', '-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });
+    return { ...readCatalogue(path), isRestored: true };
+  }
 }
 
 /** Rewrites a plain catalogue in an encrypted folder. It also finishes a rewrite that was interrupted. */
@@ -217,7 +256,9 @@ export function readPlainCatalogue(path: string): StoredCatalogue & { isRestored
   }
   const isDamaged = copy !== undefined && !isAsCopied(path, copy);
   if (isDamaged) restoreCopy(path, copy);
-  return { ...read(path), isRestored: isDamaged };
+  const stored = read(path);
+  if (copy === undefined) renewCopy(path, versionOf(stored));
+  return { ...stored, isRestored: isDamaged };
 }
 
 function isAsCopied(path: string, copy: CatalogueCopy): boolean {
@@ -236,8 +277,8 @@ function versionOf({ state }: StoredCatalogue): number {
 function tryRead(path: string): StoredCatalogue | undefined {
   try {
     return read(path);
-  } catch (error) {
-    if (error instanceof LatticeError) throw error;
+  } catch {
+    // The format was checked before, so an unknown one is damage too.
     return undefined;
   }
 }
@@ -262,6 +303,9 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
 export function changeCatalogue(path: string, changes: readonly CatalogueChange[]): void {
   if (changes.length === 0) return;
   const key = keyFor(path);
+  const copy = key === undefined && !existsSync(`${path}-wal`) ? readCopy(path) : undefined;
+  // Damage since the last change would otherwise get into the copy too.
+  if (copy !== undefined && !isAsCopied(path, copy)) readPlainCatalogue(path);
   const db = open(path, key && openImage(readImage(path, key)?.bytes));
   let version: number;
   try {

@@ -44,6 +44,15 @@ export function readImage(path: string, key: EncryptionKey): Image | undefined {
   throw new LatticeError('DISK_FAILED', `${path} is damaged and has no intact copy.`);
 }
 
+export function hasImageCopy(path: string, key: EncryptionKey): boolean {
+  try {
+    const stored = readFileSync(`${path}.copy`);
+    return isEncrypted(stored) && decryptBytes(stored, () => key, path).length > 0;
+  } catch {
+    return false;
+  }
+}
+
 export function openImage(bytes: Buffer | undefined): DatabaseSync {
   const db = new DatabaseSync(':memory:');
   if (typeof db.deserialize !== 'function') {

@@ -11,6 +11,6 @@ export {
   checkCatalogueFormat,
   encryptCatalogue,
   isCatalogueLost,
-  readCatalogue,
+  readOrResetCatalogue,
 } from './database-file.ts';
 export { type Layout, SeriesRecord } from './series-record.ts';

@@ -1,3 +1,5 @@
 export { ChunkCache } from './cache.ts';
-export { ChunkFile, checkChunkFormat, isPlainChunkFile } from './file.ts';
+export { ChunkFile } from './file.ts';
+export { checkChunkFormat, isPlainChunkFile } from './format.ts';
+export { isMarkedDamaged, removeChunkFile } from './index-copy.ts';
 export { ChunkFileWriter } from './writer.ts';

@@ -18,6 +18,9 @@ import {
 /** Enough that packing pays and few enough that one series' last minutes are read quickly. */
 const CHUNK_ROWS = 8_192;
 const CHUNK_COLUMNS = 256;
+/** A bad sector costs a chunk, so a small file has smaller ones. */
+const CHUNKS_MIN = 32;
+const CHUNK_ROWS_MIN = 256;
 
 /** Writes a new chunk file: the runs of each measurement and era in order of their series, and of time within one. */
 export class ChunkFileWriter {
@@ -26,6 +29,7 @@ export class ChunkFileWriter {
   readonly #key: EncryptionKey | undefined;
   readonly #section = new SectionWriter();
   readonly #entries: Buffer[] = [];
+  readonly #rowsMax: number;
   readonly #timesNs = new Float64Array(CHUNK_ROWS);
   #measurement = 0;
   #era = 0;
@@ -40,7 +44,8 @@ export class ChunkFileWriter {
   #rowsBefore = 0;
 
   /** A file of that name was left by a process that was killed, and is replaced. */
-  constructor(path: string) {
+  constructor(path: string, rowsExpected = Number.POSITIVE_INFINITY) {
+    this.#rowsMax = Math.min(CHUNK_ROWS, Math.max(CHUNK_ROWS_MIN, Math.ceil(rowsExpected / CHUNKS_MIN)));
     this.#path = path;
     this.#key = keyFor(path);
     this.#file = openSync(path, 'w', 0o600);
@@ -67,8 +72,8 @@ export class ChunkFileWriter {
     if (this.#isTooWide(series, run)) this.#flush();
     let from = run.from;
     while (from < run.to) {
-      if (this.#rowsHere === CHUNK_ROWS) this.#flush();
-      const to = Math.min(run.to, from + CHUNK_ROWS - this.#rowsHere);
+      if (this.#rowsHere === this.#rowsMax) this.#flush();
+      const to = Math.min(run.to, from + this.#rowsMax - this.#rowsHere);
       this.#take(series, run, from, to);
       from = to;
     }
@@ -137,7 +142,7 @@ export class ChunkFileWriter {
       const source = run.column(place);
       if (source === undefined) continue;
       if (this.#columns[place] === undefined) this.#width++;
-      this.#columns[place] ??= new ColumnBuilder(CHUNK_ROWS);
+      this.#columns[place] ??= new ColumnBuilder(this.#rowsMax);
       (this.#columns[place] as ColumnBuilder).copy(at, source, from, to);
     }
     const last = this.#series.length - 1;

@@ -3,7 +3,8 @@ import { type CheckJob, chunkPath, type JobResult } from './jobs.ts';
 
 /** Reads and unpacks all chunks of the files. */
 export function check(job: CheckJob): JobResult {
-  const result: JobResult = { files: [], chunks: 0, damaged: 0, bytes: 0 };
+  const faulty: number[] = [];
+  const result: JobResult = { files: [], chunks: 0, damaged: 0, faulty, bytes: 0 };
   for (const id of job.files) {
     const file = new ChunkFile(id, chunkPath(job.places, id));
     try {
@@ -16,7 +17,7 @@ export function check(job: CheckJob): JobResult {
       }
       result.files.push({ id, rows });
       result.chunks += file.entries.count;
-      result.damaged += file.damagedChunks + (file.lostBytes > 0 ? 1 : 0);
+      if (file.needsRewrite) faulty.push(id);
       result.bytes += file.bytes;
     } finally {
       file.close();

@@ -9,16 +9,19 @@ const CACHE_BYTES = 16 * 1024 * 1024;
 export function compact(job: CompactJob): JobResult {
   const { places, inputs } = job;
   const files = inputs.map(({ id, generation }) => ({ generation, file: new ChunkFile(id, chunkPath(places, id)) }));
-  const writer = new ChunkFileWriter(chunkPath(places, job.id));
+  const rows = files.reduce((sum, { file }) => sum + file.rows, 0);
+  const writer = new ChunkFileWriter(chunkPath(places, job.id), rows);
   try {
     for (const measurement of job.measurements) writeMeasurement(writer, job, measurement, files);
-    const isEmpty = writer.rows === 0;
+    const faulty = files.flatMap(({ file }) => (wouldLose(file, job) ? [file.id] : []));
+    const isEmpty = writer.rows === 0 || faulty.length > 0;
     if (isEmpty) writer.abandon();
     else writer.finish();
     return {
       files: isEmpty ? [] : [{ id: job.id, rows: writer.rows }],
       chunks: files.reduce((sum, { file }) => sum + file.entries.count, 0),
-      damaged: files.reduce((sum, { file }) => sum + file.damagedChunks, 0),
+      damaged: files.reduce((sum, { file }) => sum + file.damaged.size, 0),
+      faulty,
       bytes: writer.bytes,
     };
   } catch (error) {
@@ -27,6 +30,12 @@ export function compact(job: CompactJob): JobResult {
   } finally {
     for (const { file } of files) file.close();
   }
+}
+
+function wouldLose(file: ChunkFile, { expendable }: CompactJob): boolean {
+  if (expendable === undefined) return file.isDamaged;
+  const entries = new Set(expendable.entries);
+  return file.isComplete !== expendable.isComplete || [...file.damaged].some((at) => !entries.has(at));
 }
 
 /** Era by era, so that a chunk is full before the next era begins one. */

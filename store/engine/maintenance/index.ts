@@ -3,6 +3,7 @@ export {
   type CompactJob,
   chunkFileId,
   chunkPath,
+  type FileDamage,
   type Job,
   type JobResult,
   type Places,

@@ -34,9 +34,17 @@ export interface CompactJob {
   id: number;
   /** In the order of their generations. */
   inputs: { id: number; generation: number }[];
+  /** The damage of a single input that may be left out. Any other makes the job write nothing. */
+  expendable?: FileDamage | undefined;
   oldest: EraTime | undefined;
   /** Series that are not here are gone, and so are their points. */
   measurements: { id: number; fields: number; series: Uint32Array; deletions: readonly Deletion[] }[];
+}
+
+export interface FileDamage {
+  /** The unreadable entries. */
+  entries: readonly number[];
+  isComplete: boolean;
 }
 
 /** Reads every chunk. */
@@ -59,6 +67,8 @@ export interface JobResult {
   /** Chunks that were read, and those of them that are damaged. */
   chunks: number;
   damaged: number;
+  /** Ids of the files in which the job met faults. */
+  faulty?: number[];
   bytes: number;
 }
 

@@ -28,7 +28,8 @@ export function seal(job: SealJob): JobResult {
 }
 
 function writeFile({ places }: SealJob, file: SealJob['files'][number]): { rows: number; bytes: number } {
-  const writer = new ChunkFileWriter(chunkPath(places, file.id));
+  const rows = file.measurements.flatMap(({ tables }) => tables).reduce((sum, table) => sum + table.rows, 0);
+  const writer = new ChunkFileWriter(chunkPath(places, file.id), rows);
   try {
     for (const { id, fields, deletions, tables } of file.measurements) {
       for (const table of tables.toSorted((a, b) => a.era - b.era)) {

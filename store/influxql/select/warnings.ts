@@ -11,7 +11,11 @@ export function warningsOf(statement: SelectStatement, options: Options, run: Ru
       return warningsOf(source.statement, optionsWithin(source.statement, options, run.context), run);
     }
     const range = { fromNs: options.fromNs, toNs: options.toNs };
-    return measurementsOf(run.context, source).flatMap((measurement) => {
+    const measurements = measurementsOf(run.context, source);
+    // A lost write may have held the whole measurement.
+    if (measurements.length === 0)
+      return run.context.engine.damage.losses().flatMap(({ text, extents }) => (extents === undefined ? [text] : []));
+    return measurements.flatMap((measurement) => {
       if (measurement.warnings === undefined || measurement.warnings(range).length === 0) return [];
       const fields = new FieldReader(measurement);
       const series = measurement.series().filter((one) => bindCondition(options.condition, one, fields) !== false);

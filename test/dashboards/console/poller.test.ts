@@ -7,8 +7,15 @@ it('polls rarely while no page is open, and once for concurrent requests', async
   const clock = new VirtualClock(0);
   const ping = vi.fn(async () => true);
   const isWatched = vi.fn(() => false);
-  const events = { gateway: vi.fn(), store: vi.fn() };
-  const poller = new Poller({ clock, gateways: [], store: { ping }, password: '', events, isWatched });
+  const events = { storeDamage: () => {}, gateway: vi.fn(), store: vi.fn() };
+  const poller = new Poller({
+    clock,
+    gateways: [],
+    store: { ping, damage: async () => [] },
+    password: '',
+    events,
+    isWatched,
+  });
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
       clock.advance(1_000);

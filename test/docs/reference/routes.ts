@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
+import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
@@ -96,6 +97,14 @@ const STORE: Api = {
       response: report,
     },
     'POST /store/check': { summary: 'Check the data files for corruption.', response: report },
+    'GET /store/damage': {
+      summary: 'What this store has lost to damaged files, and has neither healed nor accepted.',
+      response: storeDamageSchema,
+    },
+    'POST /store/damage/accept': {
+      summary: 'Give up the damaged data that no other store has.',
+      response: z.object({ accepted: z.array(z.string()) }),
+    },
     'POST /store/compact': { summary: 'Compact the data files.', response: report },
     'POST /store/rollups': internal(
       'Roll up changed readings, and report the time for retention.',
@@ -163,7 +172,13 @@ const CONSOLE: Api = {
     'GET /api/history': {
       summary: 'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and mean.',
       query: historyQuery,
-      response: outline<History>({ device: 'string', metric: 'string', bucketMs: 'number', points: 'array' }),
+      response: outline<History>({
+        device: 'string',
+        metric: 'string',
+        bucketMs: 'number',
+        points: 'array',
+        warnings: 'array',
+      }),
     },
     'GET /api/stream': {
       summary: 'Server-sent `mesh` events with the fields that changed.',

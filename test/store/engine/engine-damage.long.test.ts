@@ -59,7 +59,7 @@ function numbersIn(model: Model): Set<number> {
 
 describe('a store whose files were damaged', () => {
   test.each([false, true])(
-    `opens after flipped bits, and counts what it lost (encrypted: %s, seed ${SEED})`,
+    `loses nothing to a flipped bit in any file (encrypted: %s, seed ${SEED})`,
     {
       timeout: 60_000 + FLIPS * MS_PER_FLIP_MAX,
     },
@@ -79,7 +79,6 @@ describe('a store whose files were damaged', () => {
         .filter((entry) => entry.isFile())
         .map((entry) => join(entry.parentPath, entry.name).slice(whole.length))
         .filter((path) => statSync(whole + path).size > 0);
-      let losses = 0;
       for (let flip = 0; flip < FLIPS; flip++) {
         const copy = join(folder.path, 'copy');
         cpSync(whole, copy, { recursive: true });
@@ -88,31 +87,15 @@ describe('a store whose files were damaged', () => {
         const bit = random.below(content.length * 8);
         content[bit >> 3] = (content[bit >> 3] as number) ^ (1 << (bit & 7));
         writeFileSync(copy + path, content);
-        // No checksum covers these version fields, so a flipped bit in one reads as another format.
-        const isOtherVersion = path.endsWith('.chunks')
-          ? content.readUInt32LE(content.length - 12) !== (isEncrypted ? 2 : 1)
-          : !isEncrypted && path.endsWith('.db') && content.readInt32BE(60) > 2;
-        if (isOtherVersion) {
-          await expect(openHere(copy)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
-          rmSync(copy, { recursive: true });
-          continue;
-        }
         engine = await openHere(copy);
-        const found = numbersIn(contentsOf(engine));
-        const { damaged } = engine.stats();
-        const where = `bit ${bit} of ${path}: ${found.size} points, ${damaged} damaged`;
-        if (found.size < 4_000) {
-          losses++;
-          expect(damaged, where).toBeGreaterThan(0);
-        }
-        // A bit costs a chunk or a record of the log at most.
-        expect(found.size, where).toBeGreaterThanOrEqual(3_000);
+        const where = `bit ${bit} of ${path}`;
+        expect(numbersIn(contentsOf(engine)).size, where).toBe(4_000);
+        expect(engine.damage.losses(), where).toEqual([]);
         await write(engine, 5_000, 1);
         expect(numbersIn(contentsOf(engine)).has(5_000), where).toBe(true);
         await engine.close();
         rmSync(copy, { recursive: true });
       }
-      expect(losses).toBeGreaterThan(0);
     },
   );
 

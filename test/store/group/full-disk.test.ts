@@ -17,6 +17,7 @@ test('what the store that is asked had no room for, and another one took, is not
   const [first, second] = engines as [Engine, Engine];
   let isFull = true;
   const engine = {
+    damage: first.damage,
     databases: () => first.databases(),
     database: (name: string) => first.database(name),
     createDatabase: (name: string) => first.createDatabase(name),

@@ -3,6 +3,7 @@ import { shown, withUnit } from '../format.ts';
 import { Chart } from './chart.tsx';
 import type { Point } from './gaps.ts';
 import { useHistories } from './history.ts';
+import { HistoryWarnings } from './warnings.tsx';
 
 interface MetricChartProps {
   device: string;
@@ -32,6 +33,7 @@ export function MetricChart({ device, metric, spanMs, unit, value, atMs }: Metri
         {value !== undefined && <b>{format(value)}</b>}
       </header>
       <ErrorMessage error={error} />
+      <HistoryWarnings data={data} />
       <Chart
         label={label}
         lines={[{ label, points: isNew ? [...stored, latest] : stored }]}

@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
 import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
-import { Chart, useHistories } from '../../chart/index.ts';
+import { Chart, HistoryWarnings, useHistories } from '../../chart/index.ts';
 import { Card, Empty, ErrorMessage, Page } from '../../components/index.ts';
 import { duration, shown, withUnit } from '../../format.ts';
 import { useAction, useApi } from '../../hooks.ts';
@@ -80,6 +80,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
   return (
     <Card title={label} hint={[symbol, data && `means of ${duration(data.bucketMs)}`].filter(Boolean).join(' · ')}>
       <ErrorMessage error={error} />
+      <HistoryWarnings data={data} />
       <div class="card-body" data-metric={metric}>
         <Chart
           label={label}

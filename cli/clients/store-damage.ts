@@ -1,0 +1,41 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { HttpClient, readStoreDamage } from '../../core/store-client/index.ts';
+import { systemClock } from '../../core/time/index.ts';
+
+const READ_TIMEOUT_MS = 5_000;
+/** Accepting a loss rewrites the damaged file, which may be large. */
+const ACCEPT_TIMEOUT_MS = 3_600_000;
+
+/** What the embedded stores of all nodes have lost to damaged files. */
+export async function storeDamage(endpoints: Endpoints): Promise<string[]> {
+  return (await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http))).flat();
+}
+
+/** Has every store that reports a loss give it up. Rejects with STORE_REFUSED, STORE_UNREACHABLE. */
+export async function acceptStoreDamage(endpoints: Endpoints): Promise<void> {
+  const found = await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http));
+  await eachStore(endpoints, ACCEPT_TIMEOUT_MS, async (http, at) => {
+    if (found[at]?.length === 0) return;
+    const { status, body } = await http.send({ method: 'POST', path: '/store/damage/accept' });
+    if (status !== 200) throw new LatticeError('STORE_REFUSED', `A store returned HTTP ${status}: ${body.trim()}`);
+  });
+}
+
+function eachStore<T>(
+  {
+    store,
+    stores = [store],
+    username,
+    password,
+  }: Omit<Endpoints, 'stores'> & { stores?: { url: string }[] | undefined },
+  timeoutMs: number,
+  work: (http: HttpClient, at: number) => Promise<T>,
+): Promise<T[]> {
+  return Promise.all(
+    (store.driver === undefined ? stores : []).map(({ url }, at) => {
+      const http = new HttpClient({ url, username, password, timeoutMs }, { clock: systemClock });
+      return work(http, at).finally(() => http.close());
+    }),
+  );
+}

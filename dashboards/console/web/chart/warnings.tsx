@@ -1,0 +1,12 @@
+import type { Histories } from './history.ts';
+
+/** What the store has said about the data of a chart, such as that some of it is damaged. */
+export function HistoryWarnings({ data }: { data: Histories | undefined }) {
+  const warnings = new Set(data?.histories.flatMap((history) => history.warnings ?? []));
+  if (warnings.size === 0) return null;
+  return (
+    <p class="fault" role="alert">
+      <b>This chart may be incomplete.</b> {[...warnings].join(' ')}
+    </p>
+  );
+}

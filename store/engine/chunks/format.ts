@@ -1,0 +1,50 @@
+import { closeSync, fstatSync, openSync } from 'node:fs';
+import { unsupportedFormat } from '../../../core/errors/index.ts';
+import { KEY_ID_BYTES, keyFor, onlyFormatErrors, requireKey, unknownVersion } from '../../../core/files/index.ts';
+import { ENCRYPTED_FILE_VERSION, ENCRYPTED_FRAME_MAGIC, FILE_VERSION, FOOTER_BYTES, HEADER_BYTES } from './frame.ts';
+import { readIndexCopy } from './index-copy.ts';
+import { readAt, readFooter, readFrame } from './read-frames.ts';
+
+/** Describes the version of a footer, or of an index with its footer, if it is unknown. */
+export function unknownFileVersion(tail: Buffer): string | undefined {
+  return unknownVersion(tail.readUInt32LE(tail.length - FOOTER_BYTES + 12), [FILE_VERSION, ENCRYPTED_FILE_VERSION]);
+}
+
+/** Rejects with FORMAT_UNSUPPORTED, ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+export function checkChunkFormat(path: string): Promise<void> {
+  return onlyFormatErrors(async () => {
+    const file = openSync(path, 'r');
+    try {
+      const { size } = fstatSync(file);
+      const footer = readFooter(file, size);
+      const unknown = footer && unknownFileVersion(footer);
+      if (footer && unknown !== undefined && !isKnownByCopy(path, footer)) throw unsupportedFormat(path, unknown);
+      const start = readAt(file, 0, HEADER_BYTES + KEY_ID_BYTES);
+      if (start?.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC) return;
+      const [key, keyId] = [keyFor(path), start.subarray(HEADER_BYTES)];
+      // Another id is damage unless the frame's CRC fits.
+      if (!key?.id.equals(keyId) && readFrame(file, 0, size)) requireKey(key, keyId, path);
+    } finally {
+      closeSync(file);
+    }
+  });
+}
+
+/** No checksum covers the version. It is damaged, not newer, if the same index was copied with a known one. */
+function isKnownByCopy(path: string, footer: Buffer): boolean {
+  const copy = readIndexCopy(path)?.subarray(-FOOTER_BYTES);
+  return copy?.readUInt32LE(4) === footer.readUInt32LE(4) && unknownFileVersion(copy) === undefined;
+}
+
+/** Whether the file was written without encryption. */
+export function isPlainChunkFile(path: string): boolean {
+  const file = openSync(path, 'r');
+  try {
+    const footer = readFooter(file, fstatSync(file).size) ?? readIndexCopy(path)?.subarray(-FOOTER_BYTES);
+    if (footer !== undefined && unknownFileVersion(footer) === undefined)
+      return footer.readUInt32LE(12) === FILE_VERSION;
+    return readAt(file, 0, 4)?.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC;
+  } finally {
+    closeSync(file);
+  }
+}

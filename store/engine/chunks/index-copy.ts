@@ -1,0 +1,46 @@
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { isIntactTail } from './read-frames.ts';
+
+/*
+ * A truncated or missing chunk file has lost its index, and with it the record of what it held. So `indexes/` has a copy of each file's
+ * index and footer, and an empty marker for a damaged file, which the next start verifies first. Both can be derived again: they are
+ * written without a sync, and not at all on a full disk.
+ */
+const besideOf = (path: string, suffix: string): string =>
+  join(dirname(dirname(path)), 'indexes', `${basename(path, '.chunks')}.${suffix}`);
+
+export function readIndexCopy(path: string): Buffer | undefined {
+  try {
+    const tail = readFileSync(besideOf(path, 'index'));
+    return isIntactTail(tail) ? tail : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function renewIndexCopy(path: string, tail: Buffer): void {
+  if (readIndexCopy(path)?.equals(tail) !== true) tryWrite(besideOf(path, 'index'), tail);
+}
+
+export function markDamaged(path: string): void {
+  tryWrite(besideOf(path, 'damaged'), '');
+}
+
+export function isMarkedDamaged(path: string): boolean {
+  return existsSync(besideOf(path, 'damaged'));
+}
+
+/** Removes a chunk file, its index copy and its marker. */
+export function removeChunkFile(path: string): void {
+  for (const name of [besideOf(path, 'index'), besideOf(path, 'damaged'), path]) rmSync(name, { force: true });
+}
+
+function tryWrite(path: string, content: Buffer | string): void {
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    writeFileSync(path, content, { mode: 0o600 });
+  } catch {
+    // The next start tries again.
+  }
+}

@@ -1,0 +1,109 @@
+import { ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
+import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
+import type { ChunkFile } from '../chunks/index.ts';
+import type { Compactor } from '../compactor.ts';
+import type { StoredFile } from '../points.ts';
+import type { StoreState } from '../state.ts';
+import type { Loss, Series, StoreDamage } from '../types.ts';
+import { extentsOf, extentsText, type LostChunk, lostChunksOf } from './file-loss.ts';
+import type { LogLoss } from './log-loss.ts';
+
+export interface DamageParts {
+  state: StoreState;
+  compactor: Pick<Compactor, 'rewrite' | 'seal'>;
+  logLoss: LogLoss;
+  /** The time by which points expire. */
+  nowNs(policy: PolicyRecord): bigint;
+}
+
+const EARLIEST_NS = -(2n ** 63n);
+
+/** What the store has lost. A damaged file is its own record: it stays untouched until its loss is settled. */
+export class Damage implements StoreDamage {
+  readonly #parts: DamageParts;
+  /** The next chunk to scrub. Ids only grow, so a pass also meets the files that are written during it. */
+  #next = { id: 0, at: 0 };
+
+  constructor(parts: DamageParts) {
+    this.#parts = parts;
+  }
+
+  losses(): Loss[] {
+    const { state, compactor, logLoss } = this.#parts;
+    const losses = state.points.files.flatMap((stored) => this.#lossOf(stored)?.loss ?? []);
+    if (logLoss.records === 0) return losses;
+    const settle = (): Promise<void> => logLoss.settle(() => compactor.seal());
+    return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
+  }
+
+  /** See Measurement.warnings. The rollups of a measurement count too, since they are read in its place. */
+  warnings(record: MeasurementRecord, range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): string[] {
+    const { state, logLoss } = this.#parts;
+    const found = logLoss.records > 0 ? [logLoss.text] : [];
+    if (!state.points.lacksFiles) return found;
+    const { policy } = record;
+    const rollups = policy.isDefault ? ROLLUP_LEVELS.map((level) => policy.database.policies.get(level)) : [];
+    const read = [record, ...rollups.flatMap((home) => home?.measurements.get(record.name) ?? [])];
+    const isTouched = ({ measurement, firstSeries, lastSeries, fromNs, toNs }: LostChunk): boolean => {
+      if (!read.includes(measurement) || fromNs > range.toNs || toNs < range.fromNs) return false;
+      const ids = series?.map(({ key }) => measurement.seriesByKey.get(key)?.id ?? -1);
+      return ids?.some((id) => id >= firstSeries && id <= lastSeries) ?? true;
+    };
+    for (const stored of state.points.files) {
+      const lost = read.some((one) => one.policy.id === stored.policy) ? this.#lossOf(stored) : undefined;
+      if (lost && (!stored.file.isComplete || lost.chunks.some(isTouched))) found.push(lost.loss.text);
+    }
+    return found;
+  }
+
+  scrub(bytesMax: number): boolean {
+    const files = this.#parts.state.points.files.map(({ file }) => file).filter(({ id }) => id >= this.#next.id);
+    let bytes = 0;
+    for (const file of files.sort((a, b) => a.id - b.id)) {
+      for (let at = file.id === this.#next.id ? this.#next.at : 0; at < file.entries.count; at++) {
+        this.#next = { id: file.id, at };
+        if (bytes >= bytesMax) return false;
+        file.packed(at);
+        bytes += file.entries.payloadBytes(at);
+      }
+    }
+    this.#next = { id: 0, at: 0 };
+    return true;
+  }
+
+  async mend(): Promise<string[]> {
+    const mended: string[] = [];
+    for (const stored of this.#parts.state.points.files.filter(({ file }) => file.needsRewrite)) {
+      if (this.#lossOf(stored) !== undefined) continue;
+      await this.#rewriting(stored.file)();
+      mended.push(stored.file.path);
+    }
+    return mended;
+  }
+
+  #lossOf({ file, policy: id }: StoredFile): { loss: Loss; chunks: LostChunk[] } | undefined {
+    if (!file.isDamaged) return undefined;
+    const { state, nowNs } = this.#parts;
+    const policies = [...state.catalogue.databases.values()].flatMap(({ policies }) => [...policies.values()]);
+    const policy = policies.find((one) => one.id === id);
+    if (policy === undefined) return undefined;
+    const oldestNs = policy.durationNs === 0n ? EARLIEST_NS : nowNs(policy) - policy.durationNs;
+    const chunks = lostChunksOf(file, policy, oldestNs);
+    const extents = extentsOf(chunks, oldestNs);
+    if (file.isComplete && extents.length === 0) return undefined;
+    const what = file.isComplete ? extentsText(extents) : `an unknown part of ${policy.database.name}.${policy.name}`;
+    const loss = {
+      text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.`,
+      parts: chunks.length + Number(!file.isComplete),
+      extents: file.isComplete ? extents : undefined,
+      settle: this.#rewriting(file),
+    };
+    return { loss, chunks };
+  }
+
+  /** Only the damage that is known now may be left out, not what is found later. */
+  #rewriting({ id, damaged, isComplete }: ChunkFile): () => Promise<void> {
+    const entries = [...damaged];
+    return () => this.#parts.compactor.rewrite(id, { entries, isComplete });
+  }
+}

@@ -1,0 +1,2 @@
+export { Damage } from './damage.ts';
+export { LogLoss } from './log-loss.ts';

@@ -1,0 +1,84 @@
+import type { Logger } from 'pino';
+import { messageOf } from '../core/errors/index.ts';
+import { type Clock, delay } from '../core/time/index.ts';
+import type { Engine } from './engine/index.ts';
+import type { StoreGroup } from './group/index.ts';
+
+export interface ScrubberOptions {
+  engine: Pick<Engine, 'damage' | 'stats'>;
+  /** Undefined for a store that is alone. */
+  group: Pick<StoreGroup, 'heal'> | undefined;
+  clock: Clock;
+  log: Pick<Logger, 'info' | 'warn' | 'error'>;
+}
+
+/** A pass reads at most 10 MB/s. */
+const TURN_BYTES = 256 * 1024;
+const TURN_PAUSE_MS = 25;
+/** The rest between two passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
+const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
+/** While a loss stays, the wait between two attempts doubles. */
+const HEAL_WAIT_MS = { min: 2_000, max: 30_000 };
+/** An attempt may compare the whole store, so the wait is also a multiple of its duration. */
+const HEAL_REST_FACTOR = 4;
+
+/** Reads all chunks again and again to find damage before a query does, and heals it where another copy exists. */
+export class Scrubber {
+  readonly #options: ScrubberOptions;
+  readonly #stopping = new AbortController();
+  #logged = new Set<string>();
+
+  constructor(options: ScrubberOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    void this.#scrub();
+    void this.#heal();
+  }
+
+  /** Work in flight ends with the engine, and is done again after the next start. */
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  async #scrub(): Promise<void> {
+    const { engine, clock } = this.#options;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const isDone = engine.damage.scrub(TURN_BYTES);
+      const restMs = isDone ? Math.max(REST.msMin, engine.stats().chunkBytes * REST.msPerByte) : TURN_PAUSE_MS;
+      await delay(clock, Math.min(REST.msMax, restMs), signal);
+    }
+  }
+
+  async #heal(): Promise<void> {
+    const { clock, log } = this.#options;
+    const { signal } = this.#stopping;
+    for (let waitMs = HEAL_WAIT_MS.min; !signal.aborted; await delay(clock, waitMs, signal)) {
+      const startMs = clock.monotonicMs();
+      const isWhole = await this.#healOnce().catch((error: unknown) => {
+        if (!signal.aborted) log.warn({ reason: messageOf(error) }, 'healing the store failed; will retry');
+      });
+      const retryMs = Math.max(
+        Math.min(HEAL_WAIT_MS.max, 2 * waitMs),
+        HEAL_REST_FACTOR * (clock.monotonicMs() - startMs),
+      );
+      waitMs = isWhole ? HEAL_WAIT_MS.min : retryMs;
+    }
+  }
+
+  async #healOnce(): Promise<boolean> {
+    const { engine, group, log } = this.#options;
+    const losses = engine.damage.losses();
+    for (const { text } of losses) if (!this.#logged.has(text)) log.error({ loss: text }, 'store is damaged');
+    this.#logged = new Set(losses.map(({ text }) => text));
+    for (const file of await engine.damage.mend()) log.warn({ file }, 'repaired a damaged file; nothing was lost');
+    for (const loss of losses) {
+      if ((await group?.heal(loss)) !== true) continue;
+      await loss.settle();
+      log.info({ loss: loss.text }, 'restored damaged data from the other stores');
+    }
+    return engine.damage.losses().length === 0;
+  }
+}

@@ -1,0 +1,94 @@
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { type StoreService, startStore } from '../../../store/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { freePort } from '../../support/free-port.ts';
+import { chunkFiles, editFile, spoilFirstChunk } from '../damage-support.ts';
+import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../servers.ts';
+
+const ALL = [0, 1, 2];
+const LINES = Array.from({ length: 900 }, (_, at) => `m,device=d${at % 3} v=${at / 10},n=${at}i,s="x${at % 4}" ${at}`);
+
+let folder: ReturnType<typeof tempFolder>;
+let members: { name: string; url: string }[];
+const running = new Map<number, StoreService>();
+let whole: string;
+
+const dataDir = (at: number): string => join(folder.path, `s${at}`);
+const url = (at: number): string => members[at]?.url as string;
+
+async function start(at: number): Promise<void> {
+  const group = { name: `s${at}`, members, copies: 3 };
+  const config = await storeConfig(dataDir(at), { listen: { port: Number(new URL(url(at)).port) }, group });
+  running.set(at, await startStore(config, { clock: systemClock, log: pino({ level: 'silent' }) }));
+}
+
+async function stop(at: number): Promise<void> {
+  await running.get(at)?.stop();
+  running.delete(at);
+}
+
+async function call(at: number, method: string, path: string): Promise<Record<string, unknown>> {
+  const headers = { authorization: basicAuthHeader(USERNAME, PASSWORD) };
+  return (await fetch(`${url(at)}${path}`, { method, headers })).json();
+}
+
+const problems = async (at: number): Promise<unknown> => (await call(at, 'GET', '/store/damage'))['problems'];
+const select = async (at: number, q: string, own = false): Promise<string> =>
+  (await ask(url(at), { q, db: 'lattice', own: String(own) })).text;
+
+async function expectHealed(at: number): Promise<void> {
+  await eventually(async () => expect(await problems(at)).toEqual([]));
+  expect(await select(at, 'SELECT * FROM m', true)).toBe(whole);
+  expect(await call(at, 'POST', '/store/check')).toMatchObject({ damaged: 0 });
+}
+
+beforeEach(async () => {
+  folder = tempFolder();
+  members = [];
+  for (const at of ALL) members.push({ name: `s${at}`, url: `http://127.0.0.1:${await freePort()}` });
+  await Promise.all(ALL.map(start));
+  for (const at of ALL) await sendLines(url(at), 'lattice', LINES.join('\n'), {}, { own: 'true' });
+  whole = await select(0, 'SELECT * FROM m');
+});
+afterEach(async () => {
+  await Promise.all(ALL.map(stop));
+  folder.remove();
+});
+
+test('a store gets a missing file back from the others', async () => {
+  await call(0, 'POST', '/store/check');
+  await stop(0);
+  rmSync(chunkFiles(dataDir(0))[0] as string);
+  await start(0);
+  expect(await select(0, 'SELECT * FROM m')).toBe(whole);
+  await expectHealed(0);
+});
+
+test('a store gets the points of a lost log record back from the others', async () => {
+  await stop(0);
+  const log = readdirSync(join(dataDir(0), 'log')).find((name) => name.endsWith('.log')) as string;
+  editFile(join(dataDir(0), 'log', log), (bytes) => bytes.fill(0xa5, 1_000, 1_100));
+  await start(0);
+  await expectHealed(0);
+});
+
+test('damage that every store has is not taken for healed, and queries over it warn through any store', async () => {
+  for (const at of ALL) await call(at, 'POST', '/store/check');
+  await Promise.all(ALL.map(stop));
+  for (const at of ALL) spoilFirstChunk(chunkFiles(dataDir(at))[0] as string);
+  await Promise.all(ALL.map(start));
+  for (const at of ALL) {
+    for (const what of ['*', 'count(v)', 'first(v)']) {
+      expect(await select(at, `SELECT ${what} FROM m WHERE device = 'd0'`)).toMatch(/"level":"warning".*is damaged/);
+    }
+    expect(await select(at, "SELECT * FROM m WHERE device = 'd2'")).not.toContain('warning');
+    expect(await problems(at)).toEqual([expect.stringMatching(`^s${at} has lost data: .*256 points`)]);
+  }
+  expect(await call(0, 'POST', '/store/damage/accept')).toEqual({ accepted: [expect.any(String)] });
+  expect(await problems(0)).toEqual([]);
+});
