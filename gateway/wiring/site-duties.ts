@@ -172,7 +172,7 @@ export class SiteDuties {
       clock: meshClock,
       retention,
       isRolledUp: this.#rollsUp,
-      isTimeDoubtful: () => timeTrust.doubt() !== undefined,
+      timeTrust,
     });
     return [
       ...(fenced ? [storeUsageJob({ schedule: jobs['store-usage'], site, store: fenced, clock: meshClock })] : []),

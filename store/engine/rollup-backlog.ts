@@ -12,6 +12,8 @@ const NOTED_MAX = 1_024;
 export interface StoredBacklog {
   spans: Span[];
   time: SiteTime;
+  /** Readings before it may have expired, also under a retention that has ended. */
+  expiredBeforeMs?: number | undefined;
   /** Readings from `fromMs` on may have a wrong timestamp, and stay for `leftMs` of trusted time so that they can be moved. */
   hold?: { fromMs: number; leftMs: number } | undefined;
 }
@@ -23,6 +25,7 @@ export interface StoredBacklog {
 export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
   hold: StoredBacklog['hold'];
+  expiredBeforeMs = ALL_TIME[0];
   /** Set while the store writes rollups itself, which add nothing to do. */
   isWriting = false;
   #spans: Span[] = [ALL_TIME];
@@ -71,7 +74,12 @@ export class RollupBacklog {
 
   snapshot(): StoredBacklog {
     this.#fold();
-    return { spans: union(this.#spans, this.#taken), time: this.time, hold: this.hold };
+    return {
+      spans: union(this.#spans, this.#taken),
+      time: this.time,
+      hold: this.hold,
+      expiredBeforeMs: this.expiredBeforeMs,
+    };
   }
 
   /** The snapshot as JSON, unless it is the one that was taken last. */
@@ -81,11 +89,12 @@ export class RollupBacklog {
     return now === before ? undefined : now;
   }
 
-  restore({ spans, time, hold }: StoredBacklog): void {
+  restore({ spans, time, hold, expiredBeforeMs = ALL_TIME[0] }: StoredBacklog): void {
     this.#fold();
     this.#spans = spans;
     this.time = time;
     this.hold = hold;
+    this.expiredBeforeMs = expiredBeforeMs;
   }
 
   #fold(): void {

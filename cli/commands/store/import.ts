@@ -72,6 +72,7 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
 
 async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
   const { withStores } = await import('./remote.ts');
+  const { retentionNote, startExternalRollups } = await import('./rollups.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const written: Written = { lines: 0, refusals: [] };
     showProgress('Reading …');
@@ -87,6 +88,11 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       else if (refusal !== undefined) printWarning(refusal);
       showProgress(`${count(written.lines)} lines written …`);
     }
+    showProgress('');
+    if (written.lines === 0) return written;
+    await startExternalRollups(resolve(data));
+    const note = written.refusals.length === 0 ? await retentionNote(remote, db ?? remote.database) : undefined;
+    if (note !== undefined) process.stderr.write(`${note}\n`);
     return written;
   }).finally(() => showProgress(''));
 }

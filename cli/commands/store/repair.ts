@@ -12,6 +12,7 @@ import {
   storeTargetSchema,
 } from '../../../gateway/outputs/index.ts';
 import { withStores } from './remote.ts';
+import { startExternalRollups } from './rollups.ts';
 
 export interface StoreRepairOptions {
   data: string;
@@ -42,6 +43,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
         },
       });
       replaceLine(process.stderr);
+      if (!options.give && counts.copied > 0) await startExternalRollups(resolve(options.data));
       const { atMs: _atMs, ...result } = counts;
       process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts)}.`}\n`);
       return counts.refused === 0 ? EXIT.ok : EXIT.failed;

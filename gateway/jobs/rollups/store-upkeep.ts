@@ -1,6 +1,6 @@
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
-import type { Span } from '../../../core/time/index.ts';
+import { delay, type Span, type TimeTrust } from '../../../core/time/index.ts';
 import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';
 import { DAY_MS, keepMsOf, type RetentionConfig } from './config.ts';
@@ -11,6 +11,8 @@ import { claimDuration, saveDurations, secondsOf } from './retention-record.ts';
 const FOR_EVER = Number.POSITIVE_INFINITY;
 /** Where a store does not track its writes, the hourly retention job recomputes what expires within this time. */
 const EXPIRING_MS = 3 * 3_600_000;
+const MESH_TIME_WAIT_MS = 20_000;
+const MESH_TIME_POLL_MS = 200;
 
 export interface StoreUpkeepOptions extends QueryRollupsOptions {
   /** The store, or each store of a group by itself. */
@@ -18,7 +20,7 @@ export interface StoreUpkeepOptions extends QueryRollupsOptions {
   retention: RetentionConfig;
   /** False when the rollup job is off. */
   isRolledUp: boolean;
-  isTimeDoubtful(): boolean;
+  timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
 interface Visit {
@@ -47,7 +49,7 @@ export class StoreUpkeep {
       const { visits, notes } = await this.#visitAll(context);
       const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
       const written = { '1m': sum(outcomes, 'minutes'), '1h': sum(outcomes, 'hours') };
-      if (outcomes.length < visits.length && !this.#options.isTimeDoubtful()) {
+      if (outcomes.length < visits.length && !this.#isTimeDoubtful) {
         // Such a store does not report imports or deletes, so a run by hand covers everything.
         const again: Span | undefined = context.isAskedFor ? [-FOR_EVER, FOR_EVER] : undefined;
         const more = await new QueryRollups(this.#options, context).run(again);
@@ -59,12 +61,12 @@ export class StoreUpkeep {
 
   retentionJob(schedule: string): Job {
     return this.#job('retention', schedule, async (context) => {
-      const { retention, coordinator, database, clock, isRolledUp, isTimeDoubtful } = this.#options;
+      const { retention, coordinator, database, clock, isRolledUp } = this.#options;
       const { visits, notes, isComplete } = await this.#visitAll(context);
       const keepMs = this.#keepMs;
       const currentMs = Math.max(...visits.map(({ readings }) => readings?.keepMs ?? 0));
       if (currentMs === 0) return 'the database has no default retention policy';
-      if (isTimeDoubtful()) return 'waiting, because the time is doubtful';
+      if (this.#isTimeDoubtful) return 'waiting, because the time is doubtful';
       const expiresMs = Math.min(keepMs ?? FOR_EVER, currentMs);
       if (isRolledUp && expiresMs < FOR_EVER && visits.some(({ outcome }) => outcome === undefined)) {
         const nowMs = clock.wallMs();
@@ -86,6 +88,10 @@ export class StoreUpkeep {
     });
   }
 
+  get #isTimeDoubtful(): boolean {
+    return this.#options.timeTrust.doubt() !== undefined;
+  }
+
   get #keepMs(): number | undefined {
     const { readingsDays } = this.#options.retention;
     return readingsDays === undefined ? undefined : readingsDays * DAY_MS;
@@ -93,11 +99,20 @@ export class StoreUpkeep {
 
   #job(name: string, schedule: string, work: Job['run']): Job {
     const run: Job['run'] = (context) => {
-      const done = this.#running.then(() => work(context));
+      const done = this.#running.then(() => this.#awaitMeshTime(context)).then(() => work(context));
       this.#running = done.catch(() => {});
       return done;
     };
     return { name, schedule, run };
+  }
+
+  /** A new leader starts its jobs a moment before it has mesh time, which is no reason to hold retention back. */
+  async #awaitMeshTime({ signal }: JobContext): Promise<void> {
+    const { clock, timeTrust } = this.#options;
+    const endMs = clock.monotonicMs() + MESH_TIME_WAIT_MS;
+    while (timeTrust.doubt() === 'unsynchronized' && clock.monotonicMs() < endMs && !signal.aborted) {
+      await delay(clock, MESH_TIME_POLL_MS, signal);
+    }
   }
 
   /** A store of a group that is offline keeps its backlog, and does not fail the run. */
@@ -117,7 +132,7 @@ export class StoreUpkeep {
       notes.push(`${kept} rollups were not replaced, because the readings for them are incomplete`);
       context.log.warn({ kept }, 'kept rollups that count at least as many readings as the store has for them');
     }
-    if (this.#options.isTimeDoubtful() || outcomes.some(({ isTimeTrusted }) => !isTimeTrusted)) {
+    if (this.#isTimeDoubtful || outcomes.some(({ isTimeTrusted }) => !isTimeTrusted)) {
       notes.push('the time is doubtful or has jumped, so retention does not follow it yet');
     }
     return { visits, notes, isComplete };
@@ -125,7 +140,7 @@ export class StoreUpkeep {
 
   /** A longer retention applies before the store learns the time, so that nothing more expires under the old one. */
   async #visit(member: RollupMember, ownS: readonly number[], { signal }: JobContext): Promise<Visit> {
-    const { database, retention, clock, isRolledUp, isTimeDoubtful } = this.#options;
+    const { database, retention, clock, isRolledUp } = this.#options;
     const policies = await readPolicies(member, database, signal);
     const settle = (name: string, keepMs: number) => settlePolicy(member, { database, name, keepMs }, policies, signal);
     if (isRolledUp) for (const { name } of LEVELS) await settle(name, keepMsOf(retention)[name]);
@@ -137,7 +152,7 @@ export class StoreUpkeep {
     const request = () => ({
       database,
       nowMs: clock.wallMs(),
-      isTimeDoubtful: isTimeDoubtful(),
+      isTimeDoubtful: this.#isTimeDoubtful,
       isExpiringOnly: !isRolledUp,
     });
     return { member, readings, outcome: await member.rollUp(request, signal) };

@@ -1,6 +1,6 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { bucketStart, type Clock, delay } from '../../../core/time/index.ts';
 import type { QuerySeries } from '../types.ts';
 import {
   cellOf,
@@ -91,8 +91,8 @@ class Repair {
     const { clock, span } = this.#options;
     const policies = await settlePolicies(this.#from, this.#to, this.#options);
     for (const policy of policies) {
-      // What is about to go is not brought back.
-      const oldestMs = Math.max(span[0], clock.wallMs() - policy.keepMs + DAY_MS);
+      // What is about to go is not brought back. Whole hours, since the store rolls up what it gets.
+      const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
       for (const place of await this.#places(policy)) {
         const bounds = await this.#boundsOf(place, [oldestMs, span[1]]);
         if (bounds !== undefined) await this.#repairPlace(place, bounds);

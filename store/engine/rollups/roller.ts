@@ -44,6 +44,8 @@ export class Roller {
   #running: Promise<unknown> = Promise.resolve();
   /** Set after a failed write, whose rollups may be in memory only. */
   #isUnsynced = false;
+  /** Whether, in this run, new readings may have timestamps that are too early. */
+  #mayBeBehind = false;
 
   constructor(host: RollerHost) {
     this.#host = host;
@@ -72,14 +74,16 @@ export class Roller {
     });
     backlog.time = time;
     const { hold } = backlog;
-    const leftMs = isTrusted ? (hold?.leftMs ?? 0) - elapsedMs : HOLD_MS;
+    // Readings that a clock which is ahead has stamped are far from expiring.
+    this.#mayBeBehind = !isTrusted && (isTimeDoubtful || nowMs < (time.nowMs ?? ALL_TIME[1]));
+    const leftMs = this.#mayBeBehind ? HOLD_MS : (hold?.leftMs ?? 0) - elapsedMs;
     backlog.hold = hold && leftMs > 0 ? { fromMs: hold.fromMs, leftMs } : undefined;
     const outcome: RollupOutcome = { minutes: 0, hours: 0, kept: 0, isTimeTrusted: isTrusted };
     let refusal: string | undefined;
     if (hasRollups(record)) {
       const untilMs = isExpiringOnly ? Math.max(ALL_TIME[0], nowMs - keepMs + 2 * HOUR_MS) : nowMs - REST_MS;
       refusal = await this.#rollUp(bucketStart(untilMs, MINUTE_MS), outcome);
-    } else if (!isTrusted) this.#hold(ALL_TIME[0]);
+    } else if (this.#mayBeBehind) this.#hold(ALL_TIME[0]);
     await save(backlog.snapshot());
     if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `The store refused a rollup: ${refusal}.`);
     return outcome;
@@ -93,7 +97,10 @@ export class Roller {
     this.#isUnsynced = false;
     const dueMs = (policy: RetentionPolicy | undefined): number =>
       Math.max(ALL_TIME[0], (backlog.time.nowMs ?? untilMs) - keepMsOf(policy));
-    const partialBeforeMs = { '1m': dueMs(view.defaultPolicy), '1h': dueMs(view.policy('1m')) };
+    backlog.expiredBeforeMs = Math.max(backlog.expiredBeforeMs, dueMs(view.defaultPolicy));
+    // A clock that was ahead must not leave it in the future.
+    backlog.expiredBeforeMs = Math.min(backlog.expiredBeforeMs, backlog.time.nowMs ?? untilMs);
+    const partialBeforeMs = { '1m': backlog.expiredBeforeMs, '1h': dueMs(view.policy('1m')) };
     const taken = backlog.take(untilMs);
     if (taken.length === 0) return undefined;
     let undone = taken;
@@ -127,7 +134,7 @@ export class Roller {
     const { record, commit } = this.#host;
     for (const { kept, oldestMs } of updates) {
       outcome.kept += kept;
-      if (oldestMs < (outcome.isTimeTrusted ? UNSET_CLOCK_BEFORE_MS : ALL_TIME[1])) this.#hold(oldestMs);
+      if (oldestMs < (this.#mayBeBehind ? ALL_TIME[1] : UNSET_CLOCK_BEFORE_MS)) this.#hold(oldestMs);
     }
     record.backlog.isWriting = true;
     const writes = ROLLUP_LEVELS.map((policy) => {

@@ -6,7 +6,15 @@ import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
 import { retentionConfigSchema, StoreUpkeep } from '../../../../gateway/jobs/rollups/index.ts';
 import type { StoreUpkeepOptions } from '../../../../gateway/jobs/rollups/store-upkeep.ts';
 import type { Job } from '../../../../gateway/jobs/scheduler/index.ts';
-import { asFencedStore, createStore, type FencedStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
+import {
+  asFencedStore,
+  createStore,
+  type FencedStore,
+  influxRollupStore,
+  type RollupMember,
+  rollupMembers,
+  storeTargetSchema,
+} from '../../../../gateway/outputs/index.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 
@@ -15,30 +23,33 @@ export const HOUR = 60 * MINUTE;
 const SCOPE = 'home/leader';
 type Fields = Record<string, number>;
 
-/** A real embedded store, the agreement of a site in memory, and an account of what was measured. */
+/** A real store, the agreement of a site in memory, and an account of what was measured. */
 export class RollupBench {
   readonly clock = new VirtualClock(Math.floor(Date.now() / HOUR) * HOUR);
   readonly coordinator: MemoryCoordinator;
   readonly store: FencedStore;
+  readonly members: RollupMember[];
   readonly #memory = new MemoryStore(this.clock);
   readonly #stopServer: () => Promise<void>;
   readonly #measured = new Map<string, { device: string; atMs: number; metrics: Fields }>();
 
-  private constructor(url: string, stopServer: () => Promise<void>) {
+  constructor(store: object, stopServer: () => Promise<void>) {
     this.coordinator = new MemoryCoordinator(this.#memory);
-    const target = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
-    this.store = asFencedStore(createStore(target, { clock: systemClock }))!;
+    const target = storeTargetSchema.parse({ username: USERNAME, password: PASSWORD, ...store });
+    this.members = rollupMembers(target, { clock: systemClock });
+    this.store =
+      influxRollupStore(target, { clock: systemClock }) ?? asFencedStore(createStore(target, { clock: systemClock }))!;
     this.#stopServer = stopServer;
   }
 
   static async start(): Promise<RollupBench> {
     const server = await startEmbedded();
-    return new RollupBench(server.url, () => server.stop());
+    return new RollupBench({ url: server.url }, () => server.stop());
   }
 
   async stop(): Promise<void> {
     this.#memory.stop();
-    await this.store.close();
+    await Promise.all([this.store, ...this.members].map((client) => client.close()));
     await this.#stopServer();
   }
 
@@ -73,7 +84,7 @@ export class RollupBench {
       clock,
       retention: retentionConfigSchema.parse({ readingsDays: options.readingsDays }),
       isRolledUp: true,
-      isTimeDoubtful: () => false,
+      timeTrust: { doubt: () => undefined },
       ...options,
     });
   }

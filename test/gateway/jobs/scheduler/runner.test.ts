@@ -32,6 +32,32 @@ describe('the jobs of a site', () => {
     expect(a.counters).toEqual({ succeeded: 1, failed: 0, cutShort: 0, overlapped: 0, madeUp: 0, fenced: 0 });
   });
 
+  it('are retried after a failure, and unhealthy from the third in a row until one succeeds, whoever leads', async () => {
+    const [a, b] = [bench.gateway('a'), bench.gateway('b')];
+    await a.lead(3);
+    a.runner.runNow('tidy');
+    for (const run of [0, 1, 2]) {
+      expect(a.runner.problems).toEqual([]);
+      if (run > 0) bench.clock.advance(MINUTE_MS);
+      await settled();
+      bench.runs[run]!.fail(new Error('no room'));
+      await settled();
+    }
+    const problems = [{ code: 'JOB_FAILING', reason: 'The job tidy has failed 3 times in a row: no room' }];
+    expect(a.runner.problems).toEqual(problems);
+    await a.lead(undefined);
+    await b.lead(4);
+    expect([a.runner.problems, b.runner.problems]).toEqual([[], problems]);
+    bench.clock.advance(MINUTE_MS);
+    await settled();
+    bench.runs[3]!.succeed();
+    await settled();
+    expect(b.runner.problems).toEqual([]);
+    bench.clock.advance(MINUTE_MS);
+    await settled();
+    expect(bench.runs).toHaveLength(4);
+  });
+
   it('can be run at any time, at the leader alone and never beside another run', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     expect(() => a.runner.runNow('tidy')).toThrow(expect.objectContaining({ code: 'JOBS_ELSEWHERE' }));

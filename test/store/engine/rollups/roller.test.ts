@@ -59,6 +59,17 @@ describe('retention', () => {
     expectRollups([...old, ...dense, inNewMinute]);
   });
 
+  it('leaves the rollups of expired readings alone after it has ended', async () => {
+    await store.keep('autogen', 5);
+    await store.write(old);
+    await store.rollUp();
+    await store.expire();
+    await store.keep('autogen', 0);
+    await store.write([['pump', old[0]![1] + 1, 99]]);
+    expect(await store.rollUp()).toMatchObject({ kept: 1 });
+    expectRollups(old);
+  });
+
   it('gives hours to readings that are older than the minutes, also late ones', async () => {
     await store.keep('1m', 2);
     const late: Reading = ['pump', START_MS - 10 * DAY + 7, 500];
@@ -125,6 +136,15 @@ describe('a wrong clock', () => {
     expect(store.readings).toBe(within(19));
     await runFor(2 * 24);
     expect(store.readings).toBe(within(5));
+  });
+
+  it('that only looks ahead, after days without power, does not stop older imports from expiring', async () => {
+    store.errorMs = 3 * DAY;
+    const imported = course('fan', START_MS - 50 * DAY, START_MS - 49 * DAY, HOUR);
+    await store.write(imported);
+    expect(await store.rollUp()).toMatchObject({ isTimeTrusted: false });
+    expect(store.readings).toBe(old.length);
+    expectRollups([...old, ...imported]);
   });
 
   it.each([

@@ -1,0 +1,40 @@
+import { printWarning } from '../../../core/data-files/index.ts';
+import { codeOf } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { policyDurationMs, quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { askGateways } from '../../clients/ask-gateways.ts';
+import type { StoreRemote } from './remote.ts';
+
+const ATTEMPTS = 10;
+const RETRY_MS = 1_000;
+const DAY_MS = 86_400_000;
+
+/** After writing past the gateways: InfluxDB does not track what has changed, so its rollups are recomputed. Never rejects for that. */
+export async function startExternalRollups(dataDir: string): Promise<void> {
+  const endpoints = loadEndpoints(dataDir);
+  if (endpoints.store.driver === undefined) return;
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    // Only the leader accepts it.
+    const codes = await Promise.all(
+      endpoints.gateways.map((gateway) =>
+        askGateways({ ...endpoints, gateways: [gateway] }, '/jobs/rollups/run', {}).then(() => undefined, codeOf),
+      ),
+    );
+    if (codes.includes(undefined) || codes.includes('JOB_UNKNOWN')) return;
+    if (!codes.includes('JOB_RUNNING')) break;
+    await delay(systemClock, RETRY_MS);
+  }
+  printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
+}
+
+/** What becomes of imported readings that are older than the embedded store's retention; undefined if it has none. */
+export async function retentionNote(store: StoreRemote, database: string): Promise<string | undefined> {
+  const q = `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`;
+  const { results } = (await store.ask('GET', '/query', { q })) as { results?: { series?: Series[] }[] };
+  const { columns = [], values = [] } = results?.[0]?.series?.[0] ?? {};
+  const duration = values.find((row) => row[columns.indexOf('default')] === true)?.[columns.indexOf('duration')];
+  const days = policyDurationMs(String(duration ?? '0s')) / DAY_MS;
+  if (!Number.isFinite(days) || !values.some(([name]) => name === '1m')) return undefined;
+  return `Readings older than ${days} days are kept only as rollups. A rollup that already counts as many readings stays as it is.`;
+}
