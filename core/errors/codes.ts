@@ -112,7 +112,7 @@ export const ERROR_CODES = {
       'Check the disk. The broker continues with the intact records; sessions and retained messages may be incomplete.',
   },
   PROGRESS_DAMAGED: {
-    what: "The gateway's checkpoint file is corrupt.",
+    what: "The gateway's checkpoint file and its mirror are corrupt.",
     remedy: 'Check the disk. The gateway recovers from its buffer; earlier delivery counts are lost.',
   },
 
@@ -554,7 +554,8 @@ export const ERROR_CODES = {
   },
   RAFT_STORAGE_DAMAGED: {
     what: "This gateway's Raft storage is corrupt and may have lost acknowledged entries.",
-    remedy: 'Remove the member with `lattice gateway remove`, empty its consensus folder, and add it again.',
+    remedy:
+      'Start the other gateways, which replace a damaged member; a sole gateway keeps what is intact. If a peer is gone for good, run `lattice node remove`. After a lost disk, or with peers of 0.2.0, run `lattice gateway remove`, empty its consensus folder, and add it again.',
   },
   RAFT_PROPOSAL_DROPPED: {
     what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',
