@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { Random } from '../../../core/random/index.ts';
 
@@ -22,12 +22,11 @@ export function damageFile(path: string, kind: DamageKind, random: Random): stri
   const bytes = readFileSync(path);
   // Logs end in zeros, where damage would test nothing.
   const offset = random.below(bytes.findLastIndex((byte) => byte !== 0) + 1);
-  if (kind === 'truncate') {
-    truncateSync(path, offset);
-    return `truncated to ${offset} of ${bytes.length} bytes`;
-  }
   const bit = random.below(8);
   bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << bit), offset);
-  writeFileSync(path, bytes);
-  return `flipped bit ${bit} of byte ${offset}`;
+  // Unlike an editor, a disk leaves the modification time.
+  const { atime, mtime } = statSync(path);
+  writeFileSync(path, kind === 'flip' ? bytes : bytes.subarray(0, offset));
+  utimesSync(path, atime, mtime);
+  return kind === 'flip' ? `flipped bit ${bit} of byte ${offset}` : `truncated to ${offset} of ${bytes.length} bytes`;
 }
