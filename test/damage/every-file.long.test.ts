@@ -1,0 +1,153 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { DAMAGES, type DamageKind, damageFile, filesByKind } from '../../cli/commands/chaos/damage.ts';
+import { findingsOf } from '../../cli/commands/status/findings.ts';
+import { fullStatus, statusText } from '../../cli/commands/status/status.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import { seededRandom } from '../../core/random/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { SEED } from '../support/seed.ts';
+import { accepted, lostData, type Recording, recordNode } from './recorded-node.ts';
+
+/*
+ * Flips and truncates every kind of file that a stopped node has, and starts a copy of the node on the result. No damage may keep
+ * it from starting, or change who can log in. A file with a mirror, and one that is listed below, may cost nothing at all. Any other
+ * may cost data, if `status` then fails and names a command that accepts the loss; it gets a start of its own, so that its report hides no other loss.
+ *
+ * `npm run soak:damage` sets LATTICE_DAMAGE_SEEDS: that many seeds, with a start for each file. LATTICE_DAMAGE_ONLY picks files.
+ */
+const SOAK_SEEDS = Number(process.env['LATTICE_DAMAGE_SEEDS'] ?? 0);
+const ONLY = new RegExp(process.env['LATTICE_DAMAGE_ONLY'] ?? '');
+/** Rebuilt at each start, or from another file. */
+const REDUNDANT = /(end-mark|\.reserve|^mesh\.json|^gateway-#\/buffer\/.*)$/;
+/** Whatever else is lost, these are not. */
+const PROTECTED = ['alert rules', 'labels', 'KV data', 'audit log', 'backup'];
+const SETTLE_MS = 30_000;
+
+interface Start {
+  seed: number;
+  damage: DamageKind;
+  /** For each kind, its files. */
+  kinds: string[][];
+  mayLose: boolean;
+}
+
+let recording: Recording;
+beforeAll(async () => {
+  recording = await recordNode();
+});
+afterAll(() => recording?.node.destroy());
+
+function plan(): Start[] {
+  const all = filesByKind(recording.node.dataDir);
+  const groups = Map.groupBy(
+    [...all].filter(([kind]) => ONLY.test(kind)),
+    ([kind]) => {
+      if (kind.endsWith('.mirror')) return 'mirrors';
+      if (all.has(`${kind}.mirror`) || REDUNDANT.test(kind)) return kind.endsWith('end-mark') ? 'mirrors' : 'mirrored';
+      return 'sole';
+    },
+  );
+  return Array.from({ length: SOAK_SEEDS || 1 }, (_, at) => SEED + at).flatMap((seed) =>
+    DAMAGES.flatMap((damage) =>
+      [...groups].flatMap(([group, entries]) => {
+        const kinds = entries.map(([, files]) => files);
+        const mayLose = group === 'sole';
+        const batches = mayLose || SOAK_SEEDS > 0 ? kinds.map((files) => [files]) : [kinds];
+        return batches.map((batch) => ({ seed, damage, kinds: batch, mayLose }));
+      }),
+    ),
+  );
+}
+
+/** Resolves with the outcome, in words. */
+async function check(node: TestMesh, mayLose: boolean): Promise<string> {
+  const { valid, revoked } = recording;
+  await node.up();
+  expect(await accepted(node, revoked), 'revoked logins').toEqual([]);
+  expect(await accepted(node, valid), 'valid logins').toEqual(valid.map(({ username }) => username));
+  const reported = await eventually(
+    async () => {
+      const lost = await lostData(node, recording);
+      const status = await fullStatus(node.dataDir);
+      const about = `lost: ${lost.join(', ')}\n${statusText(status)}\n`;
+      if (lost.length === 0 && status.closed) return undefined;
+      expect(mayLose, about).toBe(true);
+      expect(
+        lost.filter((name) => PROTECTED.includes(name)),
+        about,
+      ).toEqual([]);
+      // Readings in flight fail `status` too, but only a lasting fault names a command.
+      expect([status.closed, status.delivery?.counts.queued], about).toEqual([false, 0]);
+      expect(statusText(status), about).toMatch(/lattice gap ack/);
+      return `lost ${lost.join(', ') || 'nothing that is checked'}; ${findingsOf(status).join(' ')}`;
+    },
+    SETTLE_MS,
+    300,
+  );
+  if (reported === undefined) return 'healed';
+  await eventually(
+    async () => {
+      await lattice('gap', 'ack', '--all', '--data', node.dataDir);
+      const status = await fullStatus(node.dataDir);
+      expect(status.closed, `after the acknowledgement:\n${statusText(status)}\n`).toBe(true);
+    },
+    SETTLE_MS,
+    300,
+  );
+  return reported;
+}
+
+/** Resolves with the failure, if any. */
+async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | undefined> {
+  const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
+  cpSync(recording.node.dataDir, node.dataDir, { recursive: true, preserveTimestamps: true });
+  const done = kinds.map((files) => {
+    const random = seededRandom(`${seed} ${damage} ${files[0]}`);
+    // The newest segment of a log has the records that are still needed.
+    const file = (seed === SEED ? files.at(-1) : files[random.below(files.length)]) as string;
+    return `${file}: ${damageFile(join(node.dataDir, file), damage, random)}`;
+  });
+  try {
+    const outcome = await check(node, mayLose);
+    if (SOAK_SEEDS > 0 || process.env['LATTICE_DAMAGE_ONLY'])
+      console.log(`seed ${seed}, ${done.join('; ')}: ${outcome}`);
+    return undefined;
+  } catch (error) {
+    return `seed ${seed}, ${done.join('; ')}\n${messageOf(error)}`;
+  } finally {
+    await node.destroy();
+  }
+}
+
+it('records data of every kind', () => {
+  for (const [name, value] of Object.entries(recording.data)) {
+    expect(JSON.stringify(value), name).not.toMatch(/^(\[\]|\{\}|false|null)$/);
+    expect(value, name).toBeDefined();
+  }
+  const kinds = [...filesByKind(recording.node.dataDir).keys()];
+  expect(kinds).toEqual(expect.arrayContaining(['broker-#/checkpoint', 'gateway-#/consensus/snapshot']));
+});
+
+it(
+  'never widens access, and loses no data while `status` succeeds',
+  async () => {
+    const starts = plan();
+    expect(starts.length).toBeGreaterThan(0);
+    const failures: string[] = [];
+    const work = async (): Promise<void> => {
+      for (let start = starts.pop(); start !== undefined; start = starts.pop()) {
+        const failure = await run(start);
+        if (failure === undefined) continue;
+        // A soak run takes long.
+        console.error(failure);
+        failures.push(failure);
+      }
+    };
+    await Promise.all([work(), work()]);
+    expect(failures).toEqual([]);
+  },
+  900_000 * (SOAK_SEEDS * 5 || 1),
+);
