@@ -1,9 +1,9 @@
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { useEncryption } from '../../../core/encryption/index.ts';
-import { KEY_NOTE } from '../../../core/files/index.ts';
+import { KEY_NOTE, removeMirrored } from '../../../core/files/index.ts';
 import { digests } from '../../compatibility/format-edits.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { filesWith, newKeyFile } from '../../support/encryption.ts';
@@ -104,6 +104,6 @@ it('makes a backup that opens only with the key', async () => {
   await useEncryption({ dataDir: backup, encryptionKeyFile });
   expect(await found(backup)).toEqual({ contents, damaged: 0 });
 
-  rmSync(join(dataDir, KEY_NOTE));
+  await removeMirrored(join(dataDir, KEY_NOTE));
   await expect(openHere(dataDir)).rejects.toMatchObject({ code: 'ENCRYPTION_KEY_MISSING' });
 });
