@@ -48,7 +48,7 @@ const wipeEvery = options['keep-folders'] ? 0 : LOSE_FOLDER_EVERY;
 
 say(`seed ${seed}`);
 rmSync(LOGS, { recursive: true, force: true });
-const result = await runDrill(planFaults({ seed, faults, wipeEvery, freezeEvery: 0 }), {
+const result = await runDrill(planFaults({ seed, faults, wipeEvery, freezeEvery: 0, damageEvery: 0, clockEvery: 0 }), {
   // The launcher uses the bundle if it is up to date, which halves each restart.
   entry: join(import.meta.dirname, '../../bin/lattice.js'),
   tempDir: options.data,

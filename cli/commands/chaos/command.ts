@@ -10,6 +10,8 @@ export function addChaosCommand(program: Command, entry: string): void {
     .option('--seed <text>', 'selects the targets and pauses (default: the time)')
     .option('--freeze-every <n>', 'every Nth fault suspends a process for 1 to 8 s; 0 for none', whole(0, 200), 3)
     .option('--wipe-every <n>', "every Nth fault deletes a broker's or gateway's data; 0 for none", whole(0, 200), 5)
+    .option('--damage-every <n>', 'every Nth fault flips a bit in a data file; 0 for none', whole(0, 200), 7)
+    .option('--clock-every <n>', "every Nth fault steps a process's system clock for 8 s; 0 for none", whole(0, 200), 4)
     .option('--temp-dir <dir>', "where to create the mesh's folder (default: the system's temporary folder)")
     .option('--port-base <n>', 'first port to allocate (default: a free range)', whole(1, 65_000))
     .option('--logs <dir>', "copy the mesh's logs to this folder")
@@ -17,8 +19,10 @@ export function addChaosCommand(program: Command, entry: string): void {
     .addHelpText(
       'after',
       `
-Starts two brokers, three gateways and a store on loopback, and kills, freezes and wipes them while 60 devices publish.
-It shows failovers as they happen, looks up every reading in the store, and deletes the mesh. No other mesh is touched.
+Starts two brokers, three gateways and a store on loopback, and kills, freezes and wipes them, damages their files and
+steps their clocks while 60 devices publish. It shows failovers as they happen, looks up every reading in the store, and
+deletes the mesh. No other mesh is touched, nor this machine's clock. If two kinds of fault are due, the order is: wipe,
+freeze, damage, clock. The other faults are kills.
 
 Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if \`lattice status\` disagrees with the
 store. Readings that only a wiped broker held are counted separately. With --json, progress goes to standard error.
@@ -26,7 +30,7 @@ store. Readings that only a wiped broker held are counted separately. With --jso
 Examples:
   $ lattice chaos
   $ lattice chaos --faults 30 --seed 7 --logs chaos-logs
-  $ lattice chaos --wipe-every 0 --json`,
+  $ lattice chaos --wipe-every 0 --damage-every 1 --json`,
     )
     .action(run(async (options) => (await import('./chaos.ts')).chaos({ ...options, entry })));
 }

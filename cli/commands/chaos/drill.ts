@@ -1,5 +1,6 @@
 import { duration } from '../../../core/command/output.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import type { MeshStatus } from '../status/status.ts';
 import { assertDrained, type Check, fleetChecks, statusChecks } from './checks.ts';
@@ -73,8 +74,12 @@ class Drill {
     for (const [index, fault] of faults.entries()) {
       await delay(systemClock, fault.pauseMs);
       await mesh.untilServing(fault.target);
-      const length = fault.kind === 'freeze' ? ` for ${duration(fault.durationMs)}` : '';
-      this.#report(`fault ${index + 1} of ${faults.length}: ${fault.kind} ${fault.target}${length}`);
+      const length = 'durationMs' in fault ? ` for ${duration(fault.durationMs)}` : '';
+      const step =
+        fault.kind === 'clock'
+          ? ` ${duration(Math.abs(fault.offsetMs))} ${fault.offsetMs > 0 ? 'ahead' : 'behind'}`
+          : '';
+      this.#report(`fault ${index + 1} of ${faults.length}: ${fault.kind} ${fault.target}${step}${length}`);
       await this.#inject(fault);
     }
     await Promise.all(PROCESSES.map((name) => mesh.untilServing(name)));
@@ -90,7 +95,9 @@ class Drill {
 
   async #inject(fault: Fault): Promise<void> {
     const { target } = fault;
+    if (fault.kind === 'clock') return this.#mesh.stepClock(target, fault.offsetMs, fault.durationMs);
     if (fault.kind === 'freeze') await this.#mesh.freeze(target, fault.durationMs);
+    else if (fault.kind === 'damage') this.#report(`  ${await this.#mesh.damage(target, seededRandom(fault.seed))}`);
     else if (fault.kind === 'kill') await this.#mesh.kill(target);
     else await (BROKERS.includes(target) ? this.#wipeBroker(target) : this.#wipeGateway(target));
     // Not awaited: the next fault may strike during this recovery.

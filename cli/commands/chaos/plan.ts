@@ -8,9 +8,17 @@ const PAUSE_MS_MAX = 2_500;
 /** From a stall that goes unnoticed to one that causes a failover. */
 const FREEZE_MS = { min: 1_000, max: 8_000 };
 
+const HOUR_MS = 3_600_000;
+const CLOCK_OFFSETS_MS = [-365 * 24 * HOUR_MS, -3 * HOUR_MS, 3 * HOUR_MS, 365 * 24 * HOUR_MS];
+/** Longer than a site takes to follow a correction. */
+const WRONG_CLOCK_MS = 8_000;
+
 export type Fault = { target: string; pauseMs: number } & (
   | { kind: 'kill' | 'wipe' }
   | { kind: 'freeze'; durationMs: number }
+  | { kind: 'clock'; offsetMs: number; durationMs: number }
+  /** `seed` selects the file and the bit. */
+  | { kind: 'damage'; seed: string }
 );
 
 export interface PlanOptions {
@@ -20,18 +28,31 @@ export interface PlanOptions {
   wipeEvery: number;
   /** Every Nth fault, unless it is a wipe, suspends a process; 0 for none. */
   freezeEvery: number;
+  /** Every Nth fault, unless it is one of the above, flips a bit in a file of a process and kills it; 0 for none. */
+  damageEvery: number;
+  /** Every Nth fault, unless it is one of the above, steps the system clock of a process, and back again; 0 for none. */
+  clockEvery: number;
 }
 
 /** The faults of a drill. The same options give the same plan. */
-export function planFaults({ seed, faults, wipeEvery, freezeEvery }: PlanOptions): Fault[] {
+export function planFaults({ seed, faults, wipeEvery, freezeEvery, damageEvery, clockEvery }: PlanOptions): Fault[] {
   const random = seededRandom(seed);
-  const pick = (names: readonly string[]): string => names[random.below(names.length)] as string;
+  const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   return Array.from({ length: faults }, (_, index): Fault => {
     const isDue = (every: number): boolean => every > 0 && (index + 1) % every === 0;
     const pauseMs = random.below(PAUSE_MS_MAX);
     if (isDue(wipeEvery)) return { kind: 'wipe', pauseMs, target: pick(isDue(2 * wipeEvery) ? GATEWAYS : BROKERS) };
     const target = pick(PROCESSES);
-    if (!isDue(freezeEvery)) return { kind: 'kill', pauseMs, target };
-    return { kind: 'freeze', pauseMs, target, durationMs: FREEZE_MS.min + random.below(FREEZE_MS.max - FREEZE_MS.min) };
+    if (isDue(freezeEvery)) {
+      return {
+        kind: 'freeze',
+        pauseMs,
+        target,
+        durationMs: FREEZE_MS.min + random.below(FREEZE_MS.max - FREEZE_MS.min),
+      };
+    }
+    if (isDue(damageEvery)) return { kind: 'damage', pauseMs, target, seed: `${seed}/${index}` };
+    if (!isDue(clockEvery)) return { kind: 'kill', pauseMs, target };
+    return { kind: 'clock', pauseMs, target, offsetMs: pick(CLOCK_OFFSETS_MS), durationMs: WRONG_CLOCK_MS };
   });
 }

@@ -3,11 +3,14 @@ import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkPorts, type Endpoints, planMesh } from '../../../core/local-mesh/index.ts';
+import type { Random } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { MeshRun } from '../up/mesh-run.ts';
+import { damageFile, filesByKind } from './damage.ts';
 import { eventually } from './eventually.ts';
 import { killProcess, type LocalMesh, RECOVERY_TIMEOUT_MS } from './operations.ts';
 import { BROKERS, GATEWAYS } from './plan.ts';
+import { SteppedClocks } from './stepped-clocks.ts';
 
 const SHAPE = { brokers: BROKERS.length, gateways: GATEWAYS.length, devices: 0, demo: false };
 /** Below the ephemeral range, where an outgoing connection could take the port of a killed process. */
@@ -29,6 +32,7 @@ export class ThrowawayMesh implements LocalMesh {
   readonly entry: string;
   readonly #logs: string | undefined;
   readonly #run: MeshRun;
+  readonly #clocks: SteppedClocks;
 
   static async create(options: ThrowawayOptions): Promise<ThrowawayMesh> {
     return new ThrowawayMesh({ ...options, portBase: options.portBase ?? (await eventually(randomFreePorts, 5_000)) });
@@ -45,7 +49,16 @@ export class ThrowawayMesh implements LocalMesh {
     const onRestarting = (name: string, reason: string): void => {
       if (!reason.includes('SIGKILL')) onEvent(`${name} ${reason}; restarting`);
     };
-    this.#run = new MeshRun({ ...SHAPE, entry, portBase, dataDir: this.dataDir, onRestarting, onWarning: onEvent });
+    this.#clocks = new SteppedClocks(this.dataDir);
+    this.#run = new MeshRun({
+      ...SHAPE,
+      entry,
+      env: this.#clocks.env,
+      portBase,
+      dataDir: this.dataDir,
+      onRestarting,
+      onWarning: onEvent,
+    });
   }
 
   get endpoints(): Endpoints {
@@ -81,6 +94,28 @@ export class ThrowawayMesh implements LocalMesh {
 
   async kill(name: string, { loseFolder = false } = {}): Promise<void> {
     killProcess(await this.untilServing(name), loseFolder ? join(this.dataDir, name) : undefined);
+  }
+
+  /** Flips a bit in one of the process's files, and kills it. Resolves with a description. */
+  async damage(name: string, random: Random): Promise<string> {
+    const pid = await this.untilServing(name);
+    process.kill(pid, 'SIGSTOP');
+    try {
+      // The signal returns before every thread has stopped.
+      await delay(systemClock, 200);
+      const kinds = [...filesByKind(join(this.dataDir, name)).values()];
+      const files = kinds[random.below(kinds.length)] ?? [];
+      const file = join(name, files[random.below(files.length)] as string);
+      return `${file}: ${damageFile(join(this.dataDir, file), 'flip', random)}`;
+    } finally {
+      process.kill(pid, 'SIGKILL');
+    }
+  }
+
+  async stepClock(name: string, offsetMs: number, durationMs: number): Promise<void> {
+    this.#clocks.set([name], offsetMs);
+    await delay(systemClock, durationMs);
+    this.#clocks.set([], 0);
   }
 
   async freeze(name: string, durationMs: number): Promise<void> {

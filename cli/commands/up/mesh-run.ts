@@ -49,7 +49,9 @@ const RENEW_INTERVAL_MS = 10_000;
 /** How soon `lattice key rotate` takes effect. */
 const KEYS_INTERVAL_MS = 1_000;
 
-export interface MeshRunOptions extends MeshChoice, Pick<SupervisorOptions, 'entry' | 'onRestarting' | 'onFatal'> {
+export interface MeshRunOptions
+  extends MeshChoice,
+    Pick<SupervisorOptions, 'entry' | 'env' | 'onRestarting' | 'onFatal'> {
   dataDir: string;
   /** Told what a person should know and what ends nothing. */
   onWarning: (text: string) => void;

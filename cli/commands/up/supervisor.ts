@@ -18,6 +18,8 @@ export interface SupervisorOptions {
   dataDir: string;
   /** The program's entry, lattice.ts. */
   entry: string;
+  /** Added to the environment of every process. */
+  env?: Record<string, string>;
   /** Told when a process has ended by itself and is started again. */
   onRestarting: (name: string, reason: string) => void;
   /** Called when a process cannot be restarted. */
@@ -60,7 +62,7 @@ export class Supervisor {
       ...(kind === 'broker' ? { semiSpaceMib: BROKER_SEMI_SPACE_MIB } : {}),
       ...(kind === 'gateway' ? { semiSpaceMib: GATEWAY_SEMI_SPACE_MIB } : {}),
       // Ten processes compile the same modules; after the first start none has to, which halves the time to ready.
-      env: { NODE_COMPILE_CACHE: join(this.#options.dataDir, 'cache') },
+      env: { ...this.#options.env, NODE_COMPILE_CACHE: join(this.#options.dataDir, 'cache') },
     });
     supervised.on('restarting', (reason) => this.#options.onRestarting(name, reason));
     supervised.on('fatal', (error) => this.#options.onFatal?.(error));

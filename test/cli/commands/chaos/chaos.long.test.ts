@@ -5,20 +5,21 @@ import { tempFolder } from '../../../store/servers.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 import { lattice } from '../../../support/mesh.ts';
 
-test('a drill kills, freezes and wipes, counts the readings, and leaves only its logs', {
+test('a drill injects every kind of fault, counts the readings, and leaves only its logs', {
   timeout: 300_000,
 }, async () => {
   const { path, remove } = tempFolder();
   onTestFinished(remove);
   const { code, stdout, stderr } = await lattice(
-    ...'chaos --json --seed 1 --faults 3 --freeze-every 2 --wipe-every 3'.split(' '),
+    ...'chaos --json --seed 1 --faults 5 --clock-every 2 --damage-every 3 --freeze-every 4 --wipe-every 5'.split(' '),
     ...['--temp-dir', path, '--logs', join(path, 'logs'), '--port-base', String(await freePortBase())],
   );
   expect(code, stderr).toBe(0);
   const { faults, checks } = JSON.parse(stdout);
-  expect(faults).toMatchObject([{ kind: 'kill' }, { kind: 'freeze' }, { kind: 'wipe' }]);
+  expect(faults).toMatchObject(['kill', 'clock', 'damage', 'freeze', 'wipe'].map((kind) => ({ kind })));
   expect(checks).toContainEqual(expect.objectContaining({ name: 'plain: acknowledged and not stored', value: 0 }));
   expect(checks).toContainEqual(expect.objectContaining({ name: 'status: gaps', value: 1 }));
+  expect(stderr).toMatch(/flipped bit \d of byte/);
   expect(stderr).toMatch(/gateway-\d is the leader in term \d/);
   expect(readdirSync(path)).toEqual(['logs']);
   expect(readdirSync(join(path, 'logs'))).toContain('store.log');

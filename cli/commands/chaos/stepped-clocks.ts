@@ -1,0 +1,37 @@
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** Preloaded into each process: adds the offset that the file lists for it to `Date.now()`. Monotonic time is unaffected. */
+const PRELOAD = `
+import { readFileSync } from 'node:fs';
+const name = /([^/]+)\\.yaml$/.exec(process.argv.at(-1))?.[1] ?? process.env.LATTICE_CHAOS_PROCESS;
+process.env.LATTICE_CHAOS_PROCESS = name;
+const now = Date.now;
+let offsetMs = 0;
+const read = () => {
+  try {
+    offsetMs = JSON.parse(readFileSync(process.env.LATTICE_CHAOS_CLOCKS, 'utf8'))[name] ?? 0;
+  } catch {}
+};
+read();
+setInterval(read, 100).unref();
+Date.now = () => now() + offsetMs;`;
+
+/** Gives each process of a throwaway mesh a system clock of its own. The machine's clock is never changed. */
+export class SteppedClocks {
+  /** For the environment of the processes. */
+  readonly env: Record<string, string>;
+  readonly #file: string;
+
+  constructor(dataDir: string) {
+    this.#file = join(dataDir, 'clock-offsets.json');
+    const preload = `--import=data:text/javascript;base64,${btoa(PRELOAD)}`;
+    this.env = { NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} ${preload}`, LATTICE_CHAOS_CLOCKS: this.#file };
+  }
+
+  /** Makes the clocks of these processes wrong by `offsetMs`, and all others right. */
+  set(names: readonly string[], offsetMs: number): void {
+    writeFileSync(`${this.#file}.tmp`, JSON.stringify(Object.fromEntries(names.map((name) => [name, offsetMs]))));
+    renameSync(`${this.#file}.tmp`, this.#file);
+  }
+}
