@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
+import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../support/clock-checks.ts';
 import { eventually } from '../support/eventually.ts';
 import { FakeClock, HOUR_MS } from '../support/fake-clock.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
@@ -58,9 +59,19 @@ describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
     const brokerOf = ({ endpoints, pid }: TestMesh) => endpoints.brokers.find((broker) => broker.pid === pid)!;
     const stops = await Promise.all(nodes.map((node, at) => devices.publish(node, brokerOf(node), `-${at}`)));
     await storedAt(BEHIND_MS);
+    const live = await watchLiveState(first, 'plain-1');
+
+    // The leader's clock alone does not move the site.
+    const { id: leader } = await timeMaster(first);
+    clocks[Number(leader.replace('gateway-', '')) - 1]!.set(0);
+    await expectReported(first, `Mesh time is 3 h behind ${leader}'s system clock`, ['status']);
+    await expectTimeStays(first, BEHIND_MS);
+
     for (const clock of clocks) clock.set(0);
     await storedAt(0);
+    await live.corrected(devices.count);
     await Promise.all(stops.map((stop) => stop()));
+    await live.stopped(devices.lastIdOf('plain-1'));
     const inEveryStore = async (): Promise<void> => {
       for (const node of nodes) devices.assertStored(await storedPoints(node, { isOwn: true }));
       const { closed, delivery, gateways, storePoints } = await fullStatus(first.dataDir);

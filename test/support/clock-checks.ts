@@ -18,8 +18,8 @@ const RETAINED_TOPIC = 'greenhouse/vent';
 
 const soon = <T>(check: () => Promise<T> | T): Promise<T> => eventually(check, 90_000, 250);
 
-/** Waits until `status`, `doctor` and the console all report the fault. */
-export async function expectReported(node: TestMesh, text: string): Promise<void> {
+/** Waits until the console reports the fault; the commands must then fail with it. */
+export async function expectReported(node: TestMesh, text: string, commands: string[]): Promise<void> {
   const { console: url, username, password } = node.endpoints;
   await soon(async () => {
     const response = await fetch(new URL('/api/mesh', url), {
@@ -30,7 +30,7 @@ export async function expectReported(node: TestMesh, text: string): Promise<void
       expect.objectContaining({ tone: 'bad', text: expect.stringContaining(text) }),
     );
   });
-  const runs = await Promise.all(['status', 'doctor'].map((command) => lattice(command, '--data', node.dataDir)));
+  const runs = await Promise.all(commands.map((command) => lattice(command, '--data', node.dataDir)));
   for (const run of runs) expect(run).toMatchObject({ code: 1, stdout: expect.stringContaining(text) });
 }
 

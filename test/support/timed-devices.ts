@@ -42,6 +42,10 @@ export class TimedDevices {
     return this.#sent.length;
   }
 
+  lastIdOf(device: string): number {
+    return this.#sent.findLastIndex((sent) => sent.device === device);
+  }
+
   /** Notes a point that the test writes itself; returns its `id`. */
   expectAt(device: string, atMs: number): number {
     return this.#sent.push({ device, fromMs: atMs + TOLERANCE_MS, toMs: atMs - TOLERANCE_MS }) - 1;

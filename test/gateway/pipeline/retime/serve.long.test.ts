@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { expectReported, expectTimeStays, watchLiveState } from '../../../support/clock-checks.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../../../support/fake-clock.ts';
 import { lattice, TestMesh } from '../../../support/mesh.ts';
@@ -88,6 +89,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     );
     const stop = await devices.publish(node, node.broker(0));
     await storedAt(offsetMs, 'plain', 'numbered');
+    await expectReported(node, 'which is before this release', ['status', 'doctor']);
     clock.set(0);
     // The move follows the first readings with the right time by up to a second.
     await storedAt(0, 'plain');
@@ -101,10 +103,26 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await boot(YEAR_MS);
     const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'other-shim')]);
     await storedAt(YEAR_MS, 'plain', 'numbered', 'other-shim');
+    const live = await watchLiveState(node, 'plain');
     clock.set(0);
     await storedAt(0, 'plain', 'numbered', 'other-shim');
+    await live.corrected(devices.count);
     await Promise.all(stops.map((stop) => stop()));
+    await live.stopped(devices.lastIdOf('plain'));
     await allAtTrueTime();
     expect((await lattice('status', '--data', node.dataDir)).code).toBe(0);
+  });
+
+  it('keeps a time that an operator set over a restart, and shows it', SLOW, async () => {
+    const to = new Date(Date.now() + 5 * HOUR_MS).toISOString();
+    expect(await lattice('time', 'set', '--to', to, '--yes', '--data', node.dataDir)).toMatchObject({ code: 0 });
+    await boot(0);
+    await expectTimeStays(node, 5 * HOUR_MS);
+    const shown = { code: 0, stdout: expect.stringContaining('An operator set mesh time, 5 h ahead') };
+    await eventually(
+      async () => expect(await lattice('status', '--data', node.dataDir)).toMatchObject(shown),
+      60_000,
+      500,
+    );
   });
 });
