@@ -305,6 +305,11 @@ export const ERROR_CODES = {
     what: 'A value is not a finite number.',
     remedy: 'Omit the metric when the sensor has no value.',
   },
+  READINGS_MISTIMED: {
+    what: 'Readings were stored while the clock was wrong, and are not at their true time.',
+    remedy:
+      'They move by themselves once every store is online. Those in `lattice gap list` cannot be moved: delete them from the store if they are in the way, then run `lattice gap ack --all`.',
+  },
   READING_STAMP_FUTURE: {
     what: 'The timestamp is too far in the future.',
     remedy: "Set the device's clock, or omit ts.",
