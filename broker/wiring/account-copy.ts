@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import {
@@ -124,9 +123,7 @@ export class AccountCopy {
 
 /** A part that has never seen an account has no cache. */
 function cachesBeside(dataDir: string): CachedMessages[] {
-  const meshDir = dirname(resolve(dataDir));
-  if (!existsSync(join(meshDir, 'secrets.json'))) return [];
-  const caches = cachesOfMesh(meshDir);
+  const caches = cachesOfMesh(dirname(resolve(dataDir)));
   const intact = caches.filter((cache) => typeof cache !== 'string');
   return caches.length > 0 && caches.every((cache) => cache === 'missing') ? [new Map()] : intact;
 }

@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
@@ -37,8 +37,9 @@ export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 
   }
 }
 
-/** The caches of every part in a mesh's data folder that follows the brokers. */
+/** The caches of every part in a mesh's data folder that follows the brokers; none in any other folder. */
 export function cachesOfMesh(meshDir: string): ReturnType<typeof readAccountCache>[] {
+  if (!existsSync(join(meshDir, 'secrets.json'))) return [];
   const names = readdirSync(meshDir).filter((name) => FOLLOWER_FOLDER.test(name));
   return names.map((name) => readAccountCache(join(meshDir, name)));
 }

@@ -1,10 +1,11 @@
+import { dirname, resolve } from 'node:path';
 import querystring from 'node:querystring';
 import mqtt, { type MqttClient } from 'mqtt';
 import { accountTopic, ownLogin } from '../auth/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
-import { AccountCacheWriter, type CachedMessages, readAccountCache } from './cache.ts';
+import { AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 
@@ -27,7 +28,10 @@ export interface FollowerOptions extends AccountScope {
  */
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
   const { site, directory, dataDir, clock, log } = options;
-  const cache = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
+  const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
+  // Another part's cache keeps revocations in force if this one's is gone.
+  const others = own === 'missing' && dataDir !== undefined ? cachesOfMesh(dirname(resolve(dataDir))) : [];
+  const cache = others.find((each) => typeof each !== 'string') ?? own;
   const messages: CachedMessages = typeof cache === 'string' ? new Map() : cache;
   directory.isComplete = cache !== 'damaged';
   for (const [topic, payload] of messages) {
@@ -80,7 +84,8 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
 
   return {
     start() {
-      if (directory.isComplete) writer?.repair();
+      if (directory.isComplete && cache === own) writer?.repair();
+      else if (directory.isComplete) writer?.save();
       connect(0);
     },
     async stop() {

@@ -89,6 +89,24 @@ it.each([
   expect(await open().outcomes()).toEqual(['wrong', 'known', 'known']);
 });
 
+it("starts from another part's cache if its own is missing", async () => {
+  const [meshDir, { port }] = [await newFolder(), await startBroker()];
+  writeFileSync(join(meshDir, 'secrets.json'), '{}');
+  const open = (part: string) => {
+    const directory = new AccountDirectory([]);
+    const place = { brokers: [`mqtt://127.0.0.1:${port}`], dataDir: join(meshDir, part) };
+    const follower = followAccounts({ site: 'home', siteKey: SITE_KEY, directory, ...place, clock: systemClock });
+    onTestFinished(follower.stop);
+    return { ...follower, isRevoked: () => directory.isRevoked('removed', 1) };
+  };
+  await removeDevice(port, 'removed');
+  const gateway = open('gateway-1');
+  gateway.start();
+  await expect.poll(gateway.isRevoked).toBe(true);
+  await gateway.stop();
+  expect(open('store').isRevoked()).toBe(true);
+});
+
 it('hides account records from operators', async () => {
   const { mqtt: client } = await connect((await startBroker()).port);
   await expect(client.subscribeAsync(accountTopic('home', '+'))).rejects.toThrow('Subscribe error');
