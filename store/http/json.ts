@@ -177,18 +177,25 @@ function exactNumber(value: bigint): unknown {
 }
 
 const NS_PER_MS = 1_000_000n;
-const NS_PER_S = 1_000_000_000n;
-
 const NS_PER_MINUTE = 60_000_000_000n;
 const MINUTES_PER_HOUR = 60;
+
+/** Of the last timestamp: formatting a date is slow, and neighbouring rows mostly share it. */
+let minute = { startNs: 0n, endNs: 0n, text: '' };
 
 /** Go's RFC3339Nano: as many decimals as there are digits, none for a whole second; in a zone's local time if one is given. */
 export function rfc3339(timeNs: bigint, timeZone?: string): string {
   const offsetNs = timeZone === undefined ? 0n : zoneOffsetNs(timeZone, timeNs);
-  const fraction = ((timeNs % NS_PER_S) + NS_PER_S) % NS_PER_S;
-  const seconds = new Date(Number((timeNs + offsetNs - fraction) / NS_PER_MS)).toISOString().slice(0, 19);
-  const decimals = fraction === 0n ? '' : `.${fraction.toString().padStart(9, '0').replace(/0+$/, '')}`;
-  return `${seconds}${decimals}${offsetText(offsetNs)}`;
+  const localNs = timeNs + offsetNs;
+  if (localNs < minute.startNs || localNs >= minute.endNs) {
+    const startNs = localNs - (((localNs % NS_PER_MINUTE) + NS_PER_MINUTE) % NS_PER_MINUTE);
+    const text = new Date(Number(startNs / NS_PER_MS)).toISOString().slice(0, 17);
+    minute = { startNs, endNs: startNs + NS_PER_MINUTE, text };
+  }
+  const digits = String(localNs - minute.startNs).padStart(11, '0');
+  let end = digits.length;
+  while (end > 2 && digits[end - 1] === '0') end--;
+  return `${minute.text}${digits.slice(0, 2)}${end === 2 ? '' : `.${digits.slice(2, end)}`}${offsetText(offsetNs)}`;
 }
 
 function offsetText(offsetNs: bigint): string {

@@ -13,8 +13,8 @@ const SERIES_MIN = 64;
 const ROW_BYTES = 12;
 /** Of a text's entry in a list and a map, roughly. */
 const TEXT_BYTES = 64;
-/** Rows of sorted runs that are kept for the next reader. */
-const RUN_ROWS_MAX = 262_144;
+/** Rows of sorted runs that are kept for the next reader: those of a full head, since a query merges all series page by page. */
+const RUN_ROWS_MAX = 1_048_576;
 
 /** One field of a table that grows. */
 export class HeadColumn implements Column {

@@ -6,9 +6,11 @@ export interface Head {
   at: number;
   /** Whether further points may follow these. */
   hasMore: boolean;
+  /** The time of its next point, rounded: most comparisons need no more. */
+  roughNs: number;
 }
 
-const BATCH_VALUES = 4_096;
+const BATCH_VALUES = 1_024;
 
 /**
  * Merges series by time, in batches; `refill` is called when one has run out. Points of one stamp come in the order in which Go's container/heap gives them up,
@@ -20,7 +22,9 @@ export async function* mergeSorted<H extends Head>(
   refill: (dry: H) => Promise<void>,
 ): AsyncGenerator<Point[]> {
   const heap = heads.filter(({ points }) => points.length > 0);
+  for (const head of heap) head.roughNs = Number(head.points[head.at]?.timeNs);
   const isBefore = (a: Head, b: Head): boolean => {
+    if (a.roughNs !== b.roughNs) return a.roughNs < b.roughNs !== isDescending;
     const x = a.points[a.at] as Point;
     const y = b.points[b.at] as Point;
     if (x.timeNs !== y.timeNs) return x.timeNs < y.timeNs !== isDescending;
@@ -41,6 +45,7 @@ export async function* mergeSorted<H extends Head>(
     }
     if (isDry) await refill(head);
     if (head.at === head.points.length) continue;
+    head.roughNs = Number(head.points[head.at]?.timeNs);
     heap.push(head);
     rise(heap, heap.length - 1, isBefore);
   }

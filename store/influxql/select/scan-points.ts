@@ -95,6 +95,7 @@ class Pages {
       points: [],
       at: 0,
       hasMore: true,
+      roughNs: 0,
       nextNs: options.isDescending ? toNs : fromNs,
       pointsLeft: pointsMax,
       pageRows: Math.min(PAGE_ROWS, pointsMax, Math.max(PAGE_ROWS_MIN, share)),

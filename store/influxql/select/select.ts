@@ -12,7 +12,9 @@ import type { Row, Table } from './table.ts';
 import { warningsOf } from './warnings.ts';
 
 /** Rows are sent once they take this much. Until then a statement can fail without output, or be run again. */
-const SEND_BYTES = 2 * 1024 * 1024;
+const FIRST_SEND_BYTES = 2 * 1024 * 1024;
+/** Later rows leave before the garbage collector has to move them. */
+const SEND_BYTES = 64 * 1024;
 
 /**
  * Runs a SELECT. With `context.output`, a long result is sent there and only its end is returned. Throws QUERY_SYNTAX,
@@ -51,7 +53,7 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
       reader.hold(bytes, rows.length);
       held = { bytes: held.bytes + bytes, rows: held.rows + rows.length };
       rows.length = 0;
-      if (output === undefined || held.bytes < SEND_BYTES) continue;
+      if (output === undefined || held.bytes < (hasSent ? SEND_BYTES : FIRST_SEND_BYTES)) continue;
       await output.send({ series, ...zone, ...(!hasSent && selection.messages()) });
       hasSent = true;
       series = [];
