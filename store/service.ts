@@ -11,6 +11,7 @@ import type { StoreProcessConfig } from './config.ts';
 import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
 import { buildStoreApp } from './http/index.ts';
+import { RunningQueries } from './influxql/index.ts';
 import { RollupChecker } from './rollups/index.ts';
 import { Scrubber } from './scrubber.ts';
 
@@ -43,8 +44,9 @@ export async function startStore(
       ),
   });
   const { limits, site } = config;
-  const shared = await openGroup(config, { engine, clock, log });
-  const app = buildStoreApp({ engine, authenticator, limits, clock, site, log, shared });
+  const running = new RunningQueries(limits.queryMemoryBytesMax);
+  const shared = await openGroup(config, { engine, running, clock, log });
+  const app = buildStoreApp({ engine, authenticator, limits, running, clock, site, log, shared });
   try {
     await engine.createDatabase(config.database);
     if (durationHours !== undefined) {

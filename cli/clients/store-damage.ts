@@ -22,7 +22,7 @@ export async function acceptStoreDamage(endpoints: Endpoints): Promise<void> {
   });
 }
 
-function eachStore<T>(
+export function eachStore<T>(
   {
     store,
     stores = [store],

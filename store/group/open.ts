@@ -4,6 +4,8 @@ import { Placement, storeTargetSchema } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { StoreProcessConfig } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
+import type { RunningQueries } from '../influxql/index.ts';
+import { budgeted } from './budgeted.ts';
 import { COMPLETENESS, Completeness } from './completeness.ts';
 import type { Member } from './member.ts';
 import { OwnMember } from './own-member.ts';
@@ -23,7 +25,12 @@ export interface SharedStore {
  */
 export async function openGroup(
   { group, limits, dataDir, ...keys }: Pick<StoreProcessConfig, 'group' | 'limits' | 'dataDir'> & KeySource,
-  { engine, clock, log }: { engine: Engine; clock: Clock; log: Pick<Logger, 'info' | 'warn'> },
+  {
+    engine,
+    running,
+    clock,
+    log,
+  }: { engine: Engine; running: RunningQueries; clock: Clock; log: Pick<Logger, 'info' | 'warn'> },
 ): Promise<SharedStore | undefined> {
   const completeness = new Completeness(dataDir, clock);
   if (group === undefined) {
@@ -32,7 +39,7 @@ export async function openGroup(
     return undefined;
   }
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-  const own = new OwnMember(group.name, engine, pause, completeness);
+  const own = new OwnMember(group.name, engine, pause, completeness, budgeted(running, clock));
   const account = ownLogin(keys, 'gateway', group.name);
   const members = group.members.map(({ name, url }) => {
     if (name === group.name) return own;

@@ -13,6 +13,7 @@ import {
   type WriteRequest,
 } from '../engine/index.ts';
 import { type EndPoint, endOf, foldSeries, partsOf } from '../influxql/index.ts';
+import type { Budgeted } from './budgeted.ts';
 import type { Completeness } from './completeness.ts';
 import type {
   ColumnsRequest,
@@ -41,6 +42,7 @@ export class OwnMember implements Member {
   readonly #engine: Engine;
   readonly #pause: () => Promise<void>;
   readonly #completeness: Pick<Completeness, 'rank' | 'uptimeMs' | 'behind'>;
+  readonly #budgeted: Budgeted;
   readonly #start = randomUUID();
   readonly #versions = new WeakMap<readonly Series[], string>();
   readonly #byId = new WeakMap<readonly Series[], ReadonlyMap<number, Series>>();
@@ -52,7 +54,9 @@ export class OwnMember implements Member {
     engine: Engine,
     pause: () => Promise<void>,
     completeness: Pick<Completeness, 'rank' | 'uptimeMs' | 'behind'>,
+    budgeted: Budgeted = (work) => work(() => {}),
   ) {
+    this.#budgeted = budgeted;
     this.name = name;
     this.#completeness = completeness;
     this.#engine = engine;
@@ -82,7 +86,15 @@ export class OwnMember implements Member {
     return { ids: series.map(({ id }) => id), keys: series.map(({ key }) => key) };
   }
 
-  async columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]> {
+  columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]> {
+    return this.#budgeted((hold) => this.#columns(request, warn, hold));
+  }
+
+  folds(request: FoldsRequest, warn: Warn): Promise<FoldsAnswer> {
+    return this.#budgeted((hold) => this.#folds(request, warn, hold));
+  }
+
+  async #columns(request: ColumnsRequest, warn: Warn, hold: (bytes: number) => void): Promise<SeriesPoints[]> {
     const { fromNs, toNs, isDescending, rowsMax, bytesMax } = request;
     const measurement = this.#measurement(request);
     const fields = request.fields.map((name) => measurement?.fields.get(name));
@@ -101,6 +113,7 @@ export class OwnMember implements Member {
         left -= part.taken;
         rows += part.to - part.from;
         if (rows * rowBytes > bytesMax) throw tooMuch(bytesMax);
+        hold((part.to - part.from) * (1 + columns.filter((column) => column !== undefined).length) * ROW_BYTES);
         if (part.to > part.from) points.pieces.push(copyOf(run, columns, part.from, part.to));
         if (left > 0) continue;
         points.isCut = true;
@@ -115,7 +128,11 @@ export class OwnMember implements Member {
     return answer;
   }
 
-  async folds({ calls, grid, lists, ...selection }: FoldsRequest, warn: Warn): Promise<FoldsAnswer> {
+  async #folds(
+    { calls, grid, lists, ...selection }: FoldsRequest,
+    warn: Warn,
+    hold: (bytes: number) => void,
+  ): Promise<FoldsAnswer> {
     const measurement = this.#measurement(selection);
     if (measurement === undefined) return { rows: 0, windows: lists.map(() => calls.map(() => [])) };
     // A field that no series of this store has, and one of another type than elsewhere.
@@ -137,7 +154,7 @@ export class OwnMember implements Member {
     const windows: FoldsAnswer['windows'] = [];
     for (const list of lists) {
       const series = this.#seriesOf(measurement, list).filter((one) => one !== undefined);
-      const found = await foldSeries(measurement, series, { calls: here, grid, parts }, passed);
+      const found = await foldSeries(measurement, series, { calls: here, grid, parts }, passed, hold);
       if (found === undefined) return { rows, windows: undefined };
       let at = 0;
       windows.push(known.map(({ field }) => (field === undefined ? [] : (found[at++] ?? []))));

@@ -66,11 +66,16 @@ export class StoreGroup {
    */
   async execute(statement: Statement, context: QueryContext, allowsParts: boolean): Promise<StatementResult> {
     for (let attempt = 1; ; attempt++) {
+      let gathered = 0;
+      const hold = (bytes: number): void => {
+        context.running.hold(context.query, bytes);
+        gathered += bytes;
+      };
       try {
         const schemas = await this.#schemas(allowsParts);
         const fault = this.#faultOf(schemas);
         if (fault !== undefined && !allowsParts) throw new LatticeError('STORE_PARTS_AWAY', fault);
-        const engine = await this.#open((measurement) => isWanted(statement, measurement), schemas);
+        const engine = await this.#open((measurement) => isWanted(statement, measurement), schemas, hold);
         const result = await executeStatement(statement, { ...context, engine });
         if (fault === undefined) return result;
         return {
@@ -80,6 +85,8 @@ export class StoreGroup {
       } catch (error) {
         if (!(error instanceof MemberOffline) || attempt > this.#options.members.length) throw error;
         this.#noteAway(error.member, error);
+      } finally {
+        hold(-gathered);
       }
     }
   }
@@ -171,8 +178,12 @@ export class StoreGroup {
     return `${away.join(', ')} did not respond; ${missing.length} of the 64 shards have no available replica`;
   }
 
-  /** `isRead`: whether the series of a measurement will be asked for. */
-  async #open(isRead: (measurement: string) => boolean, schemas: ReadonlyMap<number, Schema>): Promise<GroupEngine> {
+  /** `isRead`: whether the series of a measurement will be asked for. `onHold` is told of the points that are gathered. */
+  async #open(
+    isRead: (measurement: string) => boolean,
+    schemas: ReadonlyMap<number, Schema>,
+    onHold?: (bytes: number) => void,
+  ): Promise<GroupEngine> {
     const { members, placement, engine, gatherBytesMax } = this.#options;
     let held = 0;
     const behind = new Set([...schemas.values()].flatMap((schema) => schema.behind));
@@ -181,6 +192,7 @@ export class StoreGroup {
       ...{ members, bytesMax: gatherBytesMax },
       sourcesOf: (part: number) => sources[part] as PartSources,
       hold(bytes: number) {
+        onHold?.(bytes);
         held += bytes;
         if (held <= gatherBytesMax) return;
         const fault = `the query gathers more than limits.gatherBytesMax = ${gatherBytesMax} bytes`;

@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
 import { codeOf } from '../../core/errors/index.ts';
 import { groupRoutes } from '../group/index.ts';
-import { RunningQueries } from '../influxql/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -39,7 +38,6 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   });
   app.setNotFoundHandler((_request, reply) => sendError(reply, 404, 'not found'));
 
-  const running = new RunningQueries(deps.limits.queryMemoryBytesMax);
   // Who repairs stores looks at it.
   const startedMs = Math.round(deps.clock.wallMs());
   app.get('/ping', (_request, reply) => reply.code(204).send());
@@ -51,15 +49,15 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       version: INFLUXDB_VERSION,
       startedMs,
       ...deps.engine.stats(),
-      queries: running.stats(),
+      queries: deps.running.stats(),
     }),
   );
   const room = new BodyRoom(deps.limits.writeQueueBytesMax);
   writeRoutes(app, deps, room);
-  queryRoutes(app, deps, running);
+  queryRoutes(app, deps);
   maintenanceRoutes(app, deps);
   rollupRoute(app, deps);
-  metricsRoute(app, deps, running);
+  metricsRoute(app, deps);
   const fastPath = new WriteFastPath(deps, room);
   fastPath.attach(app.server);
   app.addHook('preClose', async () => fastPath.close());

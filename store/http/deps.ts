@@ -4,11 +4,13 @@ import type { Clock } from '../../core/time/index.ts';
 import type { StoreLimits } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
 import type { SharedStore } from '../group/index.ts';
+import type { RunningQueries } from '../influxql/index.ts';
 
 export interface StoreAppDeps {
   engine: Engine;
   authenticator: Authenticator;
   limits: StoreLimits;
+  running: RunningQueries;
   clock: Clock;
   site: string;
   log: FastifyBaseLogger;

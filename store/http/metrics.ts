@@ -2,17 +2,13 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import { addCounter, addGauge, metricsPage } from '../../core/net/http/index.ts';
 import type { EngineStats } from '../engine/index.ts';
-import type { QueryStats, RunningQueries } from '../influxql/index.ts';
+import type { QueryStats } from '../influxql/index.ts';
 import { authenticate } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { parametersOf } from './parameters.ts';
 
 /** GET /metrics, for every account that may query. A member of a group reports only on itself. */
-export function metricsRoute(
-  app: FastifyInstance,
-  { engine, authenticator }: StoreAppDeps,
-  running: RunningQueries,
-): void {
+export function metricsRoute(app: FastifyInstance, { engine, authenticator, running }: StoreAppDeps): void {
   const page = metricsPage((registry) => fillMetrics(registry, engine.stats(), running.stats()));
   app.get('/metrics', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;

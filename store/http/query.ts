@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { BYTES, isReadOnly, parseQuery, type RunningQueries } from '../influxql/index.ts';
+import { BYTES, isReadOnly, parseQuery } from '../influxql/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import { BodyRoom } from './body-room.ts';
 import { CsvEncoder } from './csv.ts';
@@ -27,7 +27,8 @@ const FORMS_BYTES_MAX = 16 * FORM_BYTES_MAX;
  * A store of a group answers for all of them. `own=true` asks for what it has itself, and `partial=true` for an answer even when some part of
  * the data cannot be reached.
  */
-export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps, running: RunningQueries): void {
+export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
+  const { running } = deps;
   const turns = new Turns();
   const answer = async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
     const parameters = parametersOf(request, formOf(request));

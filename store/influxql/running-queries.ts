@@ -29,6 +29,8 @@ export interface QueryStats {
 
 export const INTERRUPTED = 'query interrupted';
 
+const ENDED = new LatticeError('QUERY_LIMIT', INTERRUPTED);
+
 /** Shares of the budget: what large queries may fill, and what a small one holds at most. */
 const LARGE_SHARE = 3 / 4;
 const SMALL_SHARE = 1 / 16;
@@ -70,7 +72,7 @@ export class RunningQueries {
   }
 
   end(query: RunningQuery): void {
-    this.hold(query, -query.heldBytes);
+    this.stop(query);
     this.#queries.delete(query.id);
   }
 
@@ -93,7 +95,7 @@ export class RunningQueries {
   }
 
   /** The query ends at its next step, so its memory counts as free. */
-  stop(query: RunningQuery, reason = new LatticeError('QUERY_LIMIT', INTERRUPTED)): void {
+  stop(query: RunningQuery, reason = ENDED): void {
     this.hold(query, -query.heldBytes);
     query.stopped ??= reason;
     query.wake?.();

@@ -21,6 +21,7 @@ import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
+import { refusedQueries } from '../../clients/refused-queries.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
@@ -64,6 +65,8 @@ export interface MeshStatus {
   storeMayCountTwice?: true;
   /** What the embedded stores of all nodes have lost to damaged files. */
   storeProblems?: string[];
+  /** Queries that a limit of the embedded stores ended, since these started. Absent if none. */
+  queriesRefused?: number;
   /** Why the store did not answer. */
   storeError?: string | undefined;
   /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
@@ -101,7 +104,9 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     // Queried after the gateways, so that it has at least what they count as stored.
     const answer = await (store.driver === undefined ? askStore(endpoints) : askExternalStore(endpoints, parts));
     // Counting may have found damage.
-    parts.storeProblems = await storeDamage(endpoints);
+    const [problems, queriesRefused] = await Promise.all([storeDamage(endpoints), refusedQueries(endpoints)]);
+    parts.storeProblems = problems;
+    if (queriesRefused > 0) parts.queriesRefused = queriesRefused;
     parts.closed &&= parts.storeProblems.length === 0;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
     if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
@@ -278,6 +283,9 @@ export function statusText(mesh: MeshStatus): string {
     ...(mesh.delivery === undefined ? [] : lossLines(mesh.delivery)),
     ...sequenceLines(mesh.account),
     ...storeLines(mesh),
+    ...(mesh.queriesRefused
+      ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
+      : []),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
     ...alertLines(mesh.gateways),
     ...verdictLines(mesh),

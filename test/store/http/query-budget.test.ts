@@ -8,6 +8,7 @@ import { Turns } from '../../../store/http/turns.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';
 import { type QueryStats, RunningQueries } from '../../../store/influxql/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { startGroup } from '../group/stores.ts';
 import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../servers.ts';
 
 const MIB = 1024 * 1024;
@@ -40,7 +41,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-const stats = async (): Promise<QueryStats> => (await (await fetch(`${url}/health`)).json()).queries;
+const stats = async (at = url): Promise<QueryStats> => (await (await fetch(`${at}/health`)).json()).queries;
 
 /** A response whose body nobody reads yet. */
 async function open(q: string, headers = {}): Promise<IncomingMessage> {
@@ -125,6 +126,29 @@ test('stalled clients leave room for small queries and writes, and lose their qu
     expect(await stats()).toEqual({ running: 0, heldBytes: 0, refused: refused + 6 });
   });
   for (const response of stalled) response.destroy();
+});
+
+test('the stores of a group keep to their budgets, and release them', async () => {
+  const group = await startGroup(2, { copies: 1, limits: { queryMemoryBytesMax: 2 * MIB } });
+  try {
+    await sendLines(group.urls[0] as string, db, Array.from({ length: 20_000 }, (_, n) => `m v=${n} ${n}`).join('\n'));
+    for (const member of group.urls) {
+      const { text } = await ask(member, { q: 'SELECT mean(v) FROM m GROUP BY time(1ns) fill(none)', db });
+      expect(text).toContain('queryMemoryBytesMax');
+      expect((await ask(member, { q: 'SELECT v FROM m LIMIT 1 OFFSET 999', db })).text).toContain(',999]');
+      await eventually(async () => expect(await stats(member)).toEqual({ running: 0, heldBytes: 0, refused: 1 }));
+    }
+    const invalid = new Uint8Array(Buffer.from('n,device=K\xFCche v=1\nn,device=K\xF6che v=2', 'latin1'));
+    for (const member of group.urls) {
+      expect(await sendLines(member, db, invalid)).toEqual({
+        status: 400,
+        text: expect.stringContaining('invalid UTF-8'),
+      });
+      expect((await ask(member, { q: 'SHOW SERIES FROM n', db })).text).not.toContain('device');
+    }
+  } finally {
+    await group.stop();
+  }
 });
 
 test('a small query, or one with priority, evicts a larger one from a full budget', () => {
