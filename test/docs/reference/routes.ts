@@ -28,7 +28,7 @@ const influxQuery = z.object({
   db: db.optional(),
   rp,
   epoch: timeUnit.describe('Return numeric timestamps in this unit.'),
-  chunked: z.boolean().optional().describe('Stream the results.'),
+  chunked: z.boolean().optional().describe('Send a JSON document for each series and chunk of rows.'),
   chunk_size: z.int().optional().describe('Rows per chunk.'),
   pretty: z.boolean().optional().describe('Indent the JSON.'),
   partial: z.boolean().optional().describe('Accept incomplete results while group members are offline.'),
