@@ -1,11 +1,12 @@
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { DAMAGES, type DamageKind, damageFile, filesByKind } from '../../cli/commands/chaos/damage.ts';
 import { findingsOf } from '../../cli/commands/status/findings.ts';
 import { fullStatus, statusText } from '../../cli/commands/status/status.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { seededRandom } from '../../core/random/index.ts';
+import { connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { SEED } from '../support/seed.ts';
@@ -13,7 +14,7 @@ import { accepted, lostData, type Recording, recordNode } from './recorded-node.
 
 /*
  * Flips and truncates every kind of file that a stopped node has, and starts a copy of the node on the result. No damage may keep
- * it from starting, or change who can log in. A file with a mirror, and one that is listed below, may cost nothing at all. Any other
+ * it from starting, or change who can log in. A file with a copy, and one that is listed below, may cost nothing at all. Any other
  * may cost data, if `status` then fails and names a command that accepts the loss; it gets a start of its own, so that its report hides no other loss.
  *
  * `npm run soak:damage` sets LATTICE_DAMAGE_SEEDS: that many seeds, with a start for each file. LATTICE_DAMAGE_ONLY picks files.
@@ -21,7 +22,7 @@ import { accepted, lostData, type Recording, recordNode } from './recorded-node.
 const SOAK_SEEDS = Number(process.env['LATTICE_DAMAGE_SEEDS'] ?? 0);
 const ONLY = new RegExp(process.env['LATTICE_DAMAGE_ONLY'] ?? '');
 /** Rebuilt at each start, or from another file. */
-const REDUNDANT = /(end-mark|\.reserve|^mesh\.json|^gateway-#\/buffer\/.*)$/;
+const REDUNDANT = /(\.reserve|^mesh\.json|^gateway-#\/buffer\/.*|^store\/indexes\/.*)$/;
 /** Whatever else is lost, these are not. */
 const PROTECTED = ['alert rules', 'labels', 'KV data', 'audit log', 'backup'];
 const SETTLE_MS = 30_000;
@@ -45,9 +46,8 @@ function plan(): Start[] {
   const groups = Map.groupBy(
     [...all].filter(([kind]) => ONLY.test(kind)),
     ([kind]) => {
-      if (kind.endsWith('.mirror')) return 'mirrors';
-      if (all.has(`${kind}.mirror`) || REDUNDANT.test(kind)) return kind.endsWith('end-mark') ? 'mirrors' : 'mirrored';
-      return 'sole';
+      if (/(\.mirror|\.copy|end-mark)$/.test(kind)) return 'copies';
+      return all.has(`${kind}.mirror`) || all.has(`${kind}.copy`) || REDUNDANT.test(kind) ? 'originals' : 'sole';
     },
   );
   return Array.from({ length: SOAK_SEEDS || 1 }, (_, at) => SEED + at).flatMap((seed) =>
@@ -100,10 +100,15 @@ async function check(node: TestMesh, mayLose: boolean): Promise<string> {
   return reported;
 }
 
-/** Resolves with the failure, if any. */
-async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | undefined> {
+async function copyOfNode(): Promise<TestMesh> {
   const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
   cpSync(recording.node.dataDir, node.dataDir, { recursive: true, preserveTimestamps: true });
+  return node;
+}
+
+/** Resolves with the failure, if any. */
+async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | undefined> {
+  const node = await copyOfNode();
   const done = kinds.map((files) => {
     const random = seededRandom(`${seed} ${damage} ${files[0]}`);
     // The newest segment of a log has the records that are still needed.
@@ -151,3 +156,27 @@ it(
   },
   900_000 * (SOAK_SEEDS * 5 || 1),
 );
+
+it('keeps alerts and backups working when a Raft record is damaged in both copies', async () => {
+  const node = await copyOfNode();
+  onTestFinished(() => node.destroy());
+  for (const suffix of ['', '.mirror']) {
+    const path = join(node.dataDir, `gateway-1/consensus/log/00000000000000000000.log${suffix}`);
+    const bytes = readFileSync(path);
+    bytes[bytes.indexOf('Cold room')]! ^= 1;
+    writeFileSync(path, bytes);
+  }
+  await node.up();
+  await eventually(async () => expect(await lostData(node, recording)).toEqual(['labels']), SETTLE_MS, 300);
+  const status = await lattice('status', '--data', node.dataDir);
+  expect(status).toMatchObject({ code: 1, stdout: expect.stringMatching(/Lost: 1 of .*lattice gap ack damage/) });
+
+  const { username, password } = node.endpoints;
+  const { client, messages } = await connectTo(node, { username, password });
+  onTestFinished(() => client.endAsync(true));
+  await client.subscribeAsync('lattice/alerts/home/freezer');
+  await client.publishAsync('mesh/v1/home/freezer-1/state', '{"temperature":3}', { qos: 1 });
+  await expect.poll(() => messages.map(({ payload }) => payload).join()).toContain('freezer-1');
+  await lattice('gap', 'ack', 'damage', '--data', node.dataDir);
+  await expect.poll(async () => (await fullStatus(node.dataDir)).closed).toBe(true);
+});

@@ -9,6 +9,7 @@ import { writeMirrored } from '../../core/files/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { readEndMark } from '../../core/wal/end-mark.ts';
 import { nodeLogFs } from '../../core/wal/index.ts';
+import type { KeyValue } from '../../gateway/cluster/coordination/index.ts';
 import { command, connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
@@ -16,8 +17,8 @@ import { TestMesh } from '../support/mesh.ts';
 /* A `serve` folder with data of every kind, and the checks of what a copy of it still has. */
 
 const SETTINGS = { broker: { journal: { bytesMax: 2 * 1024 * 1024 } } };
-/** Each device's readings are in another place when the node stops. */
-const DEVICES = ['in-chunk', 'in-store-log', 'in-journal'] as const;
+/** Named for a place that has their readings when the node stops. */
+const DEVICES = ['in-chunk', 'in-buffer', 'in-journal'] as const;
 const READINGS = 50;
 
 interface Login {
@@ -36,15 +37,15 @@ export interface Recording {
 const ask = async <T>(node: TestMesh, path: string, body?: object, method?: 'DELETE'): Promise<T> =>
   (await askGateways(node.endpoints, path, body, method)) as T;
 
-async function post(node: TestMesh, url: string): Promise<string> {
+async function post(node: TestMesh, url: string, body?: string): Promise<string> {
   const headers = { authorization: basicAuthHeader(node.endpoints.username, node.endpoints.password) };
-  const response = await fetch(url, { method: 'POST', headers });
+  const response = await fetch(url, { method: 'POST', headers, body: body ?? null });
   assert(response.ok, `${url}: ${response.status}`);
   return response.text();
 }
 
 const keysOf = async (node: TestMesh, prefix: string): Promise<unknown[]> =>
-  (await ask<{ keyValues: unknown[] }>(node, `/v1/coordination/range?prefix=${prefix}`)).keyValues;
+  (await ask<{ keyValues: KeyValue[] }>(node, `/v1/coordination/range?prefix=${prefix}`)).keyValues.map(({ key, value }) => [key, value]);
 
 const levelsOf = async (node: TestMesh, device: string): Promise<unknown[]> =>
   ((await queryStore(node.endpoints, `SELECT level FROM reading WHERE device = '${device}'`))[0]?.values ?? []).map(
@@ -67,6 +68,8 @@ const READS: Record<string, (node: TestMesh) => Promise<unknown>> = {
   },
   backup: async (node) =>
     (await post(node, `${node.endpoints.gateways[0]?.http}/v1/admin/snapshot`)).includes('app/plan'),
+  'points in the store log': async (node) =>
+    (await queryStore(node.endpoints, 'SELECT level FROM imported'))[0]?.values,
   ...Object.fromEntries(DEVICES.map((device) => [`readings ${device}`, (node: TestMesh) => levelsOf(node, device)])),
 };
 
@@ -139,7 +142,7 @@ async function fill(node: TestMesh): Promise<Recording> {
     command(node, 'user', 'add', user.username, '--password', user.password),
     command(node, 'artifact', 'put', 'firmware', firmware).finally(() => nodeLogFs.unlink(firmware)),
   ]);
-  const [inChunk, inLog, inJournal] = [await device(DEVICES[0]), await device(DEVICES[1]), await device(DEVICES[2])];
+  const [inChunk, inBuffer, inJournal] = [await device(DEVICES[0]), await device(DEVICES[1]), await device(DEVICES[2])];
   const revoked = [await device('stolen'), await device('rotated')];
   await ask(node, '/devices/home/stolen', undefined, 'DELETE');
   const rotated = await device('rotated', '/rotate');
@@ -158,7 +161,7 @@ async function fill(node: TestMesh): Promise<Recording> {
   };
   await store(inChunk);
   await post(node, `${node.endpoints.store.url}/store/compact`);
-  await store(inLog);
+  await store(inBuffer);
   const data: Recording['data'] = {};
   for (const [name, read] of Object.entries(READS)) data[name] = await read(node);
   await kill(node);
@@ -169,6 +172,10 @@ async function fill(node: TestMesh): Promise<Recording> {
   await eventually(async () => assert((await ask<GatewayStatus>(node, '/status')).buffer.refuses));
   await publishReadings(node, inJournal);
   data['readings in-journal'] = LEVELS;
+  const points = LEVELS.map((level, at) => [1_600_000_000_000 + at, level]);
+  const lines = points.map(([timeMs, level]) => `imported level=${level} ${timeMs}`);
+  await post(node, `${node.endpoints.store.url}/write?db=lattice&precision=ms`, lines.join('\n'));
+  data['points in the store log'] = points;
   await kill(node);
   const settingsFile = join(node.dataDir, 'settings.yaml');
   await writeMirrored(settingsFile, JSON.stringify(SETTINGS), { isPlain: true });
