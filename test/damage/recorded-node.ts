@@ -45,7 +45,9 @@ async function post(node: TestMesh, url: string, body?: string): Promise<string>
 }
 
 const keysOf = async (node: TestMesh, prefix: string): Promise<unknown[]> =>
-  (await ask<{ keyValues: KeyValue[] }>(node, `/v1/coordination/range?prefix=${prefix}`)).keyValues.map(({ key, value }) => [key, value]);
+  (await ask<{ keyValues: KeyValue[] }>(node, `/v1/coordination/range?prefix=${prefix}`)).keyValues.map(
+    ({ key, value }) => [key, value],
+  );
 
 const levelsOf = async (node: TestMesh, device: string): Promise<unknown[]> =>
   ((await queryStore(node.endpoints, `SELECT level FROM reading WHERE device = '${device}'`))[0]?.values ?? []).map(
