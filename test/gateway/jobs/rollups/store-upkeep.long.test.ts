@@ -81,7 +81,7 @@ describe('the retention of readings', () => {
 it('a group of three rolls up an import before it expires, also with a store offline', async () => {
   const group = await startGroup(3);
   const members = group.urls.map((url, at) => ({ name: `s${at + 1}`, url }));
-  const login = ownLogin({ site: 'test', siteKey: SITE_KEY }, 'gateway', 'gateway-1');
+  const login = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
   bench = new RollupBench({ url: group.urls[0], group: { members, copies: 2 }, ...login }, group.stop);
   await rollups();
   await importAt(40 * DAY);
