@@ -55,6 +55,8 @@ const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
 /** After this many packets, a connection waits for the next turn of the event loop. Node would read up to 2 MiB in one. */
 const PACKETS_PER_TURN = 1_000;
+/** After a TCP read shorter than its buffer, Node goes on to the next socket by itself. */
+const SHORT_READ_BYTES = 32 * 1_024;
 
 /**
  * Stands between a client's socket and the broker. What the broker reads are whole packets that MQTT allows;
@@ -171,7 +173,8 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
     if (this.destroyed) return;
     if (at < chunk.length) this.#held = this.#isPassing ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
-    if (this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
+    const isDrained = this.#isPassing && chunk.length < SHORT_READ_BYTES;
+    if (!isDrained && this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
     if (!this.#wantsMore) this.#socket.pause();
   };
 
