@@ -45,7 +45,8 @@ export class Outputs {
 
   /** Subscribes to everything, and causes an alert, a shadow update, a dead letter and a decoded message. Resolves with the call that ends it. */
   async listen(site: RecordedSite): Promise<() => Promise<void>> {
-    const { client } = await connectTo(this.#node, this.#node.endpoints);
+    const { username, password } = this.#node.endpoints;
+    const { client } = await connectTo(this.#node, { username, password });
     client.on('message', (topic, payload) => {
       this.lines.add(`topic ${topic}`);
       const json = tryParseJson(payload);

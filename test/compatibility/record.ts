@@ -64,7 +64,7 @@ async function recordOutputs(release: string, file: string): Promise<void> {
       await node.destroy();
     }
   }
-  writeFileSync(file, `${JSON.stringify([...runs[0]!.intersection(runs[1]!)].sort(), null, 2)}\n`);
+  writeFileSync(file, `${JSON.stringify([...runs[0]!].filter((line) => runs[1]!.has(line)).sort(), null, 2)}\n`);
 }
 
 const release = Object.keys(RELEASES).find((version) => git('rev-parse', 'HEAD').startsWith(RELEASES[version]!));

@@ -21,6 +21,7 @@ const LOOK_EVERY_MS = 250;
 const ELECTION_MS = 300;
 const REFERENCE_EVERY_MS = 16_000;
 const STEP_MS_MIN = 1_000;
+const LANDING_ERROR_MS_MAX = 2_000;
 /** What a double that holds a date may be off by, twice. */
 const ROUNDING_MS = 0.002;
 
@@ -87,6 +88,7 @@ class SimulatedSite {
   readonly #members = new Map<number, SimMember>();
   readonly #watched = new Map<number, Watched>();
   readonly #systemSteps: SystemSteps | undefined;
+  readonly #knownOffsetsS = new Set([0]);
   #leader = 0;
   #leaderLife: SimMember | undefined;
   #candidate: { process: number; sinceMs: number } | undefined;
@@ -200,6 +202,7 @@ class SimulatedSite {
       ({ id, isUp }) => isUp && !this.#scenario.liars.some((liar) => liar.process === id),
     );
     const readings: Reading[] = [];
+    this.#noteKnownTimes(this.#world.processes.map(({ clock }) => clock.wallMs(this.#world.nowMs)));
     for (const { id } of honest) {
       const member = this.#members.get(id) as SimMember;
       const { ms, uncertaintyMs } = member.at();
@@ -212,6 +215,7 @@ class SimulatedSite {
       this.#world.trace.mark(ms, uncertaintyMs);
       if (member.node.clock.kind === 'absolute') this.#checkTruth(id, ms, uncertaintyMs);
     }
+    this.#noteKnownTimes(readings.map(({ ms }) => ms));
     this.#checkPairs(readings);
     if (this.#world.nowMs < this.#scenario.settledMs || readings.length < 2) return;
     const alike = readings.filter(({ truth }) => truth === readings[0]?.truth);
@@ -221,6 +225,16 @@ class SimulatedSite {
     this.spreadMaxMs = Math.max(this.spreadMaxMs, spreadMs);
     const uncertaintyMs = Math.max(...readings.map((reading) => reading.uncertaintyMs));
     this.#options.onSettled?.({ spreadMs, uncertaintyMs });
+  }
+
+  /** Whether a step may land here: near true time, or near a time that a system clock or a gateway had at an earlier look. */
+  #isKnownTime(ms: number): boolean {
+    const offsetMs = ms - (WALL_START_MS + this.#world.nowMs);
+    return [...this.#knownOffsetsS].some((knownS) => Math.abs(offsetMs - knownS * 1_000) <= LANDING_ERROR_MS_MAX);
+  }
+
+  #noteKnownTimes(times: readonly number[]): void {
+    for (const ms of times) this.#knownOffsetsS.add(Math.round((ms - WALL_START_MS - this.#world.nowMs) / 1_000));
   }
 
   /** In one life, once it is synchronised: never backwards, never faster or slower than the bound, no other step. */
@@ -233,9 +247,9 @@ class SimulatedSite {
     const passedMs = atMs - before.atMs;
     const wentMs = ms - before.ms;
     if (steps !== before.steps) {
-      // Only faults, which set system clocks and restart the site, leave a clock too far off to slew. #checkTruth and #checkPairs check
-      // where it lands.
-      if (this.#scenario.faults !== 'calm' && Math.abs(wentMs - passedMs) > STEP_MS_MIN) return;
+      // Only faults, which set system clocks and restart the site, leave a clock too far off to slew.
+      const isLarge = Math.abs(wentMs - passedMs) > STEP_MS_MIN;
+      if (this.#scenario.faults !== 'calm' && isLarge && this.#isKnownTime(ms)) return;
       throw new Violation(`g${id} was set again, by ${Math.round(wentMs - passedMs)} ms, ${steps} times in all`);
     }
     const boundMs = passedMs * 500 * PPM + ROUNDING_MS;
