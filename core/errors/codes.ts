@@ -103,7 +103,7 @@ export const ERROR_CODES = {
     remedy: 'Nothing was changed. Use the original key file; see docs/encryption.md.',
   },
   DATA_DAMAGED: {
-    what: 'An encrypted file failed authentication: it is truncated or was changed.',
+    what: 'A file is truncated or corrupt, and no intact copy of it was found.',
     remedy: 'Check the disk, and restore the file from a copy or the site from a backup.',
   },
   JOURNAL_DAMAGED: {
