@@ -1,6 +1,8 @@
 import { cpSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { chunkFiles, flipBit, spoilFirstChunk } from './damage-support.ts';
@@ -52,6 +54,14 @@ it('reports a spoiled chunk before any query, and warns only the queries that to
   expect(await consoleText('/api/mesh')).toMatch(named);
   expect(await command('doctor')).toMatchObject({ code: 1, stdout: expect.stringMatching(named) });
   expect(await command('store', 'check')).toMatchObject({ code: 1, stderr: expect.stringMatching(named) });
+  // With a retention, the store's count of readings proves nothing.
+  await queryStore(node.endpoints, 'ALTER RETENTION POLICY autogen ON lattice DURATION 90d');
+  expect(await fullStatus(node.dataDir)).toMatchObject({
+    closed: false,
+    storeLetsGo: true,
+    storeLacks: 0,
+    storeProblems: [expect.stringMatching(named)],
+  });
   expect(left).toBeGreaterThan(0.9 * READINGS);
   const all = await select(node);
   expect(all).toEqual({ rows: left, warnings: [expect.stringContaining('is damaged')] });
