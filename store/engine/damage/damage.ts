@@ -1,8 +1,10 @@
 import { ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
+import type { Span } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
 import type { StoredFile } from '../points.ts';
+import { ALL_TIME } from '../rollup-backlog.ts';
 import type { StoreState } from '../state.ts';
 import type { Loss, Series, StoreDamage } from '../types.ts';
 import { extentsOf, extentsText, type LostChunk, lostChunksOf } from './file-loss.ts';
@@ -16,6 +18,7 @@ export interface DamageParts {
   nowNs(policy: PolicyRecord): bigint;
 }
 
+const NS_PER_MS = 1_000_000n;
 const EARLIEST_NS = -(2n ** 63n);
 
 /** What the store has lost. A damaged file is its own record: it stays untouched until its loss is settled. */
@@ -92,13 +95,28 @@ export class Damage implements StoreDamage {
     const extents = extentsOf(chunks, oldestNs);
     if (file.isComplete && extents.length === 0) return undefined;
     const what = file.isComplete ? extentsText(extents) : `an unknown part of ${policy.database.name}.${policy.name}`;
+    const hasRollups = ROLLUP_LEVELS.some((level) => level === policy.name);
+    const hint = hasRollups
+      ? ' These are rollups: accepting the loss recomputes those whose readings have not expired.'
+      : '';
+    const rewrite = this.#rewriting(file);
     const loss = {
-      text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.`,
+      text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.${hint}`,
       parts: chunks.length + Number(!file.isComplete),
       extents: file.isComplete ? extents : undefined,
-      settle: this.#rewriting(file),
+      settle: async (): Promise<void> => {
+        if (hasRollups) await this.#invalidate(policy, file.isComplete ? chunks.map(spanOf) : [ALL_TIME]);
+        await rewrite();
+      },
     };
     return { loss, chunks };
+  }
+
+  /** Queries trust verified rollups, so those that are about to be dropped must be read from the readings, and recomputed. */
+  #invalidate(policy: PolicyRecord, spans: readonly Span[]): Promise<void> {
+    for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.doubt(span);
+    policy.database.backlog.add(spans);
+    return this.#parts.compactor.seal();
   }
 
   /** Only the damage that is known now may be left out, not what is found later. */
@@ -106,4 +124,8 @@ export class Damage implements StoreDamage {
     const entries = [...damaged];
     return () => this.#parts.compactor.rewrite(id, { entries, isComplete });
   }
+}
+
+function spanOf({ fromNs, toNs }: LostChunk): Span {
+  return [Number(fromNs / NS_PER_MS), Number(toNs / NS_PER_MS) + 1];
 }

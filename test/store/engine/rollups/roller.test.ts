@@ -1,5 +1,8 @@
 import fc from 'fast-check';
+import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { RollupChecker } from '../../../../store/rollups/index.ts';
+import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
 import { course, DAY, expectedRollups, HOUR, keyOf, MINUTE, type Reading, SiteStore, START_MS } from './site-store.ts';
 
 let store: SiteStore;
@@ -16,6 +19,36 @@ function expectRollups(readings: readonly Reading[], site = store): void {
 
 const old = course('pump', START_MS - 20 * DAY, START_MS, 17 * MINUTE);
 const within = (days: number): number => old.filter(([, atMs]) => atMs >= START_MS + MINUTE - days * DAY).length;
+
+it('recomputes rollups whose loss was accepted, and does not answer queries from them meanwhile', async () => {
+  await store.write(old);
+  await store.rollUp();
+  await store.engine.check();
+  const minutes = () =>
+    store.engine
+      .database('db')!
+      .defaultPolicy!.measurement('reading')!
+      .rollups()
+      .find(({ level }) => level === '1m')!;
+  const checker = new RollupChecker({ engine: store.engine, clock: store.time, log: pino({ level: 'silent' }) });
+  await checker.run();
+  const isVerified = () =>
+    minutes()
+      .verified()
+      .some(([fromMs, toMs]) => fromMs <= old[0]![1] && old[0]![1] < toMs);
+  expect(isVerified()).toBe(true);
+  // Minute rollups have five fields for each reading, so their file is the largest.
+  spoilFirstChunk(chunkFiles(store.dataDir)[0]!);
+  await store.open();
+  const [loss] = store.engine.damage.losses();
+  expect(loss?.text).toMatch(/points of db.1m .* recomputes/);
+  await loss!.settle();
+  await store.open();
+  expect(store.rollups('1m').size).toBeLessThan(old.length);
+  expect(isVerified()).toBe(false);
+  await store.rollUp();
+  expectRollups(old);
+});
 
 describe('retention', () => {
   it.each([

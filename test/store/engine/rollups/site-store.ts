@@ -35,6 +35,10 @@ export class SiteStore {
     return this;
   }
 
+  get dataDir(): string {
+    return this.#folder.path;
+  }
+
   async close(): Promise<void> {
     await this.engine.close();
     this.#folder.remove();
