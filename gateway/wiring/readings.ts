@@ -367,7 +367,7 @@ export class Readings {
       if (!isCounted(record)) return;
       this.#noteTouched(record);
       const key = keyOf(record.reading);
-      recovered.delivery.noteReplayed('store');
+      recovered.delivery.noteReplayed('store', { ...record.reading, code: 'STORE_REJECTED' });
       recovered.tally.storeRejected(key !== undefined);
       if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };

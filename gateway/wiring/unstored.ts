@@ -108,7 +108,9 @@ export class Unstored {
       },
       nowMs,
     );
-    if (refusal === undefined && message.isCounted) this.#options.recovered.delivery.noteReplayed('gateway');
+    if (refusal === undefined && message.isCounted) {
+      this.#options.recovered.delivery.noteReplayed('gateway', { ...sourceOfTopic(topic), code: message.code });
+    }
     return refusal?.error.message;
   }
 

@@ -80,11 +80,15 @@ export class Delivery {
   }
 
   /** A dead letter was stored. One that only some of the stores rejected was never counted as rejected. */
-  noteReplayed(rejectedBy: 'store' | 'gateway'): void {
+  noteReplayed(rejectedBy: 'store' | 'gateway', letter: Pick<DeviceOutcome, 'site' | 'device' | 'code'>): void {
+    const key = keyOf({ ...letter, outcome: 'rejected' });
+    const listed = this.#devices.get(key);
+    if (listed !== undefined && listed.count > 1) this.#devices.set(key, { ...listed, count: listed.count - 1 });
+    else this.#devices.delete(key);
+    this.version++;
     if (rejectedBy === 'store' && this.#storeRejected === 0) return;
     if (rejectedBy === 'store') this.#storeRejected--;
     this.#replayed++;
-    this.version++;
   }
 
   /** Records a loss, or `count` more readings of a known one. */
@@ -168,7 +172,7 @@ export class Delivery {
   }
 }
 
-function keyOf({ site, device, outcome, code }: Omit<DeviceOutcome, 'count'>): string {
+function keyOf({ site, device, outcome, code }: Pick<DeviceOutcome, 'site' | 'device' | 'outcome' | 'code'>): string {
   return `${site}/${device}/${outcome}/${code}`;
 }
 

@@ -155,6 +155,7 @@ describe('readings that give no new point', () => {
     onTestFinished(() => wall.mockRestore());
     expect(await second.readings.replayLetters('all')).toMatchObject({ stored: 1, refused: [{ id: 0 }, { id: 2 }] });
     await counted(second, { received: 3, stored: 1, rejected: 2 });
+    expect((await second.status()).devices.map(({ code }) => code)).toEqual(['READING_SCHEMA', 'TOPIC_INVALID']);
     await eventually(() => expect(points()).toHaveLength(1));
     expect(second.readings.letters.size).toBe(2);
   });
