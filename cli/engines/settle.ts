@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
+import { removeMirrored } from '../../core/files/index.ts';
 import {
   type Endpoints,
   loadEndpoints,
@@ -71,7 +71,7 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
   if (previous !== undefined && (previous.etcd === undefined) !== (etcd === undefined)) {
     // The other coordinator counts epochs of its own, which a gateway would ignore as older than its saved map's.
     for (const name of readdirSync(dataDir).filter((each) => /^gateway-\d+$/.test(each)))
-      await rm(join(dataDir, name, 'shards.json'), { force: true });
+      await removeMirrored(join(dataDir, name, 'shards.json'));
     notes.push(
       `The site now coordinates through ${etcd ? 'etcd' : 'Raft'}. Its earlier KV store, desired configuration and audit log stay in ${coordinatorOf(previous)}.`,
     );

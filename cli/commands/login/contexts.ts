@@ -1,7 +1,8 @@
-import { rm, rmdir } from 'node:fs/promises';
+import { rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { removeMirrored } from '../../../core/files/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
   assertContext,
@@ -48,7 +49,7 @@ export async function logout(name: string, options: Options): Promise<number> {
   assertContext(name);
   if (currentContext() === name) await setCurrentContext(LOCAL);
   for (const file of ['mesh.json', 'settings.yaml', 'operator.key', 'store-gap.json', URL_FILE])
-    await rm(join(contextDir(name), file), { force: true });
+    await removeMirrored(join(contextDir(name), file));
   // The folder stays if it holds deferred audit entries, for the next login.
   await rmdir(contextDir(name)).catch(() => {});
   return print(options, { context: name, isRemoved: true }, `Logged out of ${name}.`);

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { EngineOptions } from '../../../cli/arguments/engine-options.ts';
 import { adoptEngines, withEngineOptions } from '../../../cli/engines/index.ts';
+import { writeMirrored } from '../../../core/files/index.ts';
 import {
   endpointsOf,
   loadSecrets,
@@ -140,4 +141,17 @@ describe('engines in the settings', () => {
 it('does not leave the KV store behind in Raft unless it is forced to', async () => {
   await started(await choose({}));
   await expect(choose({ etcd: 'http://127.0.0.1:1' })).rejects.toMatchObject({ code: 'REFUSED_FOR_SAFETY' });
+});
+
+it("removes the gateways' shard maps and their mirrors when the coordinator changes", async () => {
+  const raft = await choose({});
+  await started({
+    ...raft,
+    sections: { gateway: { agreement: { driver: 'etcd', endpoints: ['http://127.0.0.1:1'] } } },
+  });
+  const folder = join(dataDir, 'gateway-1');
+  mkdirSync(folder);
+  await writeMirrored(join(folder, 'shards.json'), '{}');
+  expect(await adoptEngines(dataDir, raft)).toEqual([expect.stringContaining('through Raft')]);
+  expect(readdirSync(folder)).toEqual([]);
 });
