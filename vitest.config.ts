@@ -13,7 +13,7 @@ const MESH = 'test/integration/**/*.test.ts';
 /** Mocks modules that another file may already have loaded. */
 const MOCKING = 'test/simulation/membership/planted-bugs.long.test.ts';
 const BROKER = 'test/broker/*.test.ts';
-/** Whole meshes run one at a time, after everything else. */
+/** The quick suite's whole mesh runs alone, after everything else. */
 const SERIAL = { fileParallelism: false, sequence: { groupOrder: 1 } };
 
 /** `npm test` selects the projects named quick*, and `npm run test:long` those named long*. */
@@ -35,7 +35,7 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
     exclude: ['test/broker/{crash,links,store,system-topics}.*'],
     env: { LATTICE_TEST_BROKERS: '3' },
   },
-  { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'], ...SERIAL },
+  { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'] },
 ];
 
 const SHARED = {
