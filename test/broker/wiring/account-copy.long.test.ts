@@ -107,6 +107,10 @@ describe.each([false, true])('a damaged file (encrypted: %s)', (isEncrypted) => 
       expect(damageProblems(dataDir), what).toMatchObject([{ code: 'JOURNAL_DAMAGED' }]);
       await broker.stop();
     }
+    const dataDir = await copyOf(folder);
+    flip((bytes) => bytes.findLastIndex((byte) => byte !== 0) - 40)(join(dataDir, 'journal', segment));
+    await expectRevoked(await startBroker(settings, {}, dataDir));
+    expect(damageProblems(dataDir), 'one flipped bit is corrected').toEqual([]);
   });
 });
 
