@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { nodeDamage } from '../gap/damage.ts';
 import type { MeshStatus } from '../status/status.ts';
 import type { CountingDevices, Publication } from './counting-devices.ts';
 import { eventually } from './eventually.ts';
@@ -39,16 +40,20 @@ export async function statusChecks(
   const status = await completeStatus(mesh);
   if (status.delivery === undefined) throw new LatticeError('UNREACHABLE', 'No gateway responds.');
   const { counts, gaps, storedRetries } = status.delivery;
-  if (lostJournals > 0) await runCommand(mesh, 'gap', 'ack', '--all');
+  const damaged = nodeDamage(mesh.dataDir).length;
+  const losses = lostJournals + damaged;
+  if (losses > 0) await runCommand(mesh, 'gap', 'ack', '--all');
   // A lost journal takes its latest counts with it.
   const uncounted = Number(status.storePoints) - (counts.stored - storedRetries);
-  const isCounted = uncounted === 0 || (uncounted > 0 && lostJournals > 0);
+  const isCounted = uncounted === 0 || (uncounted > 0 && losses > 0);
   const checks = [
     readings('status: retries counted as stored', storedRetries),
-    readings('status: stored and not counted', uncounted, lostJournals > 0 ? '>= 0' : '= 0', isCounted),
+    readings('status: stored and not counted', uncounted, losses > 0 ? '>= 0' : '= 0', isCounted),
     exactly('status: queued, rejected or overwritten', counts.queued + counts.rejected + counts.overwritten, 0),
-    exactly('status: gaps', gaps.length, lostJournals, ''),
-    exactly('status: exit code', Number(status.code), Math.min(lostJournals, 1), ''),
+    { name: 'status: losses from damaged files', value: damaged, unit: '', goal: '', ok: true },
+    // A damaged record that held readings is a gap too.
+    exactly('status: gaps', gaps.length, Math.min(Math.max(gaps.length, lostJournals), losses), ''),
+    exactly('status: exit code', Number(status.code), Math.min(losses, 1), ''),
     exactly('status: exit code after gap ack', Number((await completeStatus(mesh)).code), 0, ''),
   ];
   return { status, checks };

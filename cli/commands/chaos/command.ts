@@ -25,7 +25,8 @@ deletes the mesh. No other mesh is touched, nor this machine's clock. If two kin
 freeze, damage, clock. The other faults are kills.
 
 Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if \`lattice status\` disagrees with the
-store. Readings that only a wiped broker held are counted separately. With --json, progress goes to standard error.
+store. Readings that only a wiped broker or a damaged journal record held are counted separately. With --json, progress
+goes to standard error.
 
 Examples:
   $ lattice chaos

@@ -1,5 +1,7 @@
+import { join } from 'node:path';
 import { duration } from '../../../core/command/output.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { damageProblems } from '../../../core/files/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import type { MeshStatus } from '../status/status.ts';
@@ -47,7 +49,7 @@ export async function runDrill(faults: readonly Fault[], options: ThrowawayOptio
 class Drill {
   readonly #mesh: ThrowawayMesh;
   readonly #report: (text: string) => void;
-  /** Readings that may have been on a wiped disk only. */
+  /** Readings that may have been on a wiped disk or in a damaged journal only. */
   readonly #exempt = new Set<Publication>();
   #fleets: CountingDevices[] = [];
   #lostJournals = 0;
@@ -97,7 +99,7 @@ class Drill {
     const { target } = fault;
     if (fault.kind === 'clock') return this.#mesh.stepClock(target, fault.offsetMs, fault.durationMs);
     if (fault.kind === 'freeze') await this.#mesh.freeze(target, fault.durationMs);
-    else if (fault.kind === 'damage') this.#report(`  ${await this.#mesh.damage(target, seededRandom(fault.seed))}`);
+    else if (fault.kind === 'damage') await this.#damage(target, fault.seed);
     else if (fault.kind === 'kill') await this.#mesh.kill(target);
     else await (BROKERS.includes(target) ? this.#wipeBroker(target) : this.#wipeGateway(target));
     // Not awaited: the next fault may strike during this recovery.
@@ -113,6 +115,21 @@ class Drill {
     await this.#untilStored();
     await this.#mesh.kill(name, { loseFolder: true });
     this.#lostJournals++;
+    this.#exemptSince(checkedMs, name);
+  }
+
+  /** A journal has no mirror, so a broker may lose a record. Its readings are exempt only if it reports that. */
+  async #damage(name: string, seed: string): Promise<void> {
+    const checkedMs = Date.now();
+    const isBroker = BROKERS.includes(name);
+    if (isBroker) await this.#untilStored();
+    this.#report(`  ${await this.#mesh.damage(name, seededRandom(seed))}`);
+    if (!isBroker) return;
+    await this.#mesh.untilServing(name);
+    if (damageProblems(join(this.#mesh.dataDir, name)).length > 0) this.#exemptSince(checkedMs, name);
+  }
+
+  #exemptSince(checkedMs: number, name: string): void {
     for (const sent of this.#fleets.flatMap((fleet) => fleet.sent)) {
       if (BROKERS[sent.broker] === name && (sent.acknowledgedMs ?? checkedMs) >= checkedMs) this.#exempt.add(sent);
     }
