@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../support/clock-checks.ts';
 import { eventually } from '../support/eventually.ts';
-import { FakeClock, HOUR_MS } from '../support/fake-clock.ts';
+import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../support/fake-clock.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
@@ -10,7 +10,13 @@ import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
 const SLOW = { timeout: 240_000 };
 const BEHIND_MS = -3 * HOUR_MS;
 
-describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
+const BOOTS = { '3 hours behind': BEHIND_MS, 'in 1970': offsetTo1970Ms(), 'a year ahead': YEAR_MS };
+
+for (const [name, wrongMs] of Object.entries(BOOTS)) {
+  describeWithPeers(`three nodes that boot ${name}`, ['faketime'], () => correction(wrongMs));
+}
+
+function correction(wrongMs: number): void {
   const devices = new TimedDevices();
   const clocks: FakeClock[] = [];
   const nodes: TestMesh[] = [];
@@ -24,7 +30,7 @@ describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
 
   beforeAll(async () => {
     for (let count = 0; count < 3; count++) {
-      const clock = new FakeClock(BEHIND_MS);
+      const clock = new FakeClock(wrongMs);
       const node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: clock.env });
       clocks.push(clock);
       nodes.push(node);
@@ -58,14 +64,16 @@ describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
   it('move the readings of every broker in every store once the clocks are corrected', SLOW, async () => {
     const brokerOf = ({ endpoints, pid }: TestMesh) => endpoints.brokers.find((broker) => broker.pid === pid)!;
     const stops = await Promise.all(nodes.map((node, at) => devices.publish(node, brokerOf(node), `-${at}`)));
-    await storedAt(BEHIND_MS);
+    await storedAt(wrongMs);
     const live = await watchLiveState(first, 'plain-1');
 
-    // The leader's clock alone does not move the site.
-    const { id: leader } = await timeMaster(first);
-    clocks[Number(leader.replace('gateway-', '')) - 1]!.set(0);
-    await expectReported(first, `Mesh time is 3 h behind ${leader}'s system clock`, ['status']);
-    await expectTimeStays(first, BEHIND_MS);
+    // The leader's clock alone does not move the site. Clocks in 1970 have no vote, so there it would.
+    if (wrongMs === BEHIND_MS) {
+      const { id: leader } = await timeMaster(first);
+      clocks[Number(leader.replace('gateway-', '')) - 1]!.set(0);
+      await expectReported(first, `Mesh time is 3 h behind ${leader}'s system clock`, ['status']);
+      await expectTimeStays(first, BEHIND_MS);
+    }
 
     for (const clock of clocks) clock.set(0);
     await storedAt(0);
@@ -83,4 +91,4 @@ describeWithPeers('three nodes that boot 3 hours behind', ['faketime'], () => {
     await eventually(() => command('jobs', 'run', 'repair'), 60_000, 500);
     await eventually(inEveryStore, 60_000, 500);
   });
-});
+}
