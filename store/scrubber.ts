@@ -73,7 +73,7 @@ export class Scrubber {
     const losses = engine.damage.losses();
     for (const { text } of losses) if (!this.#logged.has(text)) log.error({ loss: text }, 'store is damaged');
     this.#logged = new Set(losses.map(({ text }) => text));
-    for (const file of await engine.damage.mend()) log.warn({ file }, 'repaired a damaged file; nothing was lost');
+    for (const file of await engine.damage.repair()) log.warn({ file }, 'repaired a damaged file; nothing was lost');
     for (const loss of losses) {
       if ((await group?.heal(loss)) !== true) continue;
       await loss.settle();

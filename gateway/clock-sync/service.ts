@@ -110,7 +110,7 @@ export class ClockService {
         this.#do({ type: 'exchange', peer, boot, path, exchange }),
       ),
       this.#carrier.onMessage((from, message) => {
-        // The node must know of a suspend before it is told the time.
+        // Report a suspend to the node before the new system time.
         if (message?.type === 'adjust') this.#system.look();
         this.#do({ type: 'message', from, message });
       }),

@@ -219,7 +219,7 @@ export class ColumnarEngine implements Engine {
 
   async check(): Promise<Maintenance> {
     const found = summaryOf(await this.#compactor.check());
-    await this.damage.mend();
+    await this.damage.repair();
     return { ...found, damaged: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0) };
   }
 

@@ -188,7 +188,7 @@ export interface StoreDamage {
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;
   /** Rewrites the files whose faults have cost nothing, and resolves with their paths. */
-  mend(): Promise<string[]>;
+  repair(): Promise<string[]>;
 }
 
 export interface Maintenance {

@@ -73,7 +73,7 @@ export class Artifacts {
 
   /** Reads each chunk once, so that damage is found before a device needs the chunk. */
   async #scrub(): Promise<void> {
-    // Other errors are no damage, and reach whoever needs the chunk.
+    // Other errors are not damage, and surface when a reader needs the chunk.
     for (const chunk of this.#files.names()) if (!this.#isStopped) await this.#files.read(chunk).catch(() => {});
   }
 

@@ -74,14 +74,14 @@ export class Damage implements StoreDamage {
     return true;
   }
 
-  async mend(): Promise<string[]> {
-    const mended: string[] = [];
+  async repair(): Promise<string[]> {
+    const repaired: string[] = [];
     for (const stored of this.#parts.state.points.files.filter(({ file }) => file.needsRewrite)) {
       if (this.#lossOf(stored) !== undefined) continue;
       await this.#rewriting(stored.file)();
-      mended.push(stored.file.path);
+      repaired.push(stored.file.path);
     }
-    return mended;
+    return repaired;
   }
 
   #lossOf({ file, policy: id }: StoredFile): { loss: Loss; chunks: LostChunk[] } | undefined {

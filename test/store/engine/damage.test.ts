@@ -66,9 +66,9 @@ describe.each([false, true])('encrypted: %s', (isEncrypted) => {
     await restart(() => harm(statSync(file).size));
     expect(contentsOf(engine)).toEqual(before);
     expect(losses()).toEqual([]);
-    expect(await engine.damage.mend()).toEqual([file]);
+    expect(await engine.damage.repair()).toEqual([file]);
     await restart();
-    expect(await engine.damage.mend()).toEqual([]);
+    expect(await engine.damage.repair()).toEqual([]);
     expect(contentsOf(engine)).toEqual(before);
   });
 

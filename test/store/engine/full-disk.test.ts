@@ -40,7 +40,7 @@ describe.skipIf(!isMounted)(`a store on a full disk${reason}`, () => {
       expect(() => writeFileSync(ballast, Buffer.alloc(4_000_000))).toThrow(/ENOSPC/);
       engine = await openHere(dataDir);
       expect(contentsOf(engine)).toEqual(before);
-      await expect(engine.damage.mend()).rejects.toThrow(/ENOSPC/);
+      await expect(engine.damage.repair()).rejects.toThrow(/ENOSPC/);
       rmSync(ballast);
       await write(engine, 'm v=3 3');
       expect(await engine.check()).toMatchObject({ points: 3, damaged: 0 });
