@@ -31,11 +31,14 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
+/** Ranges are handed out in turn: one that belongs to a mesh that is stopped, or not yet started, also looks free. */
+let rangesTried = Math.floor(Math.random() * RANGES.end);
+
 /** The first of 64 ports in a row, for a mesh, which takes the first 24 of them or so. */
 export async function freePortBase(): Promise<number> {
   const share = (RANGES.end - RANGES.first) / RANGES.size / WORKERS;
   for (let tries = 0; tries < 50; tries++) {
-    const base = RANGES.first + RANGES.size * (WORKERS * Math.floor(Math.random() * share) + WORKER);
+    const base = RANGES.first + RANGES.size * (WORKERS * (rangesTried++ % share) + WORKER);
     const free = await Promise.all(Array.from({ length: 24 }, (_, offset) => isFree(base + offset)));
     if (free.every(Boolean)) return base;
   }
