@@ -1,0 +1,149 @@
+import { type MetricValue, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
+import type { Shape } from './rows.ts';
+
+/** Bits of `ReadingBatch.flags`. */
+export const FLAGS = {
+  /** Counted by the feed's cursors alone. */
+  plain: 1,
+  /** Describes the device at its timestamp, not at its receipt: a backfill, or an older reading of a message. */
+  history: 2,
+  /** Shows the device's present state, even if the clock was set back. */
+  live: 4,
+  /** Came through a broker's feed. */
+  fed: 8,
+  /** Another gateway owned the shard when it was received. */
+  inherited: 16,
+  /** Its timestamp derives from the receive time. */
+  receiveTimed: 32,
+  /** Its message is not canonical JSON, so live views need it republished. */
+  decoded: 64,
+  /** Its device was removed after it was received: it is stored, but leaves no live state. */
+  removed: 128,
+  /** The account already had it, so statistics and anomalies skip it. */
+  known: 256,
+} as const;
+
+/** In an integer column. */
+export const NONE = -1;
+
+/** Readings as columns. Reading `i` has the values from `valueAt[i]` on, one for each field of `shapes[i]`. */
+export class ReadingBatch {
+  count = 0;
+  valueCount = 0;
+  readonly shapes: Shape[] = [];
+  tsMs: Float64Array;
+  receivedMs: Float64Array;
+  /** Or NONE. */
+  seq: Float64Array;
+  /** Or NONE. */
+  tieBreak: Int32Array;
+  /** The shard of its message. */
+  shard: Uint8Array;
+  /** An index into TIME_QUALITIES. */
+  timeQuality: Uint8Array;
+  flags: Uint16Array;
+  valueAt: Int32Array;
+  /** An index into `strings`, or NONE. */
+  boot: Int32Array;
+  /** A number, 0 or 1 for a boolean, or an index into `strings`. */
+  values: Float64Array;
+  readonly strings: string[] = [];
+
+  /** Columns grow beyond `capacity` as needed, so do not keep one across an append. */
+  constructor(capacity = 1) {
+    this.tsMs = new Float64Array(capacity);
+    this.receivedMs = new Float64Array(capacity);
+    this.seq = new Float64Array(capacity);
+    this.tieBreak = new Int32Array(capacity);
+    this.shard = new Uint8Array(capacity);
+    this.timeQuality = new Uint8Array(capacity);
+    this.flags = new Uint16Array(capacity);
+    this.valueAt = new Int32Array(capacity);
+    this.boot = new Int32Array(capacity);
+    this.values = new Float64Array(4 * capacity);
+  }
+
+  /** Adds a reading and returns its index. The caller sets all of its columns but `valueAt`, and its values. */
+  add(shape: Shape): number {
+    const index = this.count++;
+    if (index === this.tsMs.length) this.#grow(2 * index + 1);
+    this.shapes[index] = shape;
+    this.valueAt[index] = this.valueCount;
+    this.valueCount += shape.series.length;
+    if (this.valueCount > this.values.length) this.values = grown(this.values, 2 * this.valueCount);
+    return index;
+  }
+
+  /** Takes the last reading back. */
+  pop(): void {
+    this.valueCount = this.valueAt[--this.count] as number;
+    this.shapes.pop();
+  }
+
+  /** `shape` is that of `reading.metrics`. */
+  append(shape: Shape, reading: StampedReading, receivedMs = reading.tsMs, flags = 0): number {
+    const index = this.add(shape);
+    this.tsMs[index] = reading.tsMs;
+    this.receivedMs[index] = receivedMs;
+    this.seq[index] = reading.seq ?? NONE;
+    this.tieBreak[index] = reading.tieBreak ?? NONE;
+    this.shard[index] = reading.shard ?? shape.device.shard;
+    this.timeQuality[index] = TIME_QUALITIES.indexOf(reading.timeQuality);
+    this.flags[index] = flags | (reading.isPlain ? FLAGS.plain : 0);
+    this.boot[index] = reading.boot === undefined ? NONE : this.strings.push(reading.boot) - 1;
+    let at = this.valueAt[index] as number;
+    for (const { name } of shape.series) {
+      const value = reading.metrics[name];
+      this.values[at++] = typeof value === 'string' ? this.strings.push(value) - 1 : Number(value);
+    }
+    return index;
+  }
+
+  has(index: number, flag: number): boolean {
+    return ((this.flags[index] as number) & flag) !== 0;
+  }
+
+  value(index: number, field: number): MetricValue {
+    const value = this.values[(this.valueAt[index] as number) + field] as number;
+    const kind = (this.shapes[index] as Shape).kinds[field];
+    return kind === 'number' ? value : kind === 'boolean' ? value === 1 : (this.strings[value] as string);
+  }
+
+  /** One reading as an object, for what is rare: dead letters, traces, overflow. */
+  reading(index: number): StampedReading {
+    const { device: row, series } = this.shapes[index] as Shape;
+    const optional = (value: number | undefined): number | undefined => (value === NONE ? undefined : value);
+    const metrics: StampedReading['metrics'] = {};
+    for (const [field, { name }] of series.entries()) metrics[name] = this.value(index, field);
+    return {
+      site: row.site,
+      device: row.device,
+      boot: this.boot[index] === NONE ? undefined : this.strings[this.boot[index] as number],
+      seq: optional(this.seq[index]),
+      tsMs: this.tsMs[index] as number,
+      timeQuality: TIME_QUALITIES[this.timeQuality[index] as number] as StampedReading['timeQuality'],
+      tieBreak: optional(this.tieBreak[index]),
+      metrics,
+      isPlain: this.has(index, FLAGS.plain) ? true : undefined,
+      shard: this.shard[index] === row.shard ? undefined : this.shard[index],
+    };
+  }
+
+  #grow(capacity: number): void {
+    this.tsMs = grown(this.tsMs, capacity);
+    this.receivedMs = grown(this.receivedMs, capacity);
+    this.seq = grown(this.seq, capacity);
+    this.tieBreak = grown(this.tieBreak, capacity);
+    this.shard = grown(this.shard, capacity);
+    this.timeQuality = grown(this.timeQuality, capacity);
+    this.flags = grown(this.flags, capacity);
+    this.valueAt = grown(this.valueAt, capacity);
+    this.boot = grown(this.boot, capacity);
+  }
+}
+
+function grown<T extends Float64Array | Int32Array | Uint16Array | Uint8Array>(column: T, length: number): T {
+  const longer = new (column.constructor as new (length: number) => T)(length);
+  longer.set(column);
+  return longer;
+}

@@ -1,0 +1,119 @@
+import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
+
+/** A row of the series table. Its cells hold what the pipeline's stages keep for it, and go when the row goes. */
+export interface Row {
+  readonly cells: unknown[];
+}
+
+/** One stage's cell in every row of a kind. Declare it at module level. */
+export class Column<R extends Row, T> {
+  readonly #index: number;
+
+  constructor(kind: { columns: number; prototype: R }) {
+    this.#index = kind.columns++;
+  }
+
+  get(row: R): T | undefined {
+    return row.cells[this.#index] as T | undefined;
+  }
+
+  set<V extends T | undefined>(row: R, value: V): V {
+    row.cells[this.#index] = value;
+    return value;
+  }
+}
+
+/** A stored field of a device. */
+export class SeriesRow implements Row {
+  static columns = 0;
+  readonly cells: unknown[] = new Array(SeriesRow.columns);
+  readonly device: DeviceRow;
+  /** Its key in `storedMetrics`. */
+  readonly name: string;
+
+  constructor(device: DeviceRow, name: string) {
+    this.device = device;
+    this.name = name;
+  }
+}
+
+export type ValueKind = 'number' | 'boolean' | 'string';
+
+/** The fields of a reading, in order, with their types. A device's readings of one form share it. */
+export class Shape implements Row {
+  static columns = 0;
+  readonly cells: unknown[] = new Array(Shape.columns);
+  readonly device: DeviceRow;
+  readonly series: readonly SeriesRow[];
+  readonly kinds: readonly ValueKind[];
+  /** This many fields are metrics; original strings and the list of unavailable metrics follow them. */
+  readonly metricCount: number;
+  readonly unavailable: readonly string[] | undefined;
+
+  constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
+    this.device = device;
+    this.series = Object.keys(stored).map((name) => device.seriesOf(name));
+    this.kinds = Object.values(stored).map((value) => typeof value as ValueKind);
+    this.metricCount = metricCount;
+    this.unavailable = unavailable;
+  }
+
+  matches(stored: StoredFields): boolean {
+    let at = 0;
+    for (const name in stored) {
+      if (this.series[at]?.name !== name || this.kinds[at] !== typeof stored[name]) return false;
+      at++;
+    }
+    return at === this.series.length;
+  }
+}
+
+/** The result of `storedMetrics`. */
+export type StoredFields = Readonly<Record<string, MetricValue>>;
+
+const SHAPES_MAX = 16;
+/** Above the limit on a device's metric names and their texts. Further fields get rows that are not remembered. */
+const SERIES_MAX = 2_100;
+
+export class DeviceRow implements Row {
+  static columns = 0;
+  readonly cells: unknown[] = new Array(DeviceRow.columns);
+  readonly site: string;
+  readonly device: string;
+  readonly key: string;
+  /** The device's own shard; a decoded device's messages may arrive on another. */
+  readonly shard: number;
+  readonly isProbe: boolean;
+  isDeleted = false;
+  // Replaced rather than pushed to, which would reserve 16 more elements in each device.
+  series: readonly SeriesRow[] = [];
+  #shapes: readonly Shape[] = [];
+
+  constructor(site: string, device: string) {
+    this.site = site;
+    this.device = device;
+    this.key = deviceKey(site, device);
+    this.shard = shardOf(site, device);
+    this.isProbe = isProbe(device);
+  }
+
+  seriesOf(name: string): SeriesRow {
+    const known = this.series.find((row) => row.name === name);
+    if (known !== undefined) return known;
+    const row = new SeriesRow(this, name);
+    if (this.series.length < SERIES_MAX) this.series = this.series.concat(row);
+    return row;
+  }
+
+  /** `metricCount` defaults to all fields. */
+  shapeOf(stored: StoredFields, metricCount = Object.keys(stored).length, unavailable?: readonly string[]): Shape {
+    const missing = unavailable?.join(' ');
+    for (const shape of this.#shapes) {
+      if (shape.metricCount === metricCount && shape.matches(stored) && shape.unavailable?.join(' ') === missing)
+        return shape;
+    }
+    const shape = new Shape(this, stored, metricCount, unavailable);
+    this.#shapes = [shape].concat(this.#shapes.slice(0, SHAPES_MAX - 1));
+    return shape;
+  }
+}
