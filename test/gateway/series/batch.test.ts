@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { Column, SeriesRow, SeriesTable } from '../../../gateway/series/index.ts';
+import { Column, SeriesRow, SeriesTable, type Shape, type StoredFields } from '../../../gateway/series/index.ts';
 import { batchOf } from './batch-of.ts';
 
-const reading = (metrics, more = {}) => ({
+const reading = (metrics: StoredFields, more = {}) => ({
   site: 'home',
   device: 'a',
   boot: undefined,
@@ -30,9 +30,10 @@ it('shares a shape between readings of one form, and a row between shapes', () =
   );
   expect(shapes[1]).toBe(shapes[0]);
   expect(new Set(shapes).size).toBe(3);
+  const [first, , third] = shapes as [Shape, Shape, Shape];
   const column = new Column(SeriesRow);
-  column.set(shapes[0].series[1], 'kept');
-  expect(column.get(shapes[2].series[0])).toBe('kept');
-  table.delete(shapes[0].device);
+  column.set(first.series[1] as SeriesRow, 'kept');
+  expect(column.get(third.series[0] as SeriesRow)).toBe('kept');
+  table.delete(first.device);
   expect(column.get(table.rowOf('home', 'a').seriesOf('h'))).toBeUndefined();
 });
