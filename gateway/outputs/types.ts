@@ -1,4 +1,5 @@
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
+import type { ReadingBatch } from '../series/index.ts';
 
 /**
  * A time-series store, as gateways see it. Each driver passes the one contract suite (test/contract/time-series-store.ts).
@@ -19,6 +20,12 @@ export interface TimeSeriesStore {
    * nothing is known to be stored: the same points are to be sent again later.
    */
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult>;
+
+  /**
+   * As `write`, for the readings of `batch` at `indexes`; `rejected[].index` is into `indexes`. Other outputs read the same batch, so it
+   * must not be changed.
+   */
+  writeReadings?(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult>;
 
   /** Runs one InfluxQL statement. Rejects with QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_UNREACHABLE or STORE_AUTH. */
   query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]>;
