@@ -49,6 +49,8 @@ export class Shape implements Row {
   /** This many fields are metrics; original strings and the list of unavailable metrics follow them. */
   readonly metricCount: number;
   readonly unavailable: readonly string[] | undefined;
+  /** Of metrics outside the metric table, as the device last stated them. */
+  units: Record<string, string> | undefined;
 
   constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
     this.device = device;

@@ -12,6 +12,7 @@ import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
+import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 
 export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly gatherer: Pick<Gatherer, 'note' | 'add' | 'forget'> | undefined;
@@ -72,16 +73,21 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if (reading.issues ?? reading.units ?? reading.labels)
         devices.state?.noteFields(site, device, reading, receivedMs);
     },
-    noteReading: (reading, receivedMs, unavailable, how) => {
-      const { site, device, metrics } = reading;
-      discovery.noteReading(reading, unavailable);
-      const isNewest = registry.noteReading(reading, receivedMs, unavailable, how);
-      if (isNewest) devices.noteReading(site, device, valuesOf({ metrics, unavailable }), receivedMs);
-      // Only the feed's messages have a shard.
-      if (isNewest) parts.onNewest?.(reading, how && (how.isLive || 'shard' in how) ? receivedMs : undefined);
-      return isNewest;
+    noteBatch: (batch, from, to) => {
+      for (let at = from; at < to; at++) {
+        if (batch.has(at, FLAGS.removed)) continue;
+        const { reading, seenMs, unavailable, units } = liveReading(batch, at);
+        const { site, device, metrics } = reading;
+        const isHistory = batch.has(at, FLAGS.history);
+        discovery.noteReading(reading, unavailable);
+        if (!registry.noteReading(reading, seenMs, unavailable, { isLive: batch.has(at, FLAGS.live) })) continue;
+        devices.noteReading(site, device, valuesOf({ metrics, unavailable }), seenMs);
+        parts.onNewest?.(reading, !isHistory && batch.has(at, FLAGS.live | FLAGS.fed) ? seenMs : undefined);
+        if (isHistory || !batch.has(at, FLAGS.decoded)) continue;
+        const tsMs = batch.has(at, FLAGS.receiveTimed) && reading.timeQuality === 'none' ? undefined : reading.tsMs;
+        decoded.note(site, device, { tsMs, metrics, unavailable, units } as NormalReading);
+      }
     },
-    noteDecoded: (site, device, reading) => decoded.note(site, device, reading),
     noteAvailability: (site, device, availability) => {
       registry.noteAvailability(site, device, availability);
       devices.noteAvailability(site, device, availability);
@@ -92,6 +98,26 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     },
   };
   return sink;
+}
+
+/** One reading of a batch, as live state sees it. */
+export function liveReading(
+  batch: ReadingBatch,
+  at: number,
+): Pick<Shape, 'unavailable' | 'units'> & { reading: StampedReading; seenMs: number } {
+  const { series, metricCount, unavailable, units } = batch.shapes[at] as Shape;
+  const reading = batch.reading(at);
+  const stored = reading.metrics;
+  if (metricCount < series.length) {
+    reading.metrics = {};
+    for (const { name } of series.slice(0, metricCount)) {
+      // Live state keeps the word: `off` may be one of several modes.
+      const word = typeof stored[name] === 'boolean' ? stored[`"${name}`] : undefined;
+      reading.metrics[name] = word ?? (stored[name] as number);
+    }
+  }
+  const seenMs = batch.has(at, FLAGS.history) ? reading.tsMs : (batch.receivedMs[at] as number);
+  return { reading, seenMs, unavailable, units };
 }
 
 function dropFields(reading: NormalReading, reasons: ReadonlyMap<string, string> | undefined): void {

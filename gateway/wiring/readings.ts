@@ -49,6 +49,7 @@ import {
 } from '../pipeline/replication/index.ts';
 import type { Amendment, Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
+import { FLAGS, SeriesTable } from '../series/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
 import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
@@ -100,6 +101,7 @@ export interface ReadingsOptions {
 
 /** The way of a reading through a gateway: taken in, kept in the buffer, copied to the store; and the account of it. */
 export class Readings {
+  readonly table = new SeriesTable();
   readonly registry: DeviceRegistry;
   readonly discovery: Discovery;
   readonly watch: PipelineWatch;
@@ -166,6 +168,7 @@ export class Readings {
     this.intake = new Intake(
       {
         observer: this.watch,
+        table: this.table,
         ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally },
         registry: liveStateSink({
           registry: this.registry,
@@ -179,10 +182,14 @@ export class Readings {
         chunkBytes: segmentBytesOf(config.buffer) / 4,
         onRefused: (refusal) => this.#unstored.invalid(refusal),
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
-        onTaken: (reading, keptMs) => {
-          devices.gatherer?.note(reading, keptMs);
-          this.alerts.note(reading);
-          this.watcher?.noteDetected(reading);
+        onBuffered: (batch, from, to) => {
+          for (let at = from; at < to; at++) {
+            if (batch.has(at, FLAGS.known)) continue;
+            const reading = batch.reading(at);
+            devices.gatherer?.note(reading, batch.has(at, FLAGS.inherited) ? batch.receivedMs[at] : undefined);
+            this.alerts.note(reading);
+            this.watcher?.noteDetected(reading);
+          }
         },
         onRepeated: (reading, verdict) => {
           if (verdict === 'duplicate') devices.gatherer?.add(reading.site, 'duplicates');

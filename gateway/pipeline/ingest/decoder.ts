@@ -22,9 +22,11 @@ import {
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
+import { FLAGS, ReadingBatch, type SeriesTable } from '../../series/index.ts';
 import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import { isOnEarlierClock, type Taken } from '../retime/index.ts';
+import type { Appendable } from './appender.ts';
 import { Classifier, keyOf, type Verdict } from './classifier.ts';
 
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -60,14 +62,7 @@ export interface Refusal extends InputMessage {
   isCounted: boolean;
 }
 
-export interface DecodedRecord extends Pick<Taken['records'][number], 'timed' | 'bytes'> {
-  record: Readable;
-  /** The receive time of an inherited message. */
-  keptMs?: number | undefined;
-}
-
-export interface Decoded {
-  records: DecodedRecord[];
+export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
 }
 
@@ -88,15 +83,19 @@ export interface IntakeObserver {
 
 export interface DecoderOptions {
   observer?: IntakeObserver;
+  table: SeriesTable;
   dedupIndex: DedupIndex;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
-  /** Receives the devices' live state; may throw READING_SCHEMA. */
-  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'noteReading' | 'remove'> & {
+  /** Receives the devices' live state, in message order. */
+  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
     /** Called first. Removes the reading's fields that exceed a limit on names, and adds an issue for each. */
     noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
-    /** Called for a device's newest reading, unless its message was canonical or a backfill. */
-    noteDecoded?: (site: string, device: string, reading: NormalReading) => void;
+    /**
+     * Keeps no reference to the batch, since a duplicate is taken back afterwards. A reading whose shape may be new comes
+     * alone, and is rejected if this throws READING_SCHEMA.
+     */
+    noteBatch: (batch: ReadingBatch, from: number, to: number) => void;
   };
   onRepeated?: (reading: StampedReading, verdict: 'duplicate' | 'overwrite') => void;
 }
@@ -113,7 +112,7 @@ export class Decoder {
   readonly #options: DecoderOptions;
   /** Another broker's feed may still bring earlier readings of a removed device. */
   readonly #removedMs = new Map<string, number>();
-  #decoded: Decoded = { records: [], refusals: [] };
+  #decoded = emptyDecoded(0);
   readonly #decoding: DecodeOptions;
   #nowMs = 0;
   /** Of the message being decoded, while a trace runs. */
@@ -127,7 +126,7 @@ export class Decoder {
 
   /** A timestamp is in the future if it is ahead of both `nowMs` and the receive time, since the broker's clock may be behind. */
   decode(arrivals: readonly Arrival[], nowMs: number): Decoded {
-    const decoded: Decoded = { records: [], refusals: [] };
+    const decoded = emptyDecoded(arrivals.length);
     this.#decoded = decoded;
     this.#nowMs = nowMs;
     const { observer } = this.#options;
@@ -137,13 +136,19 @@ export class Decoder {
   }
 
   #decodeTraced(arrival: Arrival): DecodedMessage {
-    const { records, refusals } = this.#decoded;
-    const before = { records: records.length, refusals: refusals.length };
+    const { batch, records, refusals } = this.#decoded;
+    const before = { readings: batch.count, records: records.length, refusals: refusals.length };
     const duplicates: StampedReading[] = [];
     this.#duplicates = duplicates;
     this.#decodeOne(arrival);
     this.#duplicates = undefined;
-    const added = records.slice(before.records).map(({ record }) => record);
+    const added = records.slice(before.records);
+    this.#decoded.traced ??= new Map();
+    for (let index = before.readings; index < batch.count; index++) {
+      const record = { type: 'reading', reading: batch.reading(index) } as const;
+      this.#decoded.traced.set(index, record);
+      added.push(record);
+    }
     return { records: added, refusals: refusals.slice(before.refusals), duplicates };
   }
 
@@ -174,7 +179,7 @@ export class Decoder {
     if (this.#options.dedupIndex.has({ site, device, boot, seq })) return;
     // The sequence number of a rejected reading is not missing.
     const gap = { boot, fromSeq: seq, toSeq: seq, cause: error.code };
-    this.#decoded.records.push({ record: { type: 'gap', site, device, atMs: receivedMs, gap } });
+    this.#decoded.records.push({ type: 'gap', site, device, atMs: receivedMs, gap });
   }
 
   #decodeOther(topic: MeshTopic, arrival: Arrival): void {
@@ -200,7 +205,7 @@ export class Decoder {
         return;
       default: {
         const record = reportOf(topic, arrival);
-        if (record !== undefined) this.#decoded.records.push({ record });
+        if (record !== undefined) this.#decoded.records.push(record);
       }
     }
   }
@@ -238,17 +243,26 @@ export class Decoder {
     if (update.error !== undefined) throw update.error;
     if (parsed === undefined) return;
     const reading = stamped(update, parsed, arrival);
-    const stored = storedMetrics(parsed);
-    // Live state keeps the word: `off` may be one of several modes.
-    for (const name in parsed.texts) {
-      if (typeof parsed.metrics[name] === 'boolean') parsed.metrics[name] = parsed.texts[name] as string;
+    reading.metrics = storedMetrics(parsed);
+    const row = this.#options.table.rowOf(site, device);
+    const shape = row.shapeOf(reading.metrics, Object.keys(parsed.metrics).length, parsed.unavailable);
+    shape.units = parsed.units;
+    const flags =
+      (isHistory ? FLAGS.history : arrival.isLive ? FLAGS.live : 0) |
+      (arrival.shard === undefined ? 0 : FLAGS.fed) |
+      (arrival.isInherited ? FLAGS.inherited : 0) |
+      (parsed.tsMs === undefined || parsed.isTimeRelative ? FLAGS.receiveTimed : 0) |
+      (!parsed.isCanonical || update.input ? FLAGS.decoded : 0) |
+      (isRemoved ? FLAGS.removed : 0);
+    const { batch } = this.#decoded;
+    const index = batch.append(shape, reading, arrival.receivedMs, flags);
+    try {
+      registry.noteBatch(batch, index, index + 1);
+    } catch (error) {
+      batch.pop();
+      throw error;
     }
-    const seenMs = isHistory ? reading.tsMs : arrival.receivedMs;
-    const isNewest =
-      !isRemoved && registry.noteReading(reading, seenMs, parsed.unavailable, isHistory ? undefined : arrival);
-    if (isNewest && !isHistory && (!parsed.isCanonical || update.input)) registry.noteDecoded?.(site, device, parsed);
-    reading.metrics = stored;
-    this.#takeReading(reading, arrival, parsed.tsMs === undefined || parsed.isTimeRelative === true);
+    this.#takeReading(reading, arrival, index);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {
@@ -256,24 +270,25 @@ export class Decoder {
     checkStamp(tsMs, Math.max(receivedMs, this.#nowMs));
   }
 
-  #takeReading(reading: StampedReading, arrival: Arrival, isReceiveTimed: boolean): void {
-    const { counts, era, receivedMs } = arrival;
+  #takeReading(reading: StampedReading, arrival: Arrival, index: number): void {
+    const { counts, era } = arrival;
+    const { batch, eras } = this.#decoded;
     const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
     if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict, arrival);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
     if (verdict === 'duplicate') {
       this.#options.dedupIndex.countDuplicate();
       this.#duplicates?.push(reading);
+      batch.pop();
       return;
     }
-    const timed = era && { reading, receivedMs, era, isReceiveTimed };
-    this.#decoded.records.push({
-      record: { type: 'reading', reading },
-      keptMs: keptMsOf(arrival),
-      timed,
-      bytes: undefined,
-    });
+    if (reading.isPlain) batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
+    eras[index] = era;
   }
+}
+
+function emptyDecoded(capacity: number): Decoded {
+  return { batch: new ReadingBatch(capacity), eras: [], records: [], refusals: [] };
 }
 
 function isSetBack(era: ClockEra | undefined): era is ClockEra {
@@ -298,10 +313,6 @@ function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, a
 /** One reading of a message as a message of its own, so that replaying its dead letter does not store the others again. */
 function partOf(arrival: Arrival, { site, device, toPayload }: DeviceUpdate): Arrival {
   return { ...arrival, topic: meshTopic(site, device, 'state'), payload: Buffer.from(toPayload?.() ?? '{}') };
-}
-
-function keptMsOf({ isInherited, receivedMs }: Arrival): number | undefined {
-  return isInherited ? receivedMs : undefined;
 }
 
 /** Also marks the reading as plain if only these counts track it. */

@@ -1,15 +1,15 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { type ClockEra, isProbe, READING_LIMITS, type StampedReading } from '../../../core/protocol/index.ts';
+import { type ClockEra, isProbe, READING_LIMITS } from '../../../core/protocol/index.ts';
+import { FLAGS, type ReadingBatch } from '../../series/index.ts';
+import { encodeRecord } from '../buffer/index.ts';
 import { isOnEarlierClock, isProvisional, KINDS, writeReadingEntry, writeRefusedEntry } from './entries.ts';
 
 /** A batch of the feed, once it is in the buffer and the dead letters. */
 export interface Taken {
-  records: readonly {
-    /** Undefined unless the record is a reading with an era. */
-    timed?: { reading: StampedReading; receivedMs: number; era: ClockEra; isReceiveTimed: boolean } | undefined;
-    bytes?: Uint8Array | undefined;
-  }[];
+  batch: ReadingBatch;
+  /** By index in the batch. */
+  eras: (ClockEra | undefined)[];
   refusals: readonly { receivedMs: number; tieBreak: number; era?: ClockEra | undefined; error: { code: string } }[];
 }
 
@@ -23,7 +23,7 @@ const CHUNK_BYTES = 256 * 1_024;
 
 /** Sorts out what depends on a provisional clock, by era. Of an era that `isFull`, the readings are only counted. */
 export function entriesOf(
-  { records, refusals }: Taken,
+  { batch, eras, refusals }: Taken,
   previousOf: (era: ClockEra) => ClockEra | undefined,
   isFull: (era: ClockEra) => boolean,
 ): EntryChunk[] {
@@ -37,13 +37,15 @@ export function entriesOf(
     chunk.readings += readings;
     return own.isFull ? undefined : chunk.writer;
   };
-  for (const { timed, bytes } of records) {
-    if (timed === undefined || bytes === undefined || isProbe(timed.reading.device)) continue;
-    const { reading, receivedMs, isReceiveTimed } = timed;
+  for (let index = 0; index < batch.count; index++) {
+    let era = eras[index];
+    if (era === undefined) continue;
+    const reading = batch.reading(index);
+    if (isProbe(reading.device)) continue;
+    const receivedMs = batch.receivedMs[index] as number;
     const leadMs = reading.tsMs - receivedMs;
-    let era: ClockEra | undefined = timed.era;
     let kind: number = KINDS.received;
-    if (!isReceiveTimed) {
+    if (!batch.has(index, FLAGS.receiveTimed)) {
       if (reading.timeQuality !== 'sync' || reading.seq === undefined || reading.boot === undefined) continue;
       if (isOnEarlierClock(reading, receivedMs, era)) {
         era = previousOf(era);
@@ -52,7 +54,7 @@ export function entriesOf(
       } else kind = KINDS.synced;
     }
     const writer = writerOf(era, 1);
-    if (writer !== undefined) writeReadingEntry(writer, kind, bytes, leadMs);
+    if (writer !== undefined) writeReadingEntry(writer, kind, encodeRecord({ type: 'reading', reading }), leadMs);
   }
   for (const { receivedMs, tieBreak, era, error } of refusals) {
     const writer = error.code === 'READING_STAMP_FUTURE' ? writerOf(era, 0) : undefined;

@@ -3,7 +3,9 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
+import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { registrySink } from './registry-sink.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
@@ -13,7 +15,15 @@ it('shows the newest values of a device also when the clock was ahead and has be
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
   const intake = new Intake(
-    { clock, log: new MemoryLog(), dedupIndex: new DedupIndex(), tally, registry, onRefused: () => {} },
+    {
+      clock,
+      log: new MemoryLog(),
+      dedupIndex: new DedupIndex(),
+      tally,
+      table: new SeriesTable(),
+      registry: registrySink(registry),
+      onRefused: () => {},
+    },
     0,
   );
   const take = (seq: number, temperature: number, keptMs?: number): Promise<void> =>

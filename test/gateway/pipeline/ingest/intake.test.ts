@@ -5,7 +5,9 @@ import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { decodeRecord, type Readable, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
+import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { registrySink } from './registry-sink.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const TOPIC = '$shard/7/mesh/v1/home/d1/state';
@@ -23,7 +25,8 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
       log,
       dedupIndex,
       tally,
-      registry,
+      table: new SeriesTable(),
+      registry: registrySink(registry),
       onRefused: ({ topic, error }) => refused.push({ topic, code: error.code }),
     },
     0,

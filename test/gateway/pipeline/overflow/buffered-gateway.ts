@@ -13,6 +13,7 @@ import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { BufferLimits } from '../../../../gateway/pipeline/overflow/index.ts';
 import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
+import { SeriesTable } from '../../../../gateway/series/index.ts';
 
 const SILENT = pino({ level: 'silent' });
 
@@ -69,9 +70,18 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const path = join(directory, 'progress.json');
   const recovered = await recover(path, log, SILENT);
   const { dedupIndex, tally } = recovered;
-  const registry = { noteReading: () => true, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
+  const registry = { noteBatch: () => {}, noteAvailability: () => {}, remove: () => {}, noteMeta: () => {} };
   const intake: Intake = new Intake(
-    { clock, log, dedupIndex, tally, registry, onRefused: () => {}, assertRoom: () => care.assertRoom() },
+    {
+      clock,
+      log,
+      dedupIndex,
+      tally,
+      table: new SeriesTable(),
+      registry,
+      onRefused: () => {},
+      assertRoom: () => care.assertRoom(),
+    },
     recovered.takenPosition,
   );
   const replicator = new Replicator({
