@@ -25,6 +25,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['wiring'],
   ],
   gateway: [
+    ['series'],
     ['cluster', 'outputs'],
     ['clock-sync', 'devices', 'inputs', 'jobs'],
     ['pipeline'],
