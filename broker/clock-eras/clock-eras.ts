@@ -56,7 +56,8 @@ export class ClockEras {
     if (result.type === 'state') return { ...result, eras };
     if (result.type !== 'batch') return result;
     const tags = new Set([eras.at(-1)?.tag]);
-    for (const { eraTag } of result.messages) tags.add(eraTag);
+    const { eraTag, length } = result.messages;
+    for (let at = 0; at < length; at++) if (eraTag[at] !== eraTag[at + 1] || at === length - 1) tags.add(eraTag[at]);
     const runs = eras.filter(({ tag }) => tags.has(tag)).map(({ run }) => run);
     return { ...result, eras: eras.filter(({ run }) => runs.includes(run)) };
   }

@@ -1,7 +1,8 @@
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { zeroPerShard } from '../persistence/state/index.ts';
-import type { Batch, Offsets } from './reader.ts';
+import type { Batch } from './reader.ts';
+import type { Offsets } from './scan.ts';
 
 export interface FeedBacklogOptions {
   site: string;
@@ -91,9 +92,10 @@ export class FeedBacklog {
     let total = 0;
     for (const [index] of from) (this.#shards[index] as Shard).activeUntilMs = nowMs + GATEWAY_SILENCE_MS;
     for (const { shard, next } of advances) (this.#shards[shard] as Shard).fetched = next;
-    for (const { shard: index, topic, payload } of messages) {
-      const shard = this.#shards[index] as Shard;
-      const cost = ingestCost(topic, payload.length);
+    const { topicStart, topicEnd, payloadStart, payloadEnd } = messages;
+    for (let at = 0; at < messages.length; at++) {
+      const shard = this.#shards[messages.shard[at]!] as Shard;
+      const cost = MESSAGE_COST + topicEnd[at]! - topicStart[at]! + payloadEnd[at]! - payloadStart[at]!;
       shard.cost = Math.max(0, shard.cost - cost);
       total += cost;
     }

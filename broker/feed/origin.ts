@@ -6,7 +6,8 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { FeedBacklog } from './backlog.ts';
-import { FeedReader, type Offsets, type ReadOptions } from './reader.ts';
+import { FeedReader } from './reader.ts';
+import type { Offsets, ReadOptions } from './scan.ts';
 
 export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
 
@@ -61,7 +62,8 @@ export class FeedOrigin {
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
         if (consumer.site !== this.#options.site) return { type: 'otherSite' };
-        return { type: 'findings', findings: this.#options.inspect(request.inquiry, request.topics, consumer.allows) };
+        const { allows = () => true } = consumer;
+        return { type: 'findings', findings: this.#options.inspect(request.inquiry, request.topics, allows) };
       }
       const offsets: Offsets =
         request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);

@@ -1,31 +1,12 @@
 import { asBuffer } from '../../core/bytes/index.ts';
-import type { FeedAdvance, FeedMessage, FeedResult } from '../../core/protocol/index.ts';
+import type { FeedResult } from '../../core/protocol/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
-import {
-  type FeedMark,
-  type ReceiptContext,
-  type ReceiptVisitor,
-  sequenceOf,
-  visitIngested,
-  zeroPerShard,
-} from '../persistence/state/index.ts';
-
-export type Offsets = readonly (readonly [shard: number, offset: number])[];
+import { type FeedMark, zeroPerShard } from '../persistence/state/index.ts';
+import { AccountNames, type Offsets, type ReadOptions, Scan } from './scan.ts';
 
 export type Batch = Extract<FeedResult, { type: 'batch' }>;
 
-export interface ReadOptions {
-  /** Of topics and payloads. A batch ends with the record that reaches it. */
-  bytesMax: number;
-  /** Whether link filters let the topic reach the consumer. */
-  allows: (topic: string) => boolean;
-}
-
 const READ_BYTES = 256 * 1_024;
-/** Limits the work for one request when few messages are wanted. */
-const SCAN_BYTES_MAX = 4 * 1_024 * 1_024;
-/** A gateway decodes a batch in one turn of the event loop, which under `serve` is also the broker's. */
-const BATCH_MESSAGES = 4_096;
 const RECENT_MARKS_MAX = 64;
 
 /**
@@ -36,6 +17,7 @@ export class FeedReader {
   readonly #store: Pick<BrokerStore, 'log' | 'state'>;
   /** Where recent reads ended, which is where the next ones usually begin. */
   readonly #recent: FeedMark[] = [];
+  readonly #names = new AccountNames();
   #oldest: FeedMark | undefined;
 
   constructor(store: Pick<BrokerStore, 'log' | 'state'>) {
@@ -57,7 +39,7 @@ export class FeedReader {
   async read(from: Offsets, options: ReadOptions): Promise<Batch> {
     const start = this.#markBefore(from) ?? (await this.oldest());
     const head = this.#head();
-    const scan = new Scan(from, start, options);
+    const scan = new Scan(from, [start, head], this.#names, options);
     while (scan.position < head.position && !scan.isFull) {
       const records = await this.#store.log.read(scan.position, READ_BYTES);
       const next = Math.min(records[0]?.position ?? head.position, head.position);
@@ -72,7 +54,7 @@ export class FeedReader {
     if (this.#recent.push({ position: scan.position, offsets: scan.offsets }) > RECENT_MARKS_MAX) this.#recent.shift();
     return {
       type: 'batch',
-      messages: scan.messages,
+      messages: scan.messages(),
       advances: scan.advances(),
       hasMore: scan.position < head.position,
     };
@@ -96,81 +78,12 @@ export class FeedReader {
   async #markAt(position: number): Promise<FeedMark> {
     const { log, state } = this.#store;
     const later = state.feed.marks.find((mark) => mark.position >= position) ?? this.#head();
-    const between = new Scan([], { position, offsets: zeroPerShard() }, { bytesMax: 0, allows: () => false });
+    const between = new Scan([], [{ position, offsets: zeroPerShard() }, later], this.#names, { bytesMax: 0 });
     for (let next = position; next < later.position; ) {
       const records = await log.read(next, READ_BYTES);
       for (const record of records) if (record.position < later.position) between.add(asBuffer(record.payload));
       next = (records.at(-1)?.position ?? later.position) + 1;
     }
     return { position, offsets: later.offsets.map((offset, shard) => offset - between.offsets[shard]!) };
-  }
-}
-
-/** Counts the messages of consecutive records and collects the requested ones. */
-class Scan implements ReceiptVisitor {
-  readonly messages: FeedMessage[] = [];
-  position: number;
-  offsets: number[];
-  readonly #options: ReadOptions;
-  readonly #from = zeroPerShard().fill(Number.POSITIVE_INFINITY);
-  readonly #found = zeroPerShard();
-  readonly #filtered = zeroPerShard();
-  #bytes = 0;
-  #scannedBytes = 0;
-
-  constructor(from: Offsets, start: FeedMark, options: ReadOptions) {
-    for (const [shard, offset] of from) this.#from[shard] = offset;
-    this.position = start.position;
-    this.offsets = [...start.offsets];
-    this.#options = options;
-  }
-
-  get isFull(): boolean {
-    if (this.messages.length >= BATCH_MESSAGES) return true;
-    return this.#bytes >= this.#options.bytesMax || this.#scannedBytes >= SCAN_BYTES_MAX;
-  }
-
-  jumpTo({ position, offsets }: FeedMark): void {
-    this.position = position;
-    this.offsets = offsets;
-  }
-
-  add(record: Buffer): void {
-    const lost = visitIngested(record, this);
-    if (lost !== undefined) for (const [shard, count] of lost.entries()) this.offsets[shard]! += count;
-    this.#scannedBytes += record.length;
-    this.position += 1;
-  }
-
-  wants(shard: number): boolean {
-    return this.offsets[shard]!++ >= this.#from[shard]!;
-  }
-
-  take(shard: number, index: number, context: ReceiptContext, topic: string, payload: Buffer): void {
-    this.#found[shard]!++;
-    if (!this.#options.allows(topic)) {
-      this.#filtered[shard]!++;
-      return;
-    }
-    this.#bytes += topic.length + payload.length + (context.properties?.length ?? 0);
-    this.messages.push({
-      shard,
-      offset: this.offsets[shard]! - 1,
-      sequence: sequenceOf({ position: this.position, index }),
-      receivedMs: context.receivedMs,
-      isClockSynced: context.isClockSynced,
-      eraTag: context.eraTag,
-      account: context.account,
-      topic,
-      payload,
-      properties: context.properties === undefined ? undefined : Buffer.from(context.properties, 'base64'),
-    });
-  }
-
-  advances(): FeedAdvance[] {
-    return this.offsets.flatMap((next, shard) => {
-      const passed = next - this.#from[shard]!;
-      return passed > 0 ? [{ shard, next, lost: passed - this.#found[shard]!, filtered: this.#filtered[shard]! }] : [];
-    });
   }
 }

@@ -83,7 +83,7 @@ export class FeedRelay {
     const answer = (result: FeedResult): void => respond(encodeFeedResponse({ ...result, id: request.id }));
     if (request.type === 'origins') answer(this.#origins());
     else if (request.origin === federation.brokerId) {
-      void origin.answer(request, { site, isGateway, bytesMax: LOCAL_BATCH_BYTES, allows: () => true }).then(answer);
+      void origin.answer(request, { site, isGateway, bytesMax: LOCAL_BATCH_BYTES }).then(answer);
     } else {
       const token = this.#nextToken++;
       const timer = clock.setTimer(2 * FEED_WAIT_MS_MAX, () => this.#fail(token));

@@ -1,7 +1,9 @@
+import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import type { ClockEra } from './clock-era.ts';
+import { FeedMessages } from './feed-messages.ts';
 import { SHARD_COUNT } from './shards.ts';
 import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from './trace.ts';
 
@@ -62,25 +64,6 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
 ]);
 export type FeedRequest = z.infer<typeof feedRequestSchema>;
 
-export interface FeedMessage {
-  shard: number;
-  offset: number;
-  /** Journal position * 4096 + index in the record: unique and ascending at one origin. */
-  sequence: number;
-  /** The origin's wall time on receipt, in whole ms. */
-  receivedMs: number;
-  /** False when the origin had not yet synchronized its clock. */
-  isClockSynced: boolean;
-  /** The era of `receivedMs`; absent if the origin records none. */
-  eraTag?: number | undefined;
-  /** The publishing account; empty for the broker itself. */
-  account: string;
-  topic: string;
-  payload: Buffer;
-  /** MQTT 5 properties in their wire encoding. */
-  properties?: Buffer | undefined;
-}
-
 export interface FeedShardState extends FeedCursor {
   /** Messages journalled so far, which is the next offset. */
   received: number;
@@ -110,7 +93,7 @@ export type FeedResult =
       /** All that the origin remembers. */
       eras?: ClockEra[];
     }
-  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessage[]; hasMore: boolean; eras?: ClockEra[] }
+  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessages; hasMore: boolean; eras?: ClockEra[] }
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** A broker is inspected only by its own site. */
@@ -123,6 +106,7 @@ const FLAG_CLOCK_SYNCED = 1;
 const FLAG_PROPERTIES = 2;
 const ERA_TAG_SHIFT = 2;
 const MESSAGE_OVERHEAD_BYTES = 32;
+const MESSAGE_BYTES_MIN = 15;
 
 const malformed = (detail: string): Error => new LatticeError('PACKET_MALFORMED', `Invalid feed packet: ${detail}`);
 
@@ -139,10 +123,8 @@ export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
 
 /** A JSON header, then the messages of a batch. A topic or account is spelled once and then referred to by number. */
 export function encodeFeedResponse(response: FeedResponse): Buffer {
-  const messages = response.type === 'batch' ? response.messages : [];
-  const writer = new ByteWriter(
-    messages.reduce((sum, { payload }) => sum + payload.length + MESSAGE_OVERHEAD_BYTES, 256),
-  );
+  const messages = response.type === 'batch' ? response.messages : new FeedMessages(0);
+  const writer = new ByteWriter(messages.bytes.length + messages.length * MESSAGE_OVERHEAD_BYTES + 256);
   writer.text(JSON.stringify({ ...response, messages: undefined }));
   const numbers = new Map<string, number>();
   const writeName = (text: string): void => {
@@ -152,48 +134,69 @@ export function encodeFeedResponse(response: FeedResponse): Buffer {
     numbers.set(text, numbers.size);
     writer.text(text);
   };
-  for (const message of messages) {
-    const flags = (message.isClockSynced ? FLAG_CLOCK_SYNCED : 0) | (message.properties ? FLAG_PROPERTIES : 0);
-    writer.byte(flags | ((message.eraTag ?? 0) << ERA_TAG_SHIFT));
-    writer.byte(message.shard);
-    writer.varint(message.offset);
-    writer.varint(message.sequence);
-    writer.finite(message.receivedMs);
-    writeName(message.account);
-    writeName(message.topic);
-    writer.sized(message.payload);
-    if (message.properties) writer.sized(message.properties);
+  for (let index = 0; index < messages.length; index++) {
+    const properties = messages.properties.get(index);
+    const flags = (messages.isClockSynced[index] ? FLAG_CLOCK_SYNCED : 0) | (properties ? FLAG_PROPERTIES : 0);
+    writer.byte(flags | (messages.eraTag[index]! << ERA_TAG_SHIFT));
+    writer.byte(messages.shard[index]!);
+    writer.varint(messages.offset[index]!);
+    writer.varint(messages.sequence[index]!);
+    writer.finite(messages.receivedMs[index]!);
+    writeName(messages.accounts[messages.account[index]!]!);
+    writeName(messages.topic(index));
+    writer.sized(messages.payload(index));
+    if (properties) writer.sized(properties);
   }
   return writer.written();
 }
 
-/** Payloads are views on the given bytes. Throws PACKET_MALFORMED. */
+/** The messages refer to the given bytes. Throws PACKET_MALFORMED. */
 export function decodeFeedResponse(bytes: Uint8Array): FeedResponse {
   const reader = new ByteReader(asBuffer(bytes), malformed);
   const response = tryParseJson<FeedResponse | null>(reader.sized());
   if (typeof response?.id !== 'number') throw malformed('The header has no id.');
-  if (response.type !== 'batch') return response;
-  const names: string[] = [];
-  const readName = (): string => {
-    const number = reader.varint(names.length);
-    if (number === names.length) names.push(reader.text(bytes.length));
-    return names[number] as string;
-  };
-  response.messages = [];
-  while (reader.hasMore) {
-    const flags = reader.byte();
-    response.messages.push({
-      shard: reader.byte(),
-      offset: reader.varint(),
-      sequence: reader.varint(),
-      receivedMs: reader.finite(),
-      isClockSynced: (flags & FLAG_CLOCK_SYNCED) !== 0,
-      eraTag: flags >> ERA_TAG_SHIFT || undefined,
-      account: readName(),
-      topic: readName(),
-      payload: reader.sized(),
-      properties: (flags & FLAG_PROPERTIES) === 0 ? undefined : reader.sized(),
-    });
-  }
+  if (response.type === 'batch') response.messages = readMessages(reader, asBuffer(bytes));
   return response;
+}
+
+function readMessages(reader: ByteReader, bytes: Buffer): FeedMessages {
+  const messages = new FeedMessages(Math.ceil((bytes.length - reader.at) / MESSAGE_BYTES_MIN));
+  messages.bytes = bytes;
+  const starts: number[] = [];
+  const ends: number[] = [];
+  const accountOfName = new Map<number, number>();
+  const readName = (): number => {
+    const number = reader.varint(starts.length);
+    if (number < starts.length) return number;
+    const name = reader.sized();
+    if (!isUtf8(name)) throw malformed('A string is not valid UTF-8.');
+    starts.push(reader.at - name.length);
+    ends.push(reader.at);
+    return number;
+  };
+  const addAccount = (name: number): number => {
+    accountOfName.set(name, messages.accounts.length);
+    return messages.accounts.push(bytes.toString('utf8', starts[name], ends[name])) - 1;
+  };
+  while (reader.hasMore) {
+    const index = messages.length++;
+    const flags = reader.byte();
+    messages.isClockSynced[index] = flags & FLAG_CLOCK_SYNCED;
+    messages.eraTag[index] = flags >> ERA_TAG_SHIFT;
+    messages.shard[index] = reader.byte();
+    messages.offset[index] = reader.varint();
+    messages.sequence[index] = reader.varint();
+    messages.receivedMs[index] = reader.finite();
+    const account = readName();
+    messages.account[index] = accountOfName.get(account) ?? addAccount(account);
+    const topic = readName();
+    messages.topicStart[index] = starts[topic]!;
+    messages.topicEnd[index] = ends[topic]!;
+    const payloadBytes = reader.varint();
+    messages.payloadStart[index] = reader.at;
+    reader.skip(payloadBytes);
+    messages.payloadEnd[index] = reader.at;
+    if ((flags & FLAG_PROPERTIES) !== 0) messages.properties.set(index, reader.sized());
+  }
+  return messages;
 }

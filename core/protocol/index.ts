@@ -89,13 +89,13 @@ export {
   FEED_WAIT_MS_MAX,
   type FeedAdvance,
   type FeedCursor,
-  type FeedMessage,
   type FeedRequest,
   type FeedResponse,
   type FeedResult,
   type FeedShardState,
   feedRequestSchema,
 } from './feed.ts';
+export { type FeedMessage, FeedMessages } from './feed-messages.ts';
 export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fence.ts';
 export { fnv1a } from './fnv1a.ts';
 export { type Gap, gapSchema } from './gap.ts';

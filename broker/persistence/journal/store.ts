@@ -13,12 +13,11 @@ import {
   type DeliveryId,
   decodeRecord,
   encodeRecord,
+  IngestedCursor,
   type PublishRecord,
-  type ReceiptVisitor,
   type Session,
   type StateBounds,
   shardsOf,
-  visitIngested,
 } from '../state/index.ts';
 import { mirrorCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
@@ -85,8 +84,8 @@ export class BrokerStore {
   beforeAppend: () => void = () => {};
   /** Called before every write, so that deferred records keep their order and share its sync. */
   flushDeferred: () => void = () => {};
-  /** Called after each record has taken effect. */
-  onRecord: () => void = () => {};
+  /** Called after each record has taken effect. Its bytes may be reused once the call returns. */
+  onRecord: (position: number, record: Buffer) => void = () => {};
   /** The error code of the last write, if it failed. */
   fault: string | undefined;
   /** Told of each record of messages that did not come over a link, in the turn in which it is applied; packets are left out. */
@@ -259,7 +258,7 @@ export class BrokerStore {
         this.fault = undefined;
         onCommitted(position);
         this.state.feed.passed(position, encoded.length);
-        this.onRecord();
+        this.onRecord(position, encoded);
         this.#checkpointIfDue();
         if (this.log.gaps.length > 0) this.#reportGaps();
       },
@@ -375,13 +374,7 @@ export class BrokerStore {
   async #replay(fromPosition: number): Promise<boolean> {
     const { state, log } = this;
     const { feed } = state;
-    const counter: ReceiptVisitor = {
-      wants: () => true,
-      take: (shard, _index, { account }, topic, payload) => {
-        feed.count(shard);
-        if (account.startsWith(BRIDGE_SESSION_PREFIX)) feed.noteBridged(topic, payload);
-      },
-    };
+    const cursor = new IngestedCursor();
     let next = fromPosition;
     let isWhole = true;
     for (
@@ -394,7 +387,12 @@ export class BrokerStore {
         if (!isWhole) feed.epoch = undefined;
         // A copy, so that one small payload does not keep the whole chunk in memory.
         state.apply(position, decodeRecord(Uint8Array.from(payload)));
-        visitIngested(asBuffer(payload), counter);
+        cursor.open(asBuffer(payload));
+        while (cursor.next()) {
+          feed.count(cursor.shard);
+          if (cursor.account().startsWith(BRIDGE_SESSION_PREFIX))
+            feed.noteBridged(cursor.topic(), cursor.bytes.subarray(cursor.payloadStart, cursor.payloadEnd));
+        }
         feed.passed(position, payload.length);
         this.#bytesSinceCheckpoint += payload.length;
         next = position + 1;

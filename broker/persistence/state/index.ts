@@ -8,7 +8,7 @@ export {
 } from './batch.ts';
 export { type FeedMark, zeroPerShard } from './feed-state.ts';
 export { fingerprintOf, isRetransmission } from './fingerprint.ts';
-export { visitIngested } from './ingested.ts';
+export { IngestedCursor } from './ingested.ts';
 export {
   createDelivery,
   type Delivery,
@@ -43,7 +43,6 @@ export {
   type Receipt,
   type ReceiptContext,
   ReceiptsWriter,
-  type ReceiptVisitor,
   shardsOf,
   withProperties,
 } from './receipts.ts';

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { type ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { forwardedProperties, type MessageProperties, propertiesEnd } from '../../properties/index.ts';
 import type { Qos } from './message.ts';
 
@@ -34,12 +34,12 @@ export interface Receipt extends ReceiptContext {
   shard: number;
 }
 
-const HEADER_BYTES = 9;
-const FOOTER_BYTES = 6;
-const FLAG_CLOCK_SYNCED = 1;
-const FLAG_PROPERTIES = 2;
-const ERA_TAG_SHIFT = 2;
-const PUBLISH_QOS_MASK = 6;
+export const HEADER_BYTES = 9;
+export const FOOTER_BYTES = 6;
+export const FLAG_CLOCK_SYNCED = 1;
+export const FLAG_PROPERTIES = 2;
+export const ERA_TAG_SHIFT = 2;
+export const PUBLISH_QOS_MASK = 6;
 const PUBLISH_RETAIN = 1;
 
 /** Builds one record after another in the same memory. */
@@ -130,36 +130,6 @@ export function isFeedOnly(record: Buffer): boolean {
   return ((record[HEADER_BYTES] as number) & PUBLISH_QOS_MASK) === 0;
 }
 
-export interface ReceiptVisitor {
-  /** Called once for each ingested message, in order. Only wanted messages are decoded. */
-  wants(shard: number): boolean;
-  take(shard: number, index: number, context: ReceiptContext, topic: string, payload: Buffer): void;
-}
-
-export function visitReceipts(record: Buffer, visitor: ReceiptVisitor): void {
-  const shards = shardsOf(record);
-  const footerAt = record.length - FOOTER_BYTES;
-  const contexts = new ByteReader(record.subarray(record.readUInt32BE(footerAt), footerAt - shards.length), RangeError);
-  const packets = new ByteReader(record, RangeError, HEADER_BYTES);
-  const nextContextIndex = (): number => (contexts.hasMore ? contexts.varint() : -1);
-  let contextIndex = nextContextIndex();
-  let context: ReceiptContext | undefined;
-  for (let index = 0; index < shards.length; index++) {
-    if (index === contextIndex) {
-      context = readContext(contexts);
-      contextIndex = nextContextIndex();
-    }
-    const shard = shards[index] as number;
-    if (shard !== NO_SHARD && visitor.wants(shard)) {
-      const { topic, payload, properties } = readPacket(packets, 0);
-      visitor.take(shard, index, withProperties(context as ReceiptContext, properties), topic, payload);
-    } else {
-      packets.byte();
-      packets.skip(packets.varint());
-    }
-  }
-}
-
 export function withProperties(context: ReceiptContext, properties: MessageProperties | undefined): ReceiptContext {
   return properties === undefined ? context : { ...context, properties: properties.encoded };
 }
@@ -189,18 +159,4 @@ export function readPacket(reader: ByteReader, stampMs: number): JournalledPacke
     retain,
     properties: forwardedProperties(rest, 0, stampMs),
   };
-}
-
-function readContext(reader: ByteReader): ReceiptContext {
-  const flags = reader.byte();
-  const isClockSynced = (flags & FLAG_CLOCK_SYNCED) !== 0;
-  const eraTag = flags >> ERA_TAG_SHIFT || undefined;
-  const context: ReceiptContext = {
-    receivedMs: reader.double(),
-    isClockSynced,
-    eraTag,
-    account: reader.prefixedText(2),
-  };
-  if ((flags & FLAG_PROPERTIES) !== 0) context.properties = reader.sized().toString('base64');
-  return context;
 }

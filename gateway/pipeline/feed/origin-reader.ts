@@ -218,13 +218,13 @@ export class OriginReader {
     const count = advances.reduce((sum, { lost }) => sum + lost, 0);
     if (count === 0) return [];
     const affected = new Set(advances.filter(({ lost }) => lost > 0).map(({ shard }) => shard));
-    const sources = messages.flatMap(({ shard, topic }) => (affected.has(shard) && parseMeshTopic(topic)) || []);
+    const sources = [...messages].flatMap(({ shard, topic }) => (affected.has(shard) && parseMeshTopic(topic)) || []);
     const devices = new Set(sources.map((source) => deviceKey(source.site, source.device)));
     const nowMs = Math.round(clock.wallMs());
     const cause = 'FEED_MESSAGES_LOST';
     delivery.noteJournalDrops(journal, owns, nowMs, [...devices]);
     log.error({ code: cause, origin: this.#origin, count }, ERROR_CODES[cause].what);
-    const toMs = messages[0]?.receivedMs ?? nowMs;
+    const toMs = messages.length > 0 ? messages.receivedMs[0]! : nowMs;
     const gap = { node: this.#origin, to: this.#options.gateway, cause, count, fromMs: toMs, toMs };
     return [{ type: 'linkgap', site, gap }];
   }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { FeedBacklog, GATEWAY_SILENCE_MS } from '../../../broker/feed/backlog.ts';
 import { FairIntake, type IntakeShare } from '../../../broker/feed/fair-intake.ts';
 import { FeedState } from '../../../broker/persistence/state/feed-state.ts';
-import type { FeedMessage } from '../../../core/protocol/index.ts';
+import { type FeedMessage, FeedMessages } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 
 const STEP_MS = 100;
@@ -88,7 +88,9 @@ class Site {
     for (const { shard } of messages) this.#offsets.set(shard, this.#offsets.get(shard)! + 1);
     const advances = [...this.#offsets].map(([shard, next]) => ({ shard, next, lost: 0, filtered: 0 }));
     this.backlog.requested(from, 0);
-    this.backlog.served(from, { type: 'batch', messages, advances, hasMore: this.journal.length > 0 });
+    const rest = { offset: 0, sequence: 0, receivedMs: 0, isClockSynced: true, account: '' };
+    const columns = FeedMessages.of(messages.map(({ shard, topic, payload }) => ({ shard, topic, payload, ...rest })));
+    this.backlog.served(from, { type: 'batch', messages: columns, advances, hasMore: this.journal.length > 0 });
   }
 }
 

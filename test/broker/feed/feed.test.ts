@@ -40,7 +40,9 @@ describe('the feed of one broker', () => {
     const { epoch } = await consumer.state();
     const poll = consumer.ask('batch', { type: 'fetch', origin, epoch, from: [[shard, 0]], waitMs: 60_000 });
     for (const device of [2, 1]) await consumer.client.mqtt.publishAsync(stateTopic(device), 'x', { qos: 1 });
-    expect(await poll).toMatchObject({ messages: [{ topic: TOPIC }], advances: [{ shard, next: 1, lost: 0 }] });
+    const { messages, advances } = await poll;
+    expect([...messages]).toMatchObject([{ topic: TOPIC }]);
+    expect(advances).toMatchObject([{ shard, next: 1, lost: 0 }]);
   });
 
   it('keeps the greatest commit, and ends the epoch when a consumer is ahead of the journal', async () => {

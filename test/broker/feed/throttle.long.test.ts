@@ -36,7 +36,7 @@ async function gatewayAt(port: number): Promise<() => Promise<FeedMessage[]>> {
     const from = [...offsets.entries()];
     const batch = await consumer.ask('batch', { type: 'fetch', origin: 'b1', epoch, from, waitMs: 0 });
     for (const { shard, next } of batch.advances) offsets[shard] = next;
-    return batch.messages;
+    return [...batch.messages];
   };
   await fetch();
   return fetch;

@@ -4,7 +4,7 @@ import {
   decodeFeedResponse,
   encodeFeedResponse,
   type FeedMessage,
-  type FeedResponse,
+  FeedMessages,
 } from '../../../core/protocol/index.ts';
 
 const bytes = fc.uint8Array().map((array) => Buffer.from(array));
@@ -15,19 +15,20 @@ const message: fc.Arbitrary<FeedMessage> = fc.record({
   sequence: fc.maxSafeNat(),
   receivedMs: fc.maxSafeNat(),
   isClockSynced: fc.boolean(),
+  eraTag: fc.option(fc.integer({ min: 1, max: 63 }), { nil: undefined }),
   account: name,
   topic: name,
   payload: bytes,
   properties: fc.option(bytes, { nil: undefined }),
 });
-const batch = fc
-  .array(message, { minLength: 1 })
-  .map((messages): FeedResponse => ({ id: 1, type: 'batch', advances: [], hasMore: false, messages }));
 
 it('a batch decodes to what was encoded, and a truncated one is refused', () => {
-  const property = fc.property(batch, (response) => {
-    const encoded = encodeFeedResponse(response);
-    expect(decodeFeedResponse(encoded)).toEqual(response);
+  const property = fc.property(fc.array(message, { minLength: 1 }), (messages) => {
+    const header = { id: 1, type: 'batch' as const, advances: [], hasMore: false };
+    const encoded = encodeFeedResponse({ ...header, messages: FeedMessages.of(messages) });
+    const decoded = decodeFeedResponse(encoded);
+    expect(decoded).toMatchObject(header);
+    expect(decoded.type === 'batch' && [...decoded.messages]).toEqual(messages);
     expect(() => decodeFeedResponse(encoded.subarray(0, -1))).toThrow(
       expect.objectContaining({ code: 'PACKET_MALFORMED' }),
     );

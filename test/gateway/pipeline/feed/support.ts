@@ -7,6 +7,7 @@ import {
   encodeFeedResponse,
   type FeedCursor,
   type FeedMessage,
+  FeedMessages,
   type FeedRequest,
   type FeedResult,
   meshDelivery,
@@ -81,7 +82,7 @@ export class TestOrigin {
     const messages = this.messages.slice(first, first + BATCH_MAX);
     const next = first + messages.length;
     const advances = next > from ? [{ shard: SHARD, next, lost: first - from, filtered: 0 }] : [];
-    return { type: 'batch', messages, advances, hasMore: next < this.messages.length };
+    return { type: 'batch', messages: FeedMessages.of(messages), advances, hasMore: next < this.messages.length };
   }
 }
 
