@@ -1,19 +1,26 @@
-import type { Field, Measurement } from '../../engine/index.ts';
+import type { Field, Measurement, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
 import { asFar } from '../far.ts';
 import { kindOfRef, TIME_MIN_NS } from '../plan/index.ts';
 import {
+  type FoldRange,
   foldSeries,
   foldsFor,
+  type Grid,
   isExact,
   type Passed,
   partsOf,
   type VectorCall,
   type VectorWindow,
 } from '../vector/index.ts';
+import { endOf } from './end-point.ts';
 import { type Fold, type Place, placeOf } from './fold.ts';
 import type { BoundSeries, SeriesGroup } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
+import { type GridRange, zonedGrids } from './zoned-grids.ts';
+
+/** A longer range is narrowed to the data before its zone is looked up day by day: without a lower bound it starts in 1677. */
+const LONG_RANGE_NS = 3n * 366n * 86_400_000_000_000n;
 
 /** A function of a field, and where its points go. */
 export interface ColumnRequest {
@@ -36,7 +43,7 @@ export async function foldColumns(
 ): Promise<boolean> {
   const calls = requests.flatMap((request) => callOf(measurement, request) ?? []);
   const { interval } = options;
-  const isGridPlain = interval === undefined || (options.timeZone === undefined && isExact(interval));
+  const isGridPlain = interval === undefined || isExact(interval);
   const isPlain = groups.every(({ series }) => series.every(({ condition }) => condition === true));
   if (calls.length < requests.length || options.beside.length > 0 || !isGridPlain || !isPlain) return false;
   const lists = groups.flatMap(({ dimensions, series: members }) => {
@@ -46,8 +53,9 @@ export async function foldColumns(
       series: some.map(({ series }) => series),
     }));
   });
-  const range = rangeWithin(options, run);
-  const request = { calls, grid: interval, parts: partsOf(measurement, calls, range, interval) };
+  const members = lists.flatMap(({ series }) => series);
+  const ranges = await gridsOf(measurement, members, calls, options, rangeWithin(options, run));
+  if (ranges === undefined) return false;
   const hold = (bytes: number): void => run.reader.hold(bytes);
   let windowsBefore = 0;
   const passed: Passed = (rows, level, windowsHere) => {
@@ -55,39 +63,70 @@ export async function foldColumns(
     return run.reader.passed(rows, level);
   };
   const far = asFar(measurement);
-  const found = await far?.fold(
-    lists.map(({ series }) => series),
-    request,
-    range,
-    (rows) => run.reader.passed(rows),
-  );
-  if (found === undefined) {
+  const steps = [];
+  for (const { grid, ...range } of ranges) {
+    const request = { calls, grid, parts: partsOf(measurement, calls, range, grid) };
+    const found = await far?.fold(
+      lists.map(({ series }) => series),
+      request,
+      range,
+      (rows) => run.reader.passed(rows),
+    );
+    steps.push({ request, found, starts: new Map<number, bigint>() });
+  }
+  if (steps.some(({ found }) => found === undefined)) {
     const whole = { fromNs: options.fromNs, toNs: options.toNs, descending: false, rowsMax: Number.POSITIVE_INFINITY };
     await far?.fetch?.(
-      lists.flatMap(({ series }) => series),
+      members,
       calls.map(({ field }) => field),
       whole,
     );
   }
-  const folded: { place: Place; windows: VectorWindow[][] }[] = [];
+  const folded: { place: Place; windows: VectorWindow[][]; step: (typeof steps)[number] }[] = [];
   for (const [at, { dimensions, tags, series }] of lists.entries()) {
-    const windows = found?.[at] ?? (await foldSeries(measurement, series, request, passed, hold));
-    if (windows === undefined) return false;
+    const place = placeOf(measurement.name, dimensions, tags);
+    for (const step of steps) {
+      const windows = step.found?.[at] ?? (await foldSeries(measurement, series, step.request, passed, hold));
+      if (windows === undefined) return false;
+      windowsBefore += windows[0]?.length ?? 0;
+      folded.push({ place, windows, step });
+    }
     for (const one of series) measurement.release?.(one);
-    windowsBefore += windows[0]?.length ?? 0;
-    folded.push({ place: placeOf(measurement.name, dimensions, tags), windows });
   }
-  const starts = new Map<number, bigint>();
-  for (const { place, windows } of folded) {
+  for (const { place, windows, step } of folded) {
     for (const [call, { fold }] of requests.entries()) {
       for (const outcome of windows[call] as VectorWindow[]) {
-        const startNs = starts.get(outcome.window) ?? startOf(outcome.window, options);
-        starts.set(outcome.window, startNs);
+        const startNs = step.starts.get(outcome.window) ?? startOf(outcome.window, step.request.grid, options.fromNs);
+        step.starts.set(outcome.window, startNs);
         fold.put(place, startNs, outcome);
       }
     }
   }
   return true;
+}
+
+async function gridsOf(
+  measurement: Measurement,
+  members: readonly Series[],
+  calls: readonly VectorCall[],
+  { interval, timeZone }: Options,
+  range: FoldRange,
+): Promise<GridRange[] | undefined> {
+  if (interval === undefined || timeZone === undefined) return [{ ...range, grid: interval }];
+  if (range.toNs - range.fromNs < LONG_RANGE_NS) return zonedGrids(interval, timeZone, range);
+  const filled = { fromNs: range.toNs, toNs: range.fromNs };
+  for (const field of new Set(calls.map((call) => call.field))) {
+    for (const isLast of [false, true]) {
+      const ends =
+        (await asFar(measurement)?.ends(members, field, range, isLast)) ??
+        members.map((series) => endOf(measurement, series, field, range, isLast));
+      for (const end of ends) {
+        if (end !== undefined && end.timeNs < filled.fromNs) filled.fromNs = end.timeNs;
+        if (end !== undefined && end.timeNs > filled.toNs) filled.toNs = end.timeNs;
+      }
+    }
+  }
+  return filled.fromNs > filled.toNs ? [] : zonedGrids(interval, timeZone, filled);
 }
 
 function callOf(measurement: Measurement, { name, ref, size }: ColumnRequest): VectorCall | undefined {
@@ -96,8 +135,8 @@ function callOf(measurement: Measurement, { name, ref, size }: ColumnRequest): V
   return foldsFor(name, field.type) === undefined ? undefined : { name, field, size };
 }
 
-function startOf(window: number, { interval, fromNs }: Options): bigint {
-  if (interval === undefined) return fromNs;
-  const start = BigInt(window) * interval.lengthNs;
-  return (start < TIME_MIN_NS ? TIME_MIN_NS : start) + interval.offsetNs;
+function startOf(window: number, grid: Grid | undefined, fromNs: bigint): bigint {
+  if (grid === undefined) return fromNs;
+  const start = BigInt(window) * grid.lengthNs;
+  return (start < TIME_MIN_NS ? TIME_MIN_NS : start) + grid.offsetNs;
 }

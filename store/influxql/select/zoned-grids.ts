@@ -1,0 +1,51 @@
+import { type FoldRange, type Grid, isExact } from '../vector/index.ts';
+import { offsetAt, windowOf } from './windows.ts';
+
+/** A part of a time range in which all windows have one length. */
+export interface GridRange extends FoldRange {
+  grid: Grid | undefined;
+}
+
+const DAY_NS = 86_400_000_000_000n;
+const WINDOWS_MAX = 50_000;
+const DAYS_MAX = 40_000n;
+
+/**
+ * Splits a range at the windows that a change of the zone's offset stretches or shortens, so that each part is a plain grid and can
+ * use columns and rollups. Undefined if the windows are too many, or overlap.
+ */
+export function zonedGrids(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
+  if (range.toNs - range.fromNs > DAYS_MAX * DAY_NS) return undefined;
+  const steady = steadyGrid(interval, timeZone, range);
+  if (steady !== undefined) return [{ ...range, grid: steady }];
+  const windows = { interval, timeZone, ...range };
+  const parts: (FoldRange & { grid: Grid })[] = [];
+  for (let atNs = range.fromNs, count = 0; atNs <= range.toNs; count++) {
+    const { startNs, endNs } = windowOf(windows, atNs);
+    const last = windowOf(windows, endNs - 1n);
+    const isTile = (count === 0 ? startNs <= atNs : startNs === atNs) && endNs > atNs;
+    if (!isTile || last.startNs !== startNs || last.endNs !== endNs || count >= WINDOWS_MAX) return undefined;
+    const grid = gridThrough(startNs, endNs - startNs);
+    if (!isExact(grid)) return undefined;
+    const toNs = endNs <= range.toNs ? endNs - 1n : range.toNs;
+    const before = parts.at(-1);
+    if (before?.grid.lengthNs === grid.lengthNs) before.toNs = toNs;
+    else parts.push({ fromNs: atNs, toNs, grid });
+    atNs = endNs;
+  }
+  return parts;
+}
+
+/** The one grid of the whole range, if the offset changes only by whole windows. It changes at most once a day. */
+function steadyGrid({ lengthNs, offsetNs }: Grid, timeZone: string, { fromNs, toNs }: FoldRange): Grid | undefined {
+  const zoneNs = offsetAt(timeZone, fromNs - offsetNs);
+  const marginNs = lengthNs + 2n * DAY_NS;
+  for (let atNs = fromNs - marginNs; atNs <= toNs + marginNs; atNs += DAY_NS) {
+    if ((offsetAt(timeZone, atNs - offsetNs) - zoneNs) % lengthNs !== 0n) return undefined;
+  }
+  return gridThrough(offsetNs - zoneNs, lengthNs);
+}
+
+function gridThrough(startNs: bigint, lengthNs: bigint): Grid {
+  return { lengthNs, offsetNs: ((startNs % lengthNs) + lengthNs) % lengthNs };
+}
