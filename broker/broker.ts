@@ -211,7 +211,7 @@ class RunningBroker implements Broker {
     const onRefused = (error: unknown): void => ingress.noteRefusal(error);
     const commandTopic = meshTopic(config.site, config.id, 'cmd');
     const own = {
-      readingDelayMs: WRITE_DELAYS_MS[config.wear].reading,
+      delaysMs: WRITE_DELAYS_MS[config.wear],
       commandTopic,
       observer,
       onWanted,

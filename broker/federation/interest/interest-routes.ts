@@ -11,7 +11,7 @@ export interface TopicRoute {
   readonly shares: ReadonlyMap<string, readonly string[]>;
 }
 
-const CACHED_TOPICS_MAX = 10_000;
+const CACHED_TOPICS_MAX = 65_536;
 const NOBODY: TopicRoute = { nodes: new Set(), shares: new Map() };
 
 /** The filters of all brokers together, so that a topic is looked up once and not once for each broker. */
@@ -20,9 +20,11 @@ export class InterestRoutes {
   /** By the filter inside, since the groups of one filter match the same topics. */
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
   readonly #cache = new Map<string, TopicRoute>();
+  #filters = 0;
 
   /** A node has a filter once. */
   add(filter: string, node: string): void {
+    this.#filters += 1;
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {
@@ -35,7 +37,9 @@ export class InterestRoutes {
     else nodes.add(node);
   }
 
+  /** Only a filter that the node has. */
   remove(filter: string, node: string): void {
+    this.#filters -= 1;
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {
@@ -52,6 +56,7 @@ export class InterestRoutes {
   }
 
   of(topic: string): TopicRoute {
+    if (this.#filters === 0) return NOBODY;
     const known = this.#cache.get(topic);
     if (known !== undefined) return known;
     const unfed = this.#find(topic, false);

@@ -35,6 +35,10 @@ export class Permissions {
     return this.#policy.directory.version;
   }
 
+  get isConsole(): boolean {
+    return this.#identity.role === 'console';
+  }
+
   /** Whether violations are discarded without failing the client, which devices deployed against Mosquitto rely on. */
   get isLenient(): boolean {
     return this.#policy.directory.records.get(this.#identity.username)?.isImported === true;

@@ -13,8 +13,8 @@ const PUBLISH_QOS_1_DUP = 0x3a;
 const PUBACK = 0x40;
 const PINGREQ = 0xc0;
 const PINGRESP = Uint8Array.of(0xd0, 0);
-/** Topics that one client publishes to and whose rights are remembered. */
-const ALLOWED_MAX = 1_024;
+
+let grants = 0;
 
 /**
  * What the hot path does for one connection: takes PUBLISH of QoS 0 and 1, PUBACK and PINGREQ. Everything else, and what needs
@@ -28,13 +28,15 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   /** Packets that Aedes has and has not finished; CONNECT is the first. */
   #slow = 1;
   #lastRoute: Route | undefined;
-  readonly #allowed = new Set<Route>();
+  /** Names this connection and the version of its ACL, so that a route remembers an ACL decision in one number. */
+  #grant = grants++;
   #aclVersion: number | undefined;
   #hasTaken = false;
   /** Whether it has published since the last chunk, so that something is owed to it. */
   hasPublished = false;
   /** What it published was refused; it is not read any more, and sent away soon. */
   isHeld = false;
+  ackedMs: number | undefined;
   #receiptContext: ReceiptContext | undefined;
 
   constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {
@@ -156,21 +158,15 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     if (aclVersion !== this.#aclVersion) {
       this.#aclVersion = aclVersion;
       this.#lastRoute = undefined;
-      this.#allowed.clear();
+      this.#grant = grants++;
     }
     const last = this.#lastRoute;
     if (last !== undefined && isKey(last.bytes, bytes, start, end)) return last;
     const route = this.#fastPath.routes.find(bytes, start, end) ?? this.#newRoute(bytes, start, end);
-    if (route === undefined || !(this.#allowed.has(route) || this.#allows(route))) return undefined;
+    if (route === undefined || !(route.grant === this.#grant || this.#mayPublish(route.topic))) return undefined;
+    route.grant = this.#grant;
     this.#lastRoute = route;
     return route;
-  }
-
-  #allows(route: Route): boolean {
-    if (!this.#mayPublish(route.topic)) return false;
-    if (this.#allowed.size >= ALLOWED_MAX) this.#allowed.clear();
-    this.#allowed.add(route);
-    return true;
   }
 
   /** Only for topics that are valid and allowed, so that strangers to a topic cannot fill the table. */

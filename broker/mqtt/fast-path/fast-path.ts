@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -24,6 +24,7 @@ import type { StrictStream } from '../validation/index.ts';
 import { FastPathConnection } from './fast-path-connection.ts';
 import { type Content, contentOf, PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
+import { type SyncDelays, SyncPacer } from './sync-pacer.ts';
 
 export interface FastPathOptions {
   /** What is published to it is for this broker too, so it goes by Aedes. */
@@ -47,13 +48,11 @@ export interface FastPathOptions {
   recorder: FeedRecorder;
   observer: DeviceObserver;
   /** How long readings may wait to share a sync. */
-  readingDelayMs: number;
+  delaysMs: SyncDelays;
 }
 
 /** Beyond so many bytes that wait for the disk, publishers are not read any more until half of them is synced. */
 const PENDING_BYTES_MAX = 8 * 1_024 * 1_024;
-/** A publisher with so many unacknowledged messages is sending a backlog, which `readingDelayMs` must not throttle. */
-const BACKLOG_MESSAGES = 8;
 /** Batches kept for use again, about 100 KiB each; large payloads fill many while one sync goes on. */
 const SPARE_BATCHES_MAX = 32;
 const PUBACK = 0x40;
@@ -74,8 +73,7 @@ export class FastPath {
   #batch = new PacketBatch();
   readonly #spare: PacketBatch[] = [];
   #isScheduled = false;
-  /** Set while the batch holds only messages that may wait. */
-  #delay: Timer | undefined;
+  readonly #pacer: SyncPacer;
   #syncing = 0;
   /** Those that the disk is to catch up with. */
   readonly #waiting = new Set<FastPathConnection>();
@@ -88,6 +86,7 @@ export class FastPath {
     this.recorder = options.recorder;
     this.observer = options.observer;
     this.clock = options.clock;
+    this.#pacer = new SyncPacer(options.clock, options.delaysMs, () => this.#seal());
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -119,7 +118,8 @@ export class FastPath {
     if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     this.#batch.add(handler, route, bytes, start, end, idAt);
     handler.connection.pendingPublishes += 1;
-    if (!this.#defers(handler, route) && !this.#isScheduled) {
+    if (!this.#pacer.isUrgent) this.#pacer.add(handler, route.shard !== NO_SHARD, this.#hasSubscriber(route));
+    if (this.#pacer.isUrgent && !this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
     }
@@ -179,18 +179,9 @@ export class FastPath {
     return true;
   }
 
-  /** Whether the message just added leaves the batch free to wait. */
-  #defers({ connection }: FastPathConnection, { shard }: Route): boolean {
-    const { clock, readingDelayMs } = this.#options;
-    if (readingDelayMs === 0) return false;
-    if (shard === NO_SHARD || connection.pendingPublishes >= BACKLOG_MESSAGES) this.#endDelay();
-    else if (this.#batch.count === 1) this.#delay = clock.setTimer(readingDelayMs, () => this.#seal());
-    return this.#delay !== undefined;
-  }
-
-  #endDelay(): void {
-    this.#delay?.cancel();
-    this.#delay = undefined;
+  #hasSubscriber(route: Route): boolean {
+    this.routes.refresh(route);
+    return route.isAwaited || this.#options.isWantedElsewhere(route.topic);
   }
 
   /** Wakes those who wait for the disk when what it had to do then is done, whatever way that came. */
@@ -207,13 +198,13 @@ export class FastPath {
   #turnDone(): void {
     this.#isScheduled = false;
     // While a batch is being synced, the next one gathers; its publishers would not be answered sooner.
-    if (this.#syncing === 0) this.#seal();
+    if (this.#syncing === 0 && this.#pacer.isUrgent) this.#seal();
   }
 
   #seal(): void {
     const batch = this.#batch;
     if (batch.count === 0) return;
-    this.#endDelay();
+    this.#pacer.sealed();
     this.#batch = this.#spare.pop() ?? new PacketBatch();
     this.#syncing += 1;
     const { store, clock } = this.#options;
@@ -242,8 +233,9 @@ export class FastPath {
       const { clean } = batch.routes[index] as Route;
       for (const receiver of clean) this.#deliver(receiver, batch, index, position);
     }
+    const nowMs = this.clock.monotonicMs();
     for (let index = 0; index < batch.count; index++) {
-      acknowledge(batch.handlers[index] as FastPathConnection, batch.packetIds[index] as number);
+      acknowledge(batch.handlers[index] as FastPathConnection, batch.packetIds[index] as number, nowMs);
     }
     counters.published += batch.count;
     this.#done(batch);
@@ -282,7 +274,7 @@ export class FastPath {
     this.#syncing -= 1;
     batch.clear();
     if (this.#spare.length < SPARE_BATCHES_MAX) this.#spare.push(batch);
-    if (this.#syncing === 0 && !this.#isScheduled && this.#delay === undefined) this.#seal();
+    if (this.#syncing === 0 && !this.#isScheduled && this.#pacer.isUrgent) this.#seal();
     this.#readOn();
   }
 
@@ -300,8 +292,10 @@ function readOn({ isHeld, stream }: FastPathConnection): void {
   if (!isHeld) stream.readOn();
 }
 
-function acknowledge({ connection, stream: { outbox } }: FastPathConnection, packetId: number): void {
-  connection.pendingPublishes -= 1;
+function acknowledge(handler: FastPathConnection, packetId: number, nowMs: number): void {
+  const { outbox } = handler.stream;
+  handler.ackedMs = nowMs;
+  handler.connection.pendingPublishes -= 1;
   const at = outbox.reserve(2 + PACKET_ID_BYTES);
   const into = outbox.buffer;
   into[at] = PUBACK;

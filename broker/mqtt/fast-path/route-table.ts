@@ -10,9 +10,14 @@ export interface Route extends ByteEntry<Route> {
   version: number;
   clean: readonly CleanReceiver[];
   hasKept: boolean;
+  /** Whether a subscriber here gets its messages, other than the console, for which a moment does not matter. */
+  isAwaited: boolean;
+  /** The connection and ACL version that were last allowed to publish to it. */
+  grant: number;
 }
 
-const ROUTES_MAX = 16_384;
+const ROUTES_MAX = 65_536;
+const NOBODY: readonly CleanReceiver[] = [];
 
 /** Routes by the bytes of their topics, so that a packet's topic need be neither decoded nor checked again. */
 export class RouteTable {
@@ -37,8 +42,10 @@ export class RouteTable {
       bytes: Uint8Array.from(bytes.subarray(start, end)),
       shard: this.#shardOf(topic),
       version: -1,
-      clean: [],
+      clean: NOBODY,
       hasKept: false,
+      isAwaited: false,
+      grant: -1,
       next: undefined,
     };
     return this.#routes.add(route) ? route : undefined;
@@ -49,7 +56,8 @@ export class RouteTable {
     const { version } = this.#messageRouter;
     if (route.version === version) return;
     const { clean, hasKept } = this.#messageRouter.recipientsOf(route.topic);
-    route.clean = clean;
+    route.clean = clean.length === 0 ? NOBODY : clean;
+    route.isAwaited = hasKept || clean.some(({ sender }) => !sender.session.permissions?.isConsole);
     route.hasKept = hasKept;
     route.version = version;
   }

@@ -104,7 +104,8 @@ export class MessageRouter {
     this.#senders.set(sender.session, sender);
     this.backedUp.add(sender.session);
     this.#refreshShares(sender.session);
-    this.#connects += 1;
+    // A device that only publishes must not invalidate every route.
+    if (sender.session.subscriptions.size > 0) this.#connects += 1;
   }
 
   isConnected(session: Session): boolean {
@@ -113,7 +114,7 @@ export class MessageRouter {
 
   detach(sender: SessionConsumer): void {
     sender.stop();
-    this.#connects += 1;
+    if (sender.session.subscriptions.size > 0) this.#connects += 1;
     if (this.#senders.get(sender.session) === sender) this.#senders.delete(sender.session);
     const { session, isKept } = sender;
     if (isKept) {

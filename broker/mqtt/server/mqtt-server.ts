@@ -172,6 +172,8 @@ export class MqttServer {
   /** Closes every connection; wills fire. */
   async stop(): Promise<void> {
     this.#keyRotation.stop();
+    // Gathered readings get their PUBACKs, or their publishers would send them again.
+    await new Promise<void>((resolve) => this.#options.store.after(resolve));
     await new Promise<void>((resolve) => this.#aedes.close(resolve));
   }
 

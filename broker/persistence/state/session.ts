@@ -44,7 +44,9 @@ export class Session {
   /** What is known of it while it moves here from other brokers. */
   move: SessionMove | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
-  permissions: { mayRead(topic: string): boolean; maySubscribe(filter: string): boolean } | undefined;
+  permissions:
+    | { isConsole?: boolean; mayRead(topic: string): boolean; maySubscribe(filter: string): boolean }
+    | undefined;
   #nextMessageId = 1;
 
   constructor(clientId: string, bounds: QueueBounds) {

@@ -57,16 +57,16 @@ describe('the routes', () => {
   it('are bounded in number, and in how many share a hash', () => {
     const { routes } = fakeMessageRouter();
     let present = 0;
-    for (let index = 0; index < 40_000; index++) {
+    for (let index = 0; index < 70_000; index++) {
       const bytes = bytesOf(`t/${index}`);
       routes.add(`t/${index}`, bytes, 2, bytes.length - 2);
     }
-    for (let index = 0; index < 40_000; index++) {
+    for (let index = 0; index < 70_000; index++) {
       const bytes = bytesOf(`t/${index}`);
       if (routes.find(bytes, 2, bytes.length - 2) !== undefined) present += 1;
     }
     expect(present).toBeGreaterThan(0);
-    expect(present).toBeLessThanOrEqual(16_384);
+    expect(present).toBeLessThanOrEqual(65_536);
     // One topic added again and again stands for many that share its hash.
     const added = Array.from({ length: 10 }, () => routes.add('same', bytesOf('same'), 2, 6));
     expect(added.filter((route) => route !== undefined).length).toBe(8);
