@@ -76,7 +76,7 @@ export async function sample(
   };
 }
 
-function pssBytes(pid: number): number {
+export function pssBytes(pid: number): number {
   return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))?.[1]) * 1024;
 }
 

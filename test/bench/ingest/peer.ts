@@ -11,12 +11,15 @@ import { flowOf } from './node-red.ts';
 import type { Side } from './side.ts';
 
 const DATABASE = 'readings';
+const GLUE = join(import.meta.dirname, '../fleet/glue.js');
+/** Without these, Mosquitto drops what the glue has not read after 1,000 messages. */
+const LEAN = ['max_queued_messages 0', 'max_inflight_messages 1000', 'set_tcp_nodelay true'];
 
 /**
  * Mosquitto, Node-RED and InfluxDB, each with what its documentation gives for a start, on this machine alone. None of them asks for a
- * password, which spares them the check.
+ * password, which spares them the check. Without `nodeRed`, it is the lean stack: a short script in its place, and no logs or limits.
  */
-export async function startPeer(folder: string, nodeRed: string): Promise<Side> {
+export async function startPeer(folder: string, nodeRed?: string): Promise<Side> {
   await mkdir(folder, { recursive: true });
   const [mqttPort, influxPort, influxRpcPort, nodeRedPort] = [
     await freePort(),
@@ -27,15 +30,16 @@ export async function startPeer(folder: string, nodeRed: string): Promise<Side> 
   const mosquittoFile = join(folder, 'mosquitto.conf');
   // Started by root it would become a user who may not read the file.
   const mosquitto = [`listener ${mqttPort} 127.0.0.1`, 'allow_anonymous true', `user ${userInfo().username}`];
+  if (nodeRed === undefined) mosquitto.push(...LEAN);
   await writeFile(mosquittoFile, `${mosquitto.join('\n')}\n`);
   const influxFile = join(folder, 'influxdb.toml');
-  await writeFile(influxFile, influxConfig(folder, influxPort, influxRpcPort));
+  await writeFile(influxFile, influxConfig(folder, influxPort, influxRpcPort, nodeRed !== undefined));
   const flowFile = join(folder, 'flows.json');
   await writeFile(flowFile, JSON.stringify(flowOf(mqttPort, influxPort, DATABASE)));
 
   const servers = [start('mosquitto', ['-c', mosquittoFile]), start('influxd', ['-config', influxFile])];
   const side: Side = {
-    name: 'Mosquitto, Node-RED and InfluxDB',
+    name: `Mosquitto, ${nodeRed === undefined ? 'glue' : 'Node-RED'} and InfluxDB`,
     ports: [mqttPort],
     get pids() {
       return servers.map(({ pid }) => pid as number);
@@ -53,6 +57,10 @@ export async function startPeer(folder: string, nodeRed: string): Promise<Side> 
     method: 'POST',
     body: new URLSearchParams({ q: `CREATE DATABASE ${DATABASE}` }),
   });
+  if (nodeRed === undefined) {
+    servers.push(start(process.execPath, [GLUE, String(mqttPort), `${side.store.url}/write?db=${DATABASE}`]));
+    return side;
+  }
   const entry = join(nodeRed, 'node_modules', 'node-red', 'red.js');
   const args = [
     entry,
@@ -82,7 +90,7 @@ async function end(child: ChildProcess): Promise<void> {
 }
 
 /** Its defaults, but for folders and ports, and for its reports to its maker. */
-function influxConfig(folder: string, httpPort: number, rpcPort: number): string {
+function influxConfig(folder: string, httpPort: number, rpcPort: number, isLogging: boolean): string {
   return `reporting-disabled = true
 bind-address = "127.0.0.1:${rpcPort}"
 [meta]
@@ -90,7 +98,11 @@ dir = "${folder}/influxdb/meta"
 [data]
 dir = "${folder}/influxdb/data"
 wal-dir = "${folder}/influxdb/wal"
+query-log-enabled = ${isLogging}
+[monitor]
+store-enabled = ${isLogging}
 [http]
+log-enabled = ${isLogging}
 bind-address = "127.0.0.1:${httpPort}"
 `;
 }

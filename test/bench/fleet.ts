@@ -1,0 +1,132 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { isInstalled } from '../support/peers.ts';
+import { goalsOf, memoryGrowth, type Results } from './fleet/goals.ts';
+import { type Cost, measure, type Run } from './fleet/measure.ts';
+import { startLattice } from './ingest/lattice.ts';
+import { nodeRedFolder } from './ingest/node-red.ts';
+import { startPeer } from './ingest/peer.ts';
+import type { Side } from './ingest/side.ts';
+import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
+import { tellFigures } from './tell.ts';
+
+/* What a fleet of ordinary devices costs `lattice serve` and its peers. See --help. */
+const PEAK = { devices: 1_000, connections: 20, warmUpS: 3, measureS: 8 };
+const LARGE = { devices: 10_000, connections: 10_000 };
+const LOADS = {
+  'peak-40k': { ...PEAK, perSecond: 40_000 },
+  'peak-120k': { ...PEAK, perSecond: 120_000 },
+  overload: { ...PEAK, perSecond: 400_000 },
+  busy: { ...LARGE, perSecond: 10_000, warmUpS: 8, measureS: 15, latencyS: 8 },
+  slow: { ...LARGE, perSecond: 1_000, warmUpS: 30, measureS: 30 },
+  home: { devices: 25, connections: 25, perSecond: 25, warmUpS: 12, measureS: 20 },
+} satisfies Record<string, Omit<Run, 'isTasmota'>>;
+const QUICK_SHARE = 0.4;
+
+const serve = (folder: string): ReturnType<typeof startLattice> => startLattice('serve', { folder });
+const SYSTEMS: Record<string, (folder: string) => Promise<Side>> = {
+  serve,
+  lean: (folder) => startPeer(folder),
+  'node-red': async (folder) => startPeer(folder, await nodeRedFolder(say)),
+  tls: async (folder) => {
+    const side = await serve(folder);
+    return { ...side, ca: side.endpoints.ca };
+  },
+  tasmota: serve,
+};
+const PEERS = ['lean', 'node-red'];
+
+const HELP = `npm run bench:fleet [-- OPTIONS]
+
+Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
+written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
+a hard limit of more than 10,100 open files. All of it takes about 20 minutes. Exits with 1 if a goal is missed, and with 2 if it
+cannot run.
+
+Loads
+  peak-40k, peak-120k  1,000 devices on 20 connections, at that many readings a second
+  overload             the same at 400,000 a second
+  busy                 10,000 connections, 10,000 readings a second; also the latency from publish to query
+  slow                 10,000 connections, 1,000 readings a second
+  home                 25 connections, 25 readings a second
+
+Systems
+  serve      lattice serve with default settings
+  lean       Mosquitto, a short script and InfluxDB; acknowledges before anything is on disk
+  node-red   Mosquitto, Node-RED and InfluxDB; the first run installs Node-RED into .artifacts/
+  tls        serve, with the devices on TLS
+  tasmota    serve, with Tasmota's topics and payloads
+
+  --quick         shorter runs, of serve and lean only
+  --case LOAD     only this load; repeatable
+  --system NAME   only this system; repeatable
+  --minutes N     instead: the busy load on serve for this long, to see whether its memory stays level
+  --data DIR      a folder on the disk to measure (default: ${tmpdir()})
+  --json          end with one line of JSON
+  --help          show this text
+
+Examples:
+  $ npm run bench:fleet -- --quick
+  $ npm run bench:fleet -- --case home --system serve --system node-red
+  $ npm run bench:fleet -- --minutes 20`;
+
+const options = readOptions(HELP, {
+  quick: FLAG,
+  case: TEXTS,
+  system: TEXTS,
+  minutes: TEXT,
+  data: { ...TEXT, default: tmpdir() },
+});
+checkCases(options.case, Object.keys(LOADS));
+checkCases(options.system, Object.keys(SYSTEMS));
+const soakS = 60 * wholeNumber('minutes', options.minutes, 0);
+const loads = soakS > 0 ? ['busy'] : (options.case ?? Object.keys(LOADS));
+const systems = soakS > 0 ? ['serve'] : (options.system ?? (options.quick ? ['serve', 'lean'] : Object.keys(SYSTEMS)));
+if (systems.some((system) => PEERS.includes(system)) && !(isInstalled('mosquitto') && isInstalled('influxd'))) {
+  refuse('The peers need mosquitto and influxd: see CONTRIBUTING.md, or choose other systems with --system.');
+}
+
+await runIn(options.data, 'bench-fleet', async (parent) => {
+  const results: Results = {};
+  say(row(['load', 'system', 'stored/s', 'µs each', 'CPU %', 'MB', 'bytes each', 'connect s', 'p99 ms']));
+  for (const load of loads) {
+    const costs: Record<string, Cost> = {};
+    results[load] = costs;
+    for (const system of systems) {
+      const cost = await runOne(parent, LOADS[load as keyof typeof LOADS], system);
+      costs[system] = cost;
+      const { storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, connectS, p99Ms } = cost;
+      say(row([load, system, storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, connectS, p99Ms ?? '']));
+    }
+  }
+  const figures = goalsOf(results, LOADS.busy.perSecond);
+  if (soakS > 0) {
+    const cost = results['busy']?.['serve'] as Cost;
+    say(`Memory in MB, at even intervals: ${cost.memoriesMb.join(' ')}`);
+    figures.push(memoryGrowth(cost));
+  }
+  say('');
+  tellFigures('fleet', figures, options.json, { results });
+});
+
+async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: string): Promise<Cost> {
+  const share = options.quick ? QUICK_SHARE : 1;
+  const times = { warmUpS: share * load.warmUpS, measureS: soakS || share * load.measureS };
+  const folder = mkdtempSync(join(parent, `${system}-`));
+  const side = await (SYSTEMS[system] as (typeof SYSTEMS)[string])(folder);
+  try {
+    return await measure(side, { ...load, ...times, isTasmota: system === 'tasmota' }, folder, !PEERS.includes(system));
+  } finally {
+    await side.stop();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function row(cells: readonly (string | number)[]): string {
+  return cells.map((cell, at) => (at < 2 ? String(cell).padEnd(10) : cell.toLocaleString('en').padStart(11))).join('');
+}
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}

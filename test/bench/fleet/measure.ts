@@ -1,0 +1,115 @@
+import { execFileSync } from 'node:child_process';
+import { connectAsync } from 'mqtt';
+import { queryStore } from '../../../cli/clients/store-query.ts';
+import { SITE } from '../../../core/local-mesh/index.ts';
+import { meshTopic } from '../../../core/protocol/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { cpuMs } from '../broker/proc.ts';
+import { writtenBytes } from '../disk.ts';
+import { percentile, rounded } from '../figures.ts';
+import { pssBytes } from '../footprint/measure.ts';
+import type { Side } from '../ingest/side.ts';
+import { settledCount } from '../ingest/trial.ts';
+import { untilStored } from '../ingest/until-stored.ts';
+import { type Fleet, Load } from './load.ts';
+
+export interface Run extends Fleet {
+  warmUpS: number;
+  measureS: number;
+  /** Measures latency for this long afterwards, since its queries would distort the CPU figure. */
+  latencyS?: number;
+}
+
+export interface Cost {
+  storedPerS: number;
+  cpuUsEach: number;
+  cpuPercent: number;
+  /** PSS at the end. */
+  memoryMb: number;
+  /** At even intervals. */
+  memoriesMb: number[];
+  diskBytesEach: number;
+  connectS: number;
+  p99Ms: number | undefined;
+  /** Acknowledged and not stored; only where the backlog was awaited. */
+  missing: number | undefined;
+}
+
+const MEMORY_SAMPLES = 20;
+const PROBE_MS = 50;
+const QUIET_MS = 8_000;
+
+/** `folder` is on the disk that the side writes to. */
+export async function measure(side: Side, run: Run, folder: string, isDrained: boolean): Promise<Cost> {
+  await untilStored(side);
+  const load = new Load(run);
+  const sum = (read: (pid: number) => number): number => side.pids.reduce((total, pid) => total + read(pid), 0);
+  const counters = async (): Promise<{ stored: number; atMs: number; cpuMs: number; bytes: number }> => {
+    const askedMs = clock.monotonicMs();
+    const [series] = await queryStore(side, 'SELECT count("humidity") FROM "reading"');
+    const atMs = (askedMs + clock.monotonicMs()) / 2;
+    return { stored: Number(series?.values[0]?.[1] ?? 0), atMs, cpuMs: sum(cpuMs), bytes: await writtenBytes(folder) };
+  };
+  try {
+    // Earlier runs' writes must not count in this one.
+    execFileSync('sync', ['--file-system', folder]);
+    const openMs = clock.monotonicMs();
+    await load.open(side);
+    const connectS = rounded((clock.monotonicMs() - openMs) / 1_000, 1);
+    load.start();
+    await delay(clock, 1_000 * run.warmUpS);
+    const first = await counters();
+    const memoriesMb: number[] = [];
+    while (memoriesMb.length < MEMORY_SAMPLES) {
+      await delay(clock, (1_000 * run.measureS) / MEMORY_SAMPLES);
+      memoriesMb.push(Math.round(sum(pssBytes) / 2 ** 20));
+    }
+    const last = await counters();
+    const p99Ms = run.latencyS === undefined ? undefined : await latencyP99(side, run.latencyS);
+    load.stop();
+    const total = isDrained ? await settledCount(side, 'humidity', 0, load.sent, QUIET_MS) : undefined;
+    if (load.failure !== undefined) throw new Error(`${side.name}: ${load.failure}`);
+    const stored = last.stored - first.stored;
+    return {
+      storedPerS: Math.round((1_000 * stored) / (last.atMs - first.atMs)),
+      cpuUsEach: rounded((1_000 * (last.cpuMs - first.cpuMs)) / stored, 1),
+      cpuPercent: rounded((100 * (last.cpuMs - first.cpuMs)) / (last.atMs - first.atMs), 1),
+      memoryMb: memoriesMb.at(-1) as number,
+      memoriesMb,
+      diskBytesEach: Math.round((last.bytes - first.bytes) / stored),
+      connectS,
+      p99Ms,
+      missing: total === undefined ? undefined : Math.max(0, load.acknowledged - total),
+    };
+  } finally {
+    load.close();
+  }
+}
+
+/** From a publish of one more device until a query returns it. What has not arrived after a grace period counts with its age. */
+async function latencyP99(side: Side, seconds: number): Promise<number> {
+  const { ports, ca, username, password } = side;
+  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, { username, password });
+  const sentMs: number[] = [];
+  const latenciesMs: number[] = [];
+  const count = (1_000 * seconds) / PROBE_MS;
+  const timer = setInterval(() => {
+    if (sentMs.length === count) return;
+    const n = sentMs.push(clock.monotonicMs());
+    client.publish(meshTopic(SITE, 'latency', 'state'), JSON.stringify({ n }), { qos: 1 });
+  }, PROBE_MS);
+  const deadlineMs = clock.monotonicMs() + 1_000 * seconds + QUIET_MS;
+  try {
+    while (latenciesMs.length < count && clock.monotonicMs() < deadlineMs) {
+      await delay(clock, PROBE_MS);
+      const [series] = await queryStore(side, `SELECT count("n") FROM "reading" WHERE "device" = 'latency'`);
+      const arrived = sentMs.slice(latenciesMs.length, Number(series?.values[0]?.[1] ?? 0));
+      latenciesMs.push(...arrived.map((atMs) => clock.monotonicMs() - atMs));
+    }
+  } finally {
+    clearInterval(timer);
+    client.end(true);
+  }
+  latenciesMs.push(...sentMs.slice(latenciesMs.length).map((atMs) => clock.monotonicMs() - atMs));
+  return Math.round(percentile(latenciesMs, 0.99));
+}
