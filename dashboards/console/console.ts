@@ -11,17 +11,23 @@ import { brokerUrlFor, secureApp, trustConfigured } from '../../core/tls/index.t
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
+import { Demand } from './feed/demand.ts';
 import { GatewayClient } from './feed/gateways.ts';
 import { followLastReadings } from './feed/last-readings.ts';
 import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
 import { StoreReader } from './feed/store.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
+import { Trends } from './feed/trends.ts';
 import { Login } from './http/login.ts';
 import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
 import { topicRoutes } from './http/topics.ts';
+import type { Instant } from './model/devices.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
+
+/** Each costs a query. Further quiet devices get their interval when a page shows them. */
+const QUIET_DEVICES_MAX = 1_000;
 
 /**
  * Starts a console: feeds, model and server wired together. Resolves once it listens; the parts of the mesh need not be
@@ -39,8 +45,8 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     gateways: config.gateways.map(({ id, http }) => ({ id, address: new URL(http).host })),
     storeAddress: new URL(config.store.url).host,
   });
-  const apply = (event: MeshEvent): void =>
-    model.apply(event, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+  const now = (): Instant => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+  const apply = (event: MeshEvent): void => model.apply(event, now());
 
   const store = new StoreReader({
     // An external store must not see the console's own password.
@@ -70,7 +76,6 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     gateways: config.gateways,
     store,
     password,
-    isWatched: (): boolean => !streams.isEmpty,
     events: {
       gateway: (id, status) => apply({ type: 'gatewayStatus', id, status }),
       store: (up, roundTripMs) => apply({ type: 'storeProbe', up, roundTripMs }),
@@ -86,21 +91,33 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const sessions = new Sessions({ secret, clock, users: directory.users, accessToken: config.accessToken });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const gateways = new GatewayClient({ gateways: config.gateways, keys: config, password });
-  const roster = new DeviceRoster({
-    directory,
-    gateways,
-    devices: model.devices,
-    clock,
-    isWatched: (): boolean => !streams.isEmpty,
-  });
+  const roster = new DeviceRoster({ directory, gateways, devices: model.devices, clock });
   const topics = new TopicWatches({ brokers: brokers.map((url) => brokerUrlFor(tls, url)), password, gateways, clock });
   directory.onChange((username) => topics.endFor(username));
+  const trends = new Trends({ site, store, devices: model.devices, clock });
+  const demand = new Demand(clock, () => {
+    model.resume(now());
+    trends.reset();
+    const subscribed = feed.followReadings(true);
+    const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
+    const timers = [poller.follow(), roster.follow(), lastReadings];
+    const restored = lastReadings.ready.then(() => trends.load(model.devices.quiet(now()).slice(0, QUIET_DEVICES_MAX)));
+    return {
+      ready: Promise.all([subscribed, poller.refresh(), restored, lastReadings.ready.then(() => roster.poll())]),
+      stop() {
+        for (const timer of timers) timer.cancel();
+        void feed.followReadings(false);
+      },
+    };
+  });
   const { app, streams } = consoleServer({
     site,
     names: namesOf(listen),
     model,
     store,
     poller,
+    demand,
+    trends,
     gateways,
     login,
     sessions,
@@ -115,12 +132,9 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   } catch (error) {
     throw listenError(error, listen.host, listen.port);
   }
-  streams.start();
   accounts.start();
   feed.start();
-  poller.start();
   roster.start();
-  const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
   const { port } = app.server.address() as AddressInfo;
   const url = `${tls?.required ? 'https' : 'http'}://${hostPort(listen.host, port)}`;
   log.info({ url }, 'console listening');
@@ -128,8 +142,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     detail: { url },
     async stop() {
       poller.stop();
-      roster.stop();
-      lastReadings.cancel();
+      demand.stop();
       topics.stop();
       streams.stop();
       await Promise.all([feed.stop(), accounts.stop(), app.close()]);

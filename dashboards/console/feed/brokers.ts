@@ -7,7 +7,9 @@ import type { Clock } from '../../../core/time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 
 /** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
-const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'state', 'decoded', 'deadletter', 'removed'];
+const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'deadletter', 'removed'];
+/** These come with every reading, so the console subscribes only while it is in use. */
+const READING_KINDS: readonly TopicKind[] = ['state', 'decoded'];
 const RECONNECT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 5_000;
 const KEEPALIVE_S = 15;
@@ -48,6 +50,7 @@ export class BrokerFeed {
   #lines: Line[] = [];
   #active: Line | undefined;
   #stopped = false;
+  #wantsReadings = false;
 
   constructor(options: BrokerFeedOptions) {
     this.#options = options;
@@ -86,12 +89,25 @@ export class BrokerFeed {
     }
   }
 
+  /** Resolves once the broker has responded, or at once without a connection. */
+  async followReadings(isWanted: boolean): Promise<void> {
+    this.#wantsReadings = isWanted;
+    const client = this.#active?.client;
+    const filters = this.#filters(READING_KINDS);
+    // A connection that fails is replaced, and the next one subscribes according to #wantsReadings.
+    await (isWanted ? client?.subscribeAsync(filters, { qos: 0 }) : client?.unsubscribeAsync(filters))?.catch(() => {});
+  }
+
   async stop(): Promise<void> {
     this.#stopped = true;
     const lines = this.#lines;
     this.#lines = [];
     this.#active = undefined;
     await Promise.all(lines.map(({ client }) => client.endAsync(true)));
+  }
+
+  #filters(kinds: readonly TopicKind[]): string[] {
+    return kinds.map((kind) => meshFilter({ site: this.#options.site, kind }));
   }
 
   #came(line: Line): void {
@@ -112,7 +128,7 @@ export class BrokerFeed {
 
   #listenTo(line: Line): void {
     this.#active = line;
-    const filters = KINDS.map((kind) => meshFilter({ site: this.#options.site, kind }));
+    const filters = this.#filters(this.#wantsReadings ? [...KINDS, ...READING_KINDS] : KINDS);
     line.client.subscribe(filters, { qos: 0 }, (error, granted) => {
       if (this.#stopped || this.#active !== line) return;
       const refused = granted?.find(({ qos }) => qos === 128);

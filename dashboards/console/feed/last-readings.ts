@@ -13,7 +13,8 @@ const PAUSE_MS_MAX = 600_000;
 const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: true }).extend({
   site: z.string(),
   device: z.string(),
-  lastSeenMs: z.number(),
+  lastSeenMs: z.number().optional(),
+  input: z.string().optional(),
   metrics: decodedSchema.shape.values,
 });
 
@@ -25,16 +26,21 @@ export interface LastReadingsOptions {
   clock: Clock;
 }
 
-/** Fills the device list with what the gateways remember from before the console started, until the timer is cancelled. */
-export function followLastReadings(options: LastReadingsOptions): Timer {
+/**
+ * Fills the device list with what the gateways remember from before the console subscribed, until the timer is cancelled.
+ * `ready` resolves after the first attempt.
+ */
+export function followLastReadings(options: LastReadingsOptions): Timer & { ready: Promise<void> } {
   const { clock } = options;
   let dueMs = Number.NEGATIVE_INFINITY;
   let pauseMs = PAUSE_MS_MIN;
-  return repeat(clock, RETRY_MS, async () => {
+  const attempt = async (): Promise<void> => {
     if (clock.monotonicMs() < dueMs || !(await restore(options))) return;
     dueMs = clock.monotonicMs() + pauseMs;
     pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
-  });
+  };
+  const ready = attempt();
+  return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
 }
 
 /** False if it has to be repeated. */
@@ -47,6 +53,8 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
   for (const each of entries) {
     const entry = entrySchema.safeParse(each).data;
     if (entry?.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
+    // Without a reading, only a decoded device is news: the others announce themselves on retained topics.
+    if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
     devices.restore(entry.device, { ...entry, values: entry.metrics }, now);
   }
   return true;

@@ -4,8 +4,6 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { StoreReader } from './store.ts';
 
 const POLL_MS = 2_000;
-/** While no page is open. A status costs each gateway a request to every broker. */
-const IDLE_POLL_MS = 30_000;
 const STATUS_TIMEOUT_MS = 1_500;
 
 export interface PollerEvents {
@@ -21,24 +19,21 @@ interface PollerOptions {
   store: Pick<StoreReader, 'ping' | 'damage'>;
   password: string;
   events: PollerEvents;
-  isWatched: () => boolean;
 }
 
-/** Asks every gateway for its status and the store for a sign of life, over and over. */
+/** Asks every gateway for its status and the store for a sign of life. A status costs each gateway a request to every broker. */
 export class Poller {
   readonly #options: PollerOptions;
   readonly #aborter = new AbortController();
-  #timer: Timer | undefined;
   #latest = { startMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() };
 
   constructor(options: PollerOptions) {
     this.#options = options;
   }
 
-  start(): void {
-    const { clock, isWatched } = this.#options;
-    void this.refresh();
-    this.#timer = repeat(clock, POLL_MS, () => this.refresh(isWatched() ? 0 : IDLE_POLL_MS));
+  /** Polls until the timer is cancelled. */
+  follow(): Timer {
+    return repeat(this.#options.clock, POLL_MS, () => this.refresh(0));
   }
 
   /** Polls unless the latest poll is younger than `ageMsMax`, and resolves when its results are in. */
@@ -49,7 +44,6 @@ export class Poller {
   }
 
   stop(): void {
-    this.#timer?.cancel();
     this.#aborter.abort();
   }
 

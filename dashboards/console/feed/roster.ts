@@ -5,8 +5,6 @@ import { DEVICES_MAX, type DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;
-/** While no page is open. */
-const IDLE_POLL_MS = 10_000;
 const NO_LABEL: DeviceLabel = {};
 
 export interface RosterOptions {
@@ -14,7 +12,6 @@ export interface RosterOptions {
   gateways: Pick<GatewayClient, 'read'>;
   devices: DeviceTable;
   clock: Clock;
-  isWatched: () => boolean;
 }
 
 /** Adds to the device list what no device publishes: the accounts that have not reported yet, and labels and locations. */
@@ -24,8 +21,6 @@ export class DeviceRoster {
   #revision = -1;
   /** What each device of the list was last described with. */
   readonly #applied = new Map<string, DeviceLabel>();
-  #timer: Timer | undefined;
-  #polledMs = Number.NEGATIVE_INFINITY;
   #isPolling = false;
 
   constructor(options: RosterOptions) {
@@ -33,25 +28,24 @@ export class DeviceRoster {
   }
 
   start(): void {
-    const { directory, devices, clock } = this.#options;
+    const { directory, devices } = this.#options;
     directory.onChange((name, isRemoved) => {
       // The message on the device's `removed` topic is not retained, and may have been missed.
       if (isRemoved && this.#applied.delete(name)) devices.remove(name);
       else this.#describe(name);
     });
     for (const name of directory.records.keys()) this.#describe(name);
-    this.#timer = repeat(clock, POLL_MS, () => void this.#poll());
   }
 
-  stop(): void {
-    this.#timer?.cancel();
+  /** Polls the labels until the timer is cancelled. */
+  follow(): Timer {
+    return repeat(this.#options.clock, POLL_MS, () => void this.poll());
   }
 
-  async #poll(): Promise<void> {
-    const { gateways, clock, isWatched } = this.#options;
-    if (this.#isPolling || (!isWatched() && clock.monotonicMs() - this.#polledMs < IDLE_POLL_MS)) return;
+  async poll(): Promise<void> {
+    const { gateways } = this.#options;
+    if (this.#isPolling) return;
     this.#isPolling = true;
-    this.#polledMs = clock.monotonicMs();
     // Without a quorum the known labels stay; the overview reports the cause.
     const response = await gateways.read(`/device-labels?revision=${this.#revision}`).catch(() => undefined);
     this.#isPolling = false;

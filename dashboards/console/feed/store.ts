@@ -1,7 +1,9 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
+  type Bucket,
   createReader,
   HttpClient,
+  type MetricRange,
   type ReadTarget,
   readHistory,
   readStoreDamage,
@@ -58,6 +60,16 @@ export class StoreReader {
     try {
       const points = await readHistory(reader, { ...request, measurement: MEASUREMENTS.reading }, request.bucketMs);
       return reader.warnings?.size ? { points, warnings: [...reader.warnings] } : { points };
+    } finally {
+      reader.close();
+    }
+  }
+
+  /** Means and counts of raw readings. Throws as `history` does. */
+  async buckets(range: Omit<MetricRange, 'measurement'>, bucketMs: number): Promise<Bucket[]> {
+    const reader = createReader(this.#stores[this.#current]!.target, { clock });
+    try {
+      return await reader.buckets({ ...range, measurement: MEASUREMENTS.reading }, bucketMs);
     } finally {
       reader.close();
     }

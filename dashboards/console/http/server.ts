@@ -5,11 +5,20 @@ import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { Demand } from '../feed/demand.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
+import type { Trends } from '../feed/trends.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import { type ApiFault, DEVICE_SORTS, type History, type MeshSnapshot } from '../model/types.ts';
+import {
+  type ApiFault,
+  DEVICE_SORTS,
+  type DeviceList,
+  type DeviceView,
+  type History,
+  type MeshSnapshot,
+} from '../model/types.ts';
 import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
 import { checked } from './checked.ts';
 import { forwardRoutes } from './forward.ts';
@@ -69,6 +78,8 @@ export interface ConsoleServerOptions {
   model: MeshModel;
   store: StoreReader;
   poller: Pick<Poller, 'refresh'>;
+  demand: Pick<Demand, 'use'>;
+  trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send'>;
   login: Login;
   sessions: Sessions;
@@ -78,10 +89,15 @@ export interface ConsoleServerOptions {
 
 /** The console's HTTP server, not yet listening. */
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
-  const { model, login, sessions, clock, log } = options;
+  const { model, demand, trends, login, sessions, clock, log } = options;
   const assets = loadAssets();
   const headers = securityHeaders();
-  const streams = new StreamHub(model, clock);
+  const streams = new StreamHub(model, clock, (ids) => void demand.use().then(() => trends.load(ids)));
+  const listDevices = async (view: DeviceView): Promise<DeviceList> => {
+    await demand.use();
+    await trends.load(model.devices.list(view, instantOf(clock)).rows.map(({ id }) => id));
+    return model.devices.list(view, instantOf(clock));
+  };
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
   // Requests are not logged: the address of the login link holds its token.
@@ -159,13 +175,15 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.get('/api/session', async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
   void app.register(forwardRoutes(options.gateways));
   app.get('/api/mesh', async (request): Promise<MeshSnapshot> => {
-    await options.poller.refresh();
+    const [list] = await Promise.all([listDevices(checked(listQuery, request.query)), options.poller.refresh()]);
     const now = instantOf(clock);
-    const list = model.devices.list(checked(listQuery, request.query), now);
     return { atMs: now.wallMs, overview: model.overview(now), ...list };
   });
-  app.get('/api/devices', async (request) => model.devices.list(checked(listQuery, request.query), instantOf(clock)));
-  app.get('/api/clock-offsets', async () => model.clockOffsets.snapshot(clock.wallMs()));
+  app.get('/api/devices', async (request) => listDevices(checked(listQuery, request.query)));
+  app.get('/api/clock-offsets', async () => {
+    await demand.use();
+    return model.clockOffsets.snapshot(clock.wallMs());
+  });
   app.get('/api/history', async (request): Promise<History> => {
     const { device, metric, sinceMs, points, ...range } = checked(historyQuery, request.query);
     const { toMs = clock.wallMs(), fromMs = Math.max(0, toMs - sinceMs) } = range;
@@ -183,7 +201,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
-    await options.poller.refresh();
+    await Promise.all([listDevices(view), options.poller.refresh()]);
     if (streams.isFull) throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
     streams.open(reply.raw, { ...view, device }, headers);

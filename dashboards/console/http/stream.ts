@@ -36,28 +36,21 @@ interface Stream {
 export class StreamHub {
   readonly #model: MeshModel;
   readonly #clock: Clock;
+  readonly #onShown: (ids: string[]) => void;
   readonly #streams = new Set<Stream>();
   #timer: Timer | undefined;
 
-  constructor(model: MeshModel, clock: Clock) {
+  /** `onShown` is called at least every RECHECK_MS for each open page, with the devices that it shows. */
+  constructor(model: MeshModel, clock: Clock, onShown: (ids: string[]) => void) {
+    this.#onShown = onShown;
     this.#model = model;
     this.#clock = clock;
-  }
-
-  start(): void {
-    this.#timer = repeat(this.#clock, TICK_MS, () => {
-      for (const stream of this.#streams) this.#tick(stream);
-    });
   }
 
   stop(): void {
     this.#timer?.cancel();
     for (const { response } of this.#streams) response.destroy();
     this.#streams.clear();
-  }
-
-  get isEmpty(): boolean {
-    return this.#streams.size === 0;
   }
 
   get isFull(): boolean {
@@ -81,10 +74,18 @@ export class StreamHub {
       writtenMs: this.#clock.monotonicMs(),
     };
     this.#streams.add(stream);
+    this.#timer ??= repeat(this.#clock, TICK_MS, () => this.#tickAll());
     response.on('close', () => this.#streams.delete(stream));
     response.on('error', () => this.#streams.delete(stream));
     response.write('retry: 1000\n\n');
     this.#tick(stream);
+  }
+
+  #tickAll(): void {
+    for (const stream of this.#streams) this.#tick(stream);
+    if (this.#streams.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   #tick(stream: Stream): void {
@@ -127,6 +128,7 @@ export class StreamHub {
       stream.states = new Map(rows.map(({ id, state }) => [id, state]));
       stream.revision = devices.revision;
       stream.checkedMs = now.monotonicMs;
+      this.#onShown([...stream.states.keys()]);
     }
     return Object.keys(delta).length > 1 ? delta : undefined;
   }

@@ -8,7 +8,7 @@ const SAMPLE_MS_MIN = 5_000;
 export class ClockOffsetLog {
   readonly #points = new Map<string, [number, number][]>();
 
-  add({ id, kind, behindMs }: ClockRow, wallMs: number): void {
+  add({ id, kind, behindMs }: Pick<ClockRow, 'id' | 'kind' | 'behindMs'>, wallMs: number): void {
     const points = this.#points.get(id) ?? [];
     const lastMs = points.at(-1)?.[0] ?? Number.NEGATIVE_INFINITY;
     if (kind === 'none' || Math.abs(wallMs - lastMs) < SAMPLE_MS_MIN) return;

@@ -6,6 +6,7 @@ import {
   type Reading,
   valuesOf,
 } from '../../../core/protocol/index.ts';
+import type { Bucket } from '../../../core/store-client/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
@@ -34,7 +35,7 @@ export interface DeviceDetails {
 
 /** What the gateways remember of a device. */
 export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta'> {
-  lastSeenMs: number;
+  lastSeenMs?: number | undefined;
 }
 
 interface Device {
@@ -48,6 +49,9 @@ interface Device {
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
+  /** Whether a reading, or an availability or meta, has arrived since the console last subscribed to readings. */
+  hasLiveReading: boolean;
+  hasLiveReport: boolean;
   values: Record<string, MetricValue | null>;
   /** The values of the last reading alone. */
   lastValues: Decoded['values'];
@@ -63,7 +67,7 @@ interface Device {
 /** All devices that were heard of, and their last values. */
 export class DeviceTable {
   readonly #devices = new Map<string, Device>();
-  readonly #rate = new RateMeter();
+  #rate = new RateMeter();
   readonly #max: number;
   readonly #sorted = new Map<string, Device[]>();
   #revision = 0;
@@ -86,6 +90,16 @@ export class DeviceTable {
     return this.#removals;
   }
 
+  /** Call it before subscribing to readings: what the table holds may be outdated. */
+  resume(): void {
+    this.#rate = new RateMeter();
+    for (const device of this.#devices.values()) {
+      device.hasLiveReading = false;
+      device.hasLiveReport = false;
+      device.spark = new Spark();
+    }
+  }
+
   reading(id: string, reading: Reading, now: Instant, count = 1): void {
     this.decoded(id, { readings: count, ts: reading.tsMs, values: valuesOf(reading) }, now);
   }
@@ -97,13 +111,9 @@ export class DeviceTable {
     const device = this.#device(id, now);
     this.#rate.add(now.monotonicMs, readings);
     // The time since a restored reading may span readings that the console missed.
-    if (device.seen !== undefined && device.readings > 0) {
-      const intervalMs = now.monotonicMs - device.seen.monotonicMs;
-      device.intervalMs =
-        device.intervalMs === undefined
-          ? intervalMs
-          : device.intervalMs + INTERVAL_WEIGHT * (intervalMs - device.intervalMs);
-    }
+    if (device.seen !== undefined && device.hasLiveReading)
+      device.intervalMs = meanInterval(device.intervalMs, now.monotonicMs - device.seen.monotonicMs);
+    device.hasLiveReading = true;
     device.seen = now;
     device.tsMs = ts;
     device.lastValues = values;
@@ -118,18 +128,55 @@ export class DeviceTable {
   restore(id: string, { lastSeenMs, values, units, availability, meta }: LastReading, now: Instant): void {
     if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
     const device = this.#device(id, now);
-    if (device.meta === undefined && meta !== undefined) this.meta(id, meta, now);
-    device.availability ??= availability;
-    const isNewer = device.readings === 0 && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
-    if (isNewer)
+    device.meta = device.hasLiveReport ? (device.meta ?? meta) : (meta ?? device.meta);
+    device.availability = device.hasLiveReport
+      ? (device.availability ?? availability)
+      : (availability ?? device.availability);
+    this.#renamed(device);
+    if (lastSeenMs === undefined) return;
+    const isNewer = !device.hasLiveReading && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
+    if (isNewer) {
       device.seen = { wallMs: lastSeenMs, monotonicMs: now.monotonicMs - Math.max(0, now.wallMs - lastSeenMs) };
+      device.tsMs = undefined;
+      device.lastValues = {};
+    }
+    device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
     const added = Object.entries(values).filter(([name]) => isNewer || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
     device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
+  /** The metric of a device's sparkline and the time of its last reading; undefined without a numeric reading. */
+  trendSource(id: string): { metric: string; lastSeenMs: number } | undefined {
+    const { sparkMetric: metric, seen } = this.#devices.get(id) ?? {};
+    return metric === undefined || seen === undefined ? undefined : { metric, lastSeenMs: seen.wallMs };
+  }
+
+  /** Rebuilds the sparkline and the interval from stored readings, oldest first. */
+  restoreTrend(id: string, buckets: readonly Bucket[]): void {
+    const device = this.#devices.get(id);
+    if (device?.seen === undefined || buckets.length < 2) return;
+    const offsetMs = device.seen.monotonicMs - device.seen.wallMs;
+    device.spark = new Spark();
+    device.intervalMs = undefined;
+    for (const [index, { startMs, mean }] of buckets.entries()) {
+      device.spark.add(mean, startMs + offsetMs);
+      const before = buckets[index - 1];
+      if (before) device.intervalMs = meanInterval(device.intervalMs, (startMs - before.startMs) / before.count);
+    }
+    device.revision = ++this.#revision;
+  }
+
+  /** The devices whose state depends on their interval. */
+  quiet(now: Instant): string[] {
+    const isQuiet = ({ availability, seen }: Device): boolean =>
+      availability !== 'offline' && seen !== undefined && now.monotonicMs - seen.monotonicMs > SILENT_MS_MIN;
+    return [...this.#devices.values()].filter(isQuiet).map(({ id }) => id);
+  }
+
   meta(id: string, meta: DeviceMeta, now: Instant): void {
     const device = this.#device(id, now);
+    device.hasLiveReport = true;
     device.meta = meta;
     this.#renamed(device);
   }
@@ -142,7 +189,9 @@ export class DeviceTable {
   }
 
   availability(id: string, availability: 'online' | 'offline', now: Instant): void {
-    this.#device(id, now).availability = availability;
+    const device = this.#device(id, now);
+    device.hasLiveReport = true;
+    device.availability = availability;
   }
 
   remove(id: string): void {
@@ -200,6 +249,8 @@ export class DeviceTable {
         tsMs: undefined,
         intervalMs: undefined,
         readings: 0,
+        hasLiveReading: false,
+        hasLiveReport: false,
         values: {},
         lastValues: {},
         sparkMetric: undefined,
@@ -243,6 +294,10 @@ export class DeviceTable {
   }
 }
 
+function meanInterval(meanMs: number | undefined, latestMs: number): number {
+  return meanMs === undefined ? latestMs : meanMs + INTERVAL_WEIGHT * (latestMs - meanMs);
+}
+
 /** Metrics that a reading omits keep their last value. */
 function mergeValues(device: Device, values: Decoded['values'], units: Decoded['units']): void {
   for (const name in values) {
@@ -253,7 +308,8 @@ function mergeValues(device: Device, values: Decoded['values'], units: Decoded['
   }
 }
 
-const COLLATOR = new Intl.Collator('en', { numeric: true });
+/** Created on first use: it maps ICU's tables. */
+let collator: Intl.Collator | undefined;
 const STATE_RANKS: Record<DeviceState, number> = { offline: 0, silent: 1, online: 2 };
 
 type SortKey = string | number | undefined;
@@ -268,12 +324,14 @@ const SORT_KEYS: Record<DeviceSort, (device: Device, now: Instant) => SortKey> =
 };
 
 function sortedBy(devices: readonly Device[], keyOf: (device: Device) => SortKey, order: 'asc' | 'desc'): Device[] {
+  collator ??= new Intl.Collator('en', { numeric: true });
+  const { compare } = collator;
   const sign = order === 'asc' ? 1 : -1;
   return devices
     .map((device) => ({ device, key: keyOf(device) }))
     .sort(({ key: a }, { key: b }) => {
       if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
-      return sign * (typeof a === 'number' ? a - Number(b) : COLLATOR.compare(a, String(b)));
+      return sign * (typeof a === 'number' ? a - Number(b) : compare(a, String(b)));
     })
     .map(({ device }) => device);
 }

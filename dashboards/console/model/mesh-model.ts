@@ -6,6 +6,7 @@ import {
   decodedSchema,
   decodeMessage,
   deviceMetaSchema,
+  type GatewayHealth,
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
   healthSchema,
@@ -46,6 +47,9 @@ interface Broker {
 interface Gateway {
   row: GatewayRow;
   rate: CounterRate;
+  polledMs: number;
+  /** From its health reports, which also arrive while nobody uses the console. */
+  reported?: { health: GatewayHealth; atMs: number; receivedPerS: number | null; storedPerS: number | null };
   /** What it said last of its part of the account. */
   told?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
   /** How its clock goes; undefined while it does not answer or takes no part. */
@@ -71,6 +75,7 @@ export class MeshModel {
   #store: StoreRow;
   #listeningTo: string | null = null;
   #unreadable = 0;
+  #resumedMs = Number.NEGATIVE_INFINITY;
   readonly #missing = new Overdue();
 
   constructor(options: {
@@ -82,7 +87,11 @@ export class MeshModel {
     this.#site = options.site;
     for (const { id, address } of options.brokers) this.#brokers.set(id, newBroker(id, address));
     for (const { id, address } of options.gateways) {
-      this.#gateways.set(id, { row: { id, address, state: 'unknown', status: null }, rate: new CounterRate() });
+      this.#gateways.set(id, {
+        row: { id, address, state: 'unknown', status: null },
+        rate: new CounterRate(),
+        polledMs: Number.NEGATIVE_INFINITY,
+      });
     }
     this.#store = { address: options.storeAddress, state: 'unknown', roundTripMs: null };
   }
@@ -112,13 +121,19 @@ export class MeshModel {
     }
   }
 
+  /** Call it before subscribing to readings. */
+  resume(now: Instant): void {
+    this.#resumedMs = now.monotonicMs;
+    this.devices.resume();
+  }
+
   overview(now: Instant): Overview {
     const brokers = [...this.#brokers.values()].map((broker) => brokerRow(broker, now));
     const gateways = [...this.#gateways.values()].map((gateway) => gateway.row);
     const parts = {
       site: this.#site,
       devices: this.devices.counts(now),
-      readingsPerS: this.devices.readingsPerS(now),
+      readingsPerS: this.#readingsPerS(now),
       unreadable: this.#unreadable,
       listeningTo: this.#listeningTo,
       brokers,
@@ -130,6 +145,19 @@ export class MeshModel {
       deadLetters: this.#deadLetters.snapshot(),
     };
     return { ...parts, ...stateInWords(parts) };
+  }
+
+  /** The gateways' rate, until the console has counted readings for as long as that covers. */
+  #readingsPerS(now: Instant): number {
+    const counted = this.devices.readingsPerS(now);
+    if (now.monotonicMs - this.#resumedMs >= HEALTH_INTERVAL_MS) return counted;
+    const rates = this.#reports(now).flatMap(({ receivedPerS }) => receivedPerS ?? []);
+    return rates.length === 0 ? counted : rates.reduce((sum, rate) => sum + rate);
+  }
+
+  #reports(now: Instant): NonNullable<Gateway['reported']>[] {
+    const reports = [...this.#gateways.values()].flatMap(({ reported }) => reported ?? []);
+    return reports.filter(({ atMs }) => now.monotonicMs - atMs < HEALTH_STALE_MS);
   }
 
   #message(topic: string, payload: Uint8Array, now: Instant, count = 1): void {
@@ -191,8 +219,10 @@ export class MeshModel {
 
   #health(json: unknown, now: Instant): void {
     const health = healthSchema.parse(json);
-    // A gateway's status, asked over HTTP, says more than its health.
-    if (health.kind === 'gateway') return;
+    if (health.kind === 'gateway') {
+      this.#gatewayHealth(health, now);
+      return;
+    }
     let broker = this.#brokers.get(health.node);
     if (broker === undefined) {
       if (this.#brokers.size >= BROKERS_MAX) return;
@@ -204,6 +234,32 @@ export class MeshModel {
     broker.publishedPerS = broker.rate.update(health.publishedTotal, health.atMs);
   }
 
+  #gatewayHealth(health: GatewayHealth, now: Instant): void {
+    const gateway = this.#gateways.get(health.node);
+    if (gateway === undefined) return;
+    const before = gateway.reported?.health;
+    const perS = (total: 'receivedTotal' | 'storedTotal'): number | null =>
+      before === undefined || health.atMs <= before.atMs || health[total] < before[total]
+        ? null
+        : ((health[total] - before[total]) * 1_000) / (health.atMs - before.atMs);
+    gateway.reported = {
+      health,
+      atMs: now.monotonicMs,
+      receivedPerS: perS('receivedTotal'),
+      storedPerS: perS('storedTotal'),
+    };
+    // Its status says more, but is polled only while the console is in use.
+    if (now.monotonicMs - gateway.polledMs < HEALTH_INTERVAL_MS) return;
+    this.clockOffsets.add(
+      { id: health.node, kind: health.timeKind ?? 'none', behindMs: health.timeBehindMs ?? 0 },
+      now.wallMs,
+    );
+    this.#missing.add(
+      this.#reports(now).reduce((sum, each) => sum + each.health.missingTotal, 0),
+      now.monotonicMs,
+    );
+  }
+
   #gatewayStatus(id: string, status: GatewayStatus | undefined, now: Instant): void {
     const gateway = this.#gateways.get(id);
     if (gateway === undefined) return;
@@ -212,6 +268,8 @@ export class MeshModel {
       gateway.time = undefined;
       return;
     }
+    if (now.monotonicMs - gateway.polledMs > HEALTH_STALE_MS) gateway.rate = new CounterRate();
+    gateway.polledMs = now.monotonicMs;
     gateway.row = {
       ...gateway.row,
       state: 'up',
@@ -220,7 +278,10 @@ export class MeshModel {
         brokerUp: status.brokerUp,
         storeUp: status.storeUp,
         shards: status.shards.length,
-        storedPerS: gateway.rate.update(status.written?.stored ?? status.account.stored, now.monotonicMs),
+        storedPerS:
+          gateway.rate.update(status.written?.stored ?? status.account.stored, now.monotonicMs) ??
+          gateway.reported?.storedPerS ??
+          null,
         bufferReadings: status.buffer.readings,
         bufferBytes: status.buffer.bytes,
         isFull: status.buffer.refuses !== undefined,

@@ -186,6 +186,7 @@ export interface DeviceRow {
   tsMs: number | null;
   /** Mean time between readings. */
   intervalMs: number | null;
+  /** Those that arrived while the console was in use. */
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;

@@ -7,16 +7,17 @@ function started(max?: number) {
   const clock = new VirtualClock();
   const devices = new DeviceTable(max);
   const read = vi.fn<(url: string) => Promise<unknown>>();
-  const timer = followLastReadings({
-    site: 'home',
-    directory: { records: new Map() },
-    gateways: { read },
-    devices,
-    clock,
-  });
-  onTestFinished(() => timer.cancel());
   const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
   const pass = async (seconds: number): Promise<void> => {
+    const timer = followLastReadings({
+      site: 'home',
+      directory: { records: new Map() },
+      gateways: { read },
+      devices,
+      clock,
+    });
+    onTestFinished(() => timer.cancel());
+    await timer.ready;
     for (let second = 0; second < seconds; second++) {
       clock.advance(1_000);
       await new Promise(setImmediate);
@@ -61,7 +62,7 @@ it('does not bring back a device that was removed during the request', async () 
     devices.remove('gone');
     return [entry('gone')];
   });
-  await pass(1);
+  await pass(0);
   expect(devices.size).toBe(0);
 });
 
@@ -71,4 +72,15 @@ it('follows a gateway that catches up, and asks ever less often', async () => {
   await pass(60);
   expect(devices.row('a', now())?.values).toEqual({ t: 7, h: 2 });
   expect(read).toHaveBeenCalledTimes(4);
+});
+
+it('replaces what the console saw before it paused', async () => {
+  const { devices, read, now, pass, entry } = started();
+  devices.decoded('a', { readings: 1, ts: 5, values: { t: 5 }, availability: 'offline' }, now());
+  devices.resume();
+  const announced = { site: 'home', device: 'plug', input: 'tasmota', availability: 'offline', metrics: {} };
+  read.mockResolvedValue([{ ...entry('a'), availability: 'online' }, announced]);
+  await pass(0);
+  expect(devices.row('a', now())).toMatchObject({ state: 'online', tsMs: null, values: { t: 1, h: 2 } });
+  expect(devices.row('plug', now())).toMatchObject({ state: 'offline', lastSeenMs: null });
 });

@@ -3,10 +3,9 @@ import { expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { Poller } from '../../../dashboards/console/feed/poller.ts';
 
-it('polls rarely while no page is open, and once for concurrent requests', async () => {
+it('polls only while it is followed, and once for concurrent requests', async () => {
   const clock = new VirtualClock(0);
   const ping = vi.fn(async () => true);
-  const isWatched = vi.fn(() => false);
   const events = { storeDamage: () => {}, gateway: vi.fn(), store: vi.fn() };
   const poller = new Poller({
     clock,
@@ -14,7 +13,6 @@ it('polls rarely while no page is open, and once for concurrent requests', async
     store: { ping, damage: async () => [] },
     password: '',
     events,
-    isWatched,
   });
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
@@ -22,15 +20,16 @@ it('polls rarely while no page is open, and once for concurrent requests', async
       await setImmediate();
     }
   };
-  poller.start();
   await pass(41);
-  expect(ping).toHaveBeenCalledTimes(2);
+  expect(ping).toHaveBeenCalledTimes(0);
 
   await Promise.all([poller.refresh(), poller.refresh()]);
-  expect(events.store).toHaveBeenCalledTimes(3);
+  expect(events.store).toHaveBeenCalledTimes(1);
 
-  isWatched.mockReturnValue(true);
+  const timer = poller.follow();
   await pass(10);
-  expect(ping).toHaveBeenCalledTimes(8);
+  timer.cancel();
+  await pass(10);
+  expect(ping).toHaveBeenCalledTimes(6);
   poller.stop();
 });

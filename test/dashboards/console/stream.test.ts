@@ -19,6 +19,8 @@ it('keeps no place for pages that went before their stream began', async () => {
   };
   const { app } = consoleServer({
     poller: { refresh: async () => {} },
+    demand: { use: async () => {} },
+    trends: { load: async () => {} },
     ...{ site: 'home', names: [], clock: systemClock, log: pino({ level: 'silent' }) },
     model: new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' }),
     login: { userOf },

@@ -16,6 +16,8 @@ export interface TestBroker {
   publish(topic: string, payload: unknown, retain?: boolean): Promise<void>;
   /** Resolves at the first subscription. */
   subscribed: Promise<void>;
+  /** The topic filters that clients have subscribed to, and not unsubscribed from. */
+  filters: ReadonlySet<string>;
   /** Ends the broker as a crash would: every connection is cut. */
   kill(): Promise<void>;
 }
@@ -27,6 +29,13 @@ export async function startBroker(id: string, port = 0, opened = Promise.resolve
       const expected = derivedPassword(SITE_KEY, 'console', 'console');
       void opened.then(() => done(null, username === 'console' && password?.toString() === expected));
     },
+  });
+  const filters = new Set<string>();
+  aedes.on('subscribe', (subscriptions) => {
+    for (const { topic } of subscriptions) filters.add(topic);
+  });
+  aedes.on('unsubscribe', (topics) => {
+    for (const topic of topics) filters.delete(topic);
   });
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -40,6 +49,7 @@ export async function startBroker(id: string, port = 0, opened = Promise.resolve
     id,
     host: '127.0.0.1',
     port: (server.address() as AddressInfo).port,
+    filters,
     subscribed: new Promise((resolve) => aedes.once('subscribe', () => resolve())),
     publish: (topic, payload, retain = false) =>
       new Promise((resolve, reject) => {

@@ -1,0 +1,49 @@
+import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
+
+/** A page that reloads, or a script that polls, finds the feeds still running. */
+export const LINGER_MS = 60_000;
+/** A part that is offline must not hold up the page that reports it. */
+const READY_TIMEOUT_MS = 2_000;
+
+export interface Running {
+  /** Resolves once the first data is in. Never rejects. */
+  ready: Promise<unknown>;
+  stop(): void;
+}
+
+/** Runs feeds only while someone uses them. */
+export class Demand {
+  readonly #clock: Clock;
+  readonly #start: () => Running;
+  #running: Running | undefined;
+  #linger: Timer | undefined;
+  #isStopped = false;
+
+  constructor(clock: Clock, start: () => Running) {
+    this.#clock = clock;
+    this.#start = start;
+  }
+
+  /** Starts the feeds if need be, and keeps them running for LINGER_MS. Resolves once they have their first data. */
+  async use(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#linger?.cancel();
+    this.#linger = this.#clock.setTimer(LINGER_MS, () => this.#pause());
+    if (this.#running === undefined) {
+      const { ready, stop } = this.#start();
+      this.#running = { ready: waitAtMost(this.#clock, READY_TIMEOUT_MS, ready), stop };
+    }
+    await this.#running.ready;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#linger?.cancel();
+    this.#pause();
+  }
+
+  #pause(): void {
+    this.#running?.stop();
+    this.#running = undefined;
+  }
+}

@@ -1,0 +1,59 @@
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import type { DeviceTable } from '../model/devices.ts';
+import type { StoreReader } from './store.ts';
+
+/** The first covers a sparkline; the second is for devices that report less often than every few minutes. */
+const RANGES = [
+  { spanMs: 480_000, bucketMs: 1_000 },
+  { spanMs: 86_400_000, bucketMs: 60_000 },
+];
+const BUCKETS_MIN = 3;
+/** Trends that take longer reach the page through its stream. */
+const WAIT_MS = 1_000;
+
+export interface TrendsOptions {
+  site: string;
+  store: Pick<StoreReader, 'buckets'>;
+  devices: DeviceTable;
+  clock: Clock;
+}
+
+/** Reads from the store the sparklines and intervals that the console missed while nobody used it; once for each device. */
+export class Trends {
+  readonly #options: TrendsOptions;
+  readonly #requested = new Set<string>();
+
+  constructor(options: TrendsOptions) {
+    this.#options = options;
+  }
+
+  /** Call it when the console has missed readings. */
+  reset(): void {
+    this.#requested.clear();
+  }
+
+  /** Never rejects. */
+  async load(ids: readonly string[]): Promise<void> {
+    const { devices, clock } = this.#options;
+    const wanted = ids.filter((id) => !this.#requested.has(id) && devices.trendSource(id) !== undefined);
+    if (wanted.length === 0) return;
+    for (const id of wanted) this.#requested.add(id);
+    // Without a store, live readings build the trends. The overview reports the outage.
+    await waitAtMost(clock, WAIT_MS, this.#read(wanted)).catch(() => {});
+  }
+
+  async #read(ids: readonly string[]): Promise<void> {
+    const { site, store, devices } = this.#options;
+    for (const device of ids) {
+      const source = devices.trendSource(device);
+      if (source === undefined) continue;
+      for (const { spanMs, bucketMs } of RANGES) {
+        const toMs = Math.ceil(source.lastSeenMs);
+        const range = { site, device, metric: source.metric, fromMs: Math.max(0, toMs - spanMs), toMs };
+        const buckets = await store.buckets(range, bucketMs);
+        devices.restoreTrend(device, buckets);
+        if (buckets.length >= BUCKETS_MIN) break;
+      }
+    }
+  }
+}
