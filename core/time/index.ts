@@ -11,6 +11,7 @@ export {
   type HlcOptions,
 } from './hlc.ts';
 export { HlcClock, type HlcClockOptions, type HlcPutBack, type HlcRefusal } from './hlc-clock.ts';
+export { OnDemandTimer } from './on-demand-timer.ts';
 export { bucketStart, inBuckets, minus, newest, type Span, union, without } from './spans.ts';
 export { systemClock } from './system.ts';
 export {
