@@ -15,7 +15,7 @@ import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 
 export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
-  readonly gatherer: Pick<Gatherer, 'note' | 'add' | 'forget'> | undefined;
+  readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
   readonly state?: Pick<FleetState, 'admit' | 'noteFields' | 'noteInput' | 'devices'> | undefined;
 }
 

@@ -94,7 +94,14 @@ export class FleetParts implements DeviceNotes {
     });
     this.#state.start();
     const { shared } = this.#state;
-    this.#gatherer = new Gatherer({ clock: site.meshClock, log: deps.log, shared, owns, position: takenPosition });
+    this.#gatherer = new Gatherer({
+      clock: site.meshClock,
+      log: deps.log,
+      shared,
+      owns,
+      position: takenPosition,
+      isAlone: config.members.length === 1,
+    });
     await countLeftOver(buffer, this.#gatherer);
     this.#gatherer.start();
     this.#startShadows(this.#state);

@@ -183,12 +183,10 @@ export class Readings {
         onRefused: (refusal) => this.#unstored.invalid(refusal),
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
+          devices.gatherer?.noteBatch(batch, from, to);
           for (let at = from; at < to; at++) {
-            if (batch.has(at, FLAGS.known)) continue;
-            const reading = batch.reading(at);
-            devices.gatherer?.note(reading, batch.has(at, FLAGS.inherited) ? batch.receivedMs[at] : undefined);
-            this.alerts.note(reading);
-            this.watcher?.noteDetected(reading);
+            this.alerts.noteBatch(batch, at, at + 1);
+            if (!batch.has(at, FLAGS.known)) this.watcher?.noteDetected(batch.reading(at));
           }
         },
         onRepeated: (reading, verdict) => {

@@ -1,6 +1,7 @@
 import type { Registry } from 'prom-client';
 import { addCounter, addGauge } from '../../../core/net/http/index.ts';
-import { type Alert, meshTopic, type StampedReading } from '../../../core/protocol/index.ts';
+import { type Alert, meshTopic } from '../../../core/protocol/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import type { AnomaliesConfig } from './config.ts';
 import { Detector } from './detector.ts';
 
@@ -31,8 +32,8 @@ export class Alerts {
     return this.#detector;
   }
 
-  note(reading: StampedReading): void {
-    this.#detector?.note(reading);
+  noteBatch(batch: ReadingBatch, from?: number, to?: number): void {
+    this.#detector?.noteBatch(batch, from, to);
   }
 
   forget(shards: ReadonlySet<number>): void {

@@ -1,6 +1,7 @@
-import { type Alert, deviceKey, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
+import { type Alert, deviceKey, type StampedReading } from '../../../core/protocol/index.ts';
+import { Column, DeviceRow, FLAGS, ReadingBatch, SeriesRow, SeriesTable, type Shape } from '../../series/index.ts';
 import { isWarm } from './forecast.ts';
-import { type Series, startSeries, step } from './series.ts';
+import { type Series, type SeriesEvent, startSeries, step } from './series.ts';
 
 export interface DetectorOptions {
   /** Who says it. */
@@ -15,8 +16,13 @@ export interface DetectorOptions {
 interface Watched {
   shard: number;
   lastMs: number;
-  series: Map<string, Series>;
+  series: readonly Series[];
+  isForgotten: boolean;
 }
+
+const WATCHED = new Column<DeviceRow, Watched>(DeviceRow);
+/** Null for a metric that is not monitored. */
+const SERIES = new Column<SeriesRow, Series | null>(SeriesRow);
 
 const SERIES_PER_DEVICE_MAX = 256;
 const CACHED_NAMES_MAX = 4_096;
@@ -28,7 +34,9 @@ export class Detector {
   readonly #options: DetectorOptions;
   readonly #metrics: ReadonlyMap<string, number>;
   readonly #noiseFloors = new Map<string, number | null>();
+  /** Rows only refer to these, since `devicesMax` may exceed the size of the series table. */
   readonly #devices = new Map<string, Watched>();
+  readonly #recorded = new SeriesTable();
   /** Readings of devices that are beyond the bound. */
   unwatched = 0;
   /** Alerts that were raised. */
@@ -43,37 +51,25 @@ export class Detector {
     return this.#devices.size;
   }
 
-  note({ site, device, shard, tsMs, metrics }: StampedReading): void {
+  noteBatch(batch: ReadingBatch, from = 0, to = batch.count): void {
     if (this.#metrics.size === 0) return;
-    const watched = this.#watched(site, device, shard);
-    // What comes late, as after an outage, would look like a jump there and one back.
-    if (watched === undefined || tsMs < watched.lastMs) return;
-    watched.lastMs = tsMs;
-    for (const metric in metrics) {
-      const value = metrics[metric];
-      const scaleMin = this.#noiseFloorOf(metric);
-      if (typeof value !== 'number' || scaleMin === null) continue;
-      const series = watched.series.get(metric);
-      if (series === undefined) {
-        if (watched.series.size < SERIES_PER_DEVICE_MAX) watched.series.set(metric, startSeries(value));
-        continue;
-      }
-      const event = step(series, value, tsMs, scaleMin);
-      if (event === undefined) continue;
-      if (event.state === 'open') this.alerts++;
-      const { expected, deviations } = event;
-      const alert = { metric, ...event, expected: rounded(expected), deviations: rounded(deviations) };
-      this.#options.onAlert(site, device, { ...alert, by: this.#options.by });
-    }
+    for (let index = from; index < to; index++) if (!batch.has(index, FLAGS.known)) this.#note(batch, index);
+  }
+
+  /** For use outside a gateway, as on a recording. */
+  note(reading: StampedReading): void {
+    const batch = new ReadingBatch();
+    batch.append(this.#recorded.rowOf(reading.site, reading.device).shapeOf(reading.metrics), reading);
+    this.noteBatch(batch);
   }
 
   /** The open anomaly of a device, in one metric or any. Undefined while the detector has not learned what is normal. */
   anomalyOf(site: string, device: string, metric?: string): { metric: string; value: number } | 'normal' | undefined {
     let verdict: 'normal' | undefined;
-    for (const [name, { alert, forecast }] of this.#devices.get(deviceKey(site, device))?.series ?? []) {
-      if (metric !== undefined && name !== metric) continue;
-      if (alert !== undefined) return { metric: name, value: alert.last.value };
-      if (isWarm(forecast)) verdict = 'normal';
+    for (const series of this.#devices.get(deviceKey(site, device))?.series ?? []) {
+      if (metric !== undefined && series.metric !== metric) continue;
+      if (series.alert !== undefined) return { metric: series.metric, value: series.alert.last.value };
+      if (isWarm(series)) verdict = 'normal';
     }
     return verdict;
   }
@@ -84,7 +80,46 @@ export class Detector {
 
   /** These shards have other owners, who learn anew. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(key);
+    for (const [key, watched] of this.#devices) {
+      watched.isForgotten = shards.has(watched.shard);
+      if (watched.isForgotten) this.#devices.delete(key);
+    }
+  }
+
+  #note(batch: ReadingBatch, index: number): void {
+    const { device, series: rows, kinds, metricCount } = batch.shapes[index] as Shape;
+    const cached = WATCHED.get(device);
+    const watched = cached?.isForgotten === false ? cached : this.#watch(device, batch.shard[index] as number);
+    const tsMs = batch.tsMs[index] as number;
+    // What comes late, as after an outage, would look like a jump there and one back.
+    if (watched === undefined || tsMs < watched.lastMs) return;
+    watched.lastMs = tsMs;
+    const at = batch.valueAt[index] as number;
+    for (let field = 0; field < metricCount; field++) {
+      const row = rows[field] as SeriesRow;
+      const known = SERIES.get(row);
+      if (known === null || kinds[field] !== 'number') continue;
+      const value = batch.values[at + field] as number;
+      const series = known ?? this.#resolve(watched, row, value);
+      const event = series && step(series, value, tsMs);
+      if (event !== undefined) this.#report(row, event);
+    }
+  }
+
+  /** The series of a row that has none cached. Undefined if it is not monitored, or starts with this value. */
+  #resolve(watched: Watched, row: SeriesRow, value: number): Series | undefined {
+    const known = watched.series.find(({ metric }) => metric === row.name);
+    if (known !== undefined) return SERIES.set(row, known);
+    const scaleMin = watched.series.length < SERIES_PER_DEVICE_MAX ? this.#noiseFloorOf(row.name) : null;
+    const started = SERIES.set(row, scaleMin === null ? null : startSeries(row.name, value, scaleMin));
+    if (started !== null) watched.series = watched.series.concat(started);
+    return undefined;
+  }
+
+  #report({ device, name }: SeriesRow, event: SeriesEvent): void {
+    if (event.state === 'open') this.alerts++;
+    const alert = { metric: name, ...event, expected: rounded(event.expected), deviations: rounded(event.deviations) };
+    this.#options.onAlert(device.site, device.device, { ...alert, by: this.#options.by });
   }
 
   /** `air.temperature` and `temperature_2` are monitored like `temperature`. Null for a metric that is not monitored. */
@@ -98,21 +133,16 @@ export class Detector {
     return floor;
   }
 
-  #watched(site: string, device: string, shard: number | undefined): Watched | undefined {
-    const key = deviceKey(site, device);
-    const known = this.#devices.get(key);
-    if (known !== undefined) return known;
-    if (this.#devices.size >= this.#options.devicesMax) {
+  #watch(row: DeviceRow, shard: number): Watched | undefined {
+    const known = this.#devices.get(row.key);
+    if (known === undefined && this.#devices.size >= this.#options.devicesMax) {
       this.unwatched++;
       return undefined;
     }
-    const watched = {
-      shard: shardOfReading({ site, device, shard }),
-      lastMs: Number.NEGATIVE_INFINITY,
-      series: new Map(),
-    };
-    this.#devices.set(key, watched);
-    return watched;
+    const watched = known ?? { shard, lastMs: Number.NEGATIVE_INFINITY, series: [], isForgotten: false };
+    this.#devices.set(row.key, watched);
+    for (const series of row.series) SERIES.set(series, undefined);
+    return WATCHED.set(row, watched);
   }
 }
 

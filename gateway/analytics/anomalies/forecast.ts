@@ -27,10 +27,6 @@ const SD_PER_MEAN_ABSOLUTE = 1.2533;
 /** From how many values the first scale is learnt. */
 const WARM_UP_VALUES = 60;
 
-export function startForecast(value: number): Forecast {
-  return { level: value, scale: 0, count: 1 };
-}
-
 export function isWarm({ count }: Forecast): boolean {
   return count >= WARM_UP_VALUES;
 }
@@ -53,5 +49,6 @@ export function learn(forecast: Forecast, value: number, scaleMin: number): void
 
 function biweight(ratio: number): number {
   if (Math.abs(ratio) > K) return RHO_MAX;
-  return RHO_MAX * (1 - (1 - (ratio / K) ** 2) ** 3);
+  const rest = 1 - (ratio / K) * (ratio / K);
+  return RHO_MAX * (1 - rest * rest * rest);
 }

@@ -1,4 +1,4 @@
-import { type Forecast, isWarm, learn, startForecast } from './forecast.ts';
+import { type Forecast, isWarm, learn } from './forecast.ts';
 
 /**
  * Deviations from the forecast, in scales, at which an alert begins, and below which a value is usual again. Far apart from what
@@ -12,8 +12,10 @@ const USUAL_VALUES = 12;
 const ALERT_VALUES_MAX = 240;
 
 /** One metric of one device. */
-export interface Series {
-  forecast: Forecast;
+export interface Series extends Forecast {
+  readonly metric: string;
+  /** The noise floor, in the metric's unit. */
+  readonly scaleMin: number;
   alert: OpenAlert | undefined;
 }
 
@@ -37,21 +39,20 @@ export interface SeriesEvent extends Unusual {
   fromMs: number;
 }
 
-export function startSeries(value: number): Series {
-  return { forecast: startForecast(value), alert: undefined };
+export function startSeries(metric: string, value: number, scaleMin: number): Series {
+  return { level: value, scale: 0, count: 1, metric, scaleMin, alert: undefined };
 }
 
 /**
  * Takes the next value of a series. Says when an alert begins, and when it is over. While one holds nothing is learnt, so that
  * what is unusual does not become usual by lasting.
  */
-export function step(series: Series, value: number, tsMs: number, scaleMin: number): SeriesEvent | undefined {
-  const { forecast, alert } = series;
-  const expected = forecast.level;
-  const deviations = Math.abs(value - expected) / Math.max(forecast.scale, scaleMin);
+export function step(series: Series, value: number, tsMs: number): SeriesEvent | undefined {
+  const { level: expected, scaleMin, alert } = series;
+  const deviations = Math.abs(value - expected) / Math.max(series.scale, scaleMin);
   if (alert === undefined) {
-    if (!isWarm(forecast) || deviations < OPEN_DEVIATIONS) {
-      learn(forecast, value, scaleMin);
+    if (!isWarm(series) || deviations < OPEN_DEVIATIONS) {
+      learn(series, value, scaleMin);
       return undefined;
     }
     const last = { tsMs, value, expected, deviations };
@@ -67,6 +68,6 @@ export function step(series: Series, value: number, tsMs: number, scaleMin: numb
   }
   if (alert.usualValues < USUAL_VALUES && alert.values < ALERT_VALUES_MAX) return undefined;
   series.alert = undefined;
-  forecast.level = value;
+  series.level = value;
   return { state: 'over', fromMs: alert.fromMs, ...alert.last };
 }

@@ -1,5 +1,7 @@
-import { shardOfReading } from '../../../core/protocol/index.ts';
+import { SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { Column, SeriesRow } from '../../series/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
+import { seriesKey } from './places.ts';
 
 const MINUTE_MS = 60_000;
 /** Metrics of devices that are followed at once; beyond, new ones are not, and counted. */
@@ -9,11 +11,8 @@ const FINE_MIN = 10;
 const COARSE_MIN = 5;
 const SILENT_MIN = 60;
 
-interface Followed {
-  shard: number;
-  place: number;
-  heardMinute: number;
-}
+/** Caches a series' place, plus the `#base` of that time. */
+const PLACE = new Column<SeriesRow, number>(SeriesRow);
 
 /** The values as they were at a minute, each at its place. */
 interface Look {
@@ -23,64 +22,54 @@ interface Look {
 
 /** Follows the newest values of the devices that a gateway owns, and tells which changed most. Of a device that is new, since it came. */
 export class DeviceChanges {
-  /** By series and device. */
-  readonly #followed = new Map<string, Map<string, Followed>>();
-  #count = 0;
+  /** Places in the arrays below, by series and device. They outlive the rows, since the series table holds fewer devices. */
+  readonly #places = new Map<string, Map<string, number>>();
+  /** Grows whenever a place is freed, which invalidates the places cached in rows. */
+  #base = 0;
+  readonly #values: number[] = [];
+  /** The minute of the newest value, times SHARD_COUNT, plus its shard. */
+  readonly #heard: number[] = [];
   readonly #free: number[] = [];
-  #values = new Float64Array(1_024).fill(Number.NaN);
   /** The oldest first. */
   #looks: Look[] = [];
   /** Values of devices beyond those that can be followed. */
   unfollowed = 0;
 
-  /** `key`: the series that the value belongs to. */
-  note(key: string, { site, device, shard }: Parameters<typeof shardOfReading>[0], value: number, nowMs: number): void {
-    let devices = this.#followed.get(key);
-    if (devices === undefined) {
-      devices = new Map();
-      this.#followed.set(key, devices);
-    }
-    let followed = devices.get(device);
-    if (followed === undefined) {
-      if (this.#count >= FOLLOWED_MAX) {
-        this.unfollowed++;
-        return;
-      }
-      followed = { shard: shardOfReading({ site, device, shard }), place: this.#newPlace(), heardMinute: 0 };
-      devices.set(device, followed);
-      this.#count++;
-    }
-    followed.heardMinute = minuteOf(nowMs);
-    this.#values[followed.place] = value;
+  note(row: SeriesRow, shard: number, value: number, nowMs: number): void {
+    const cached = (PLACE.get(row) ?? -1) - this.#base;
+    const place = cached >= 0 ? cached : this.#follow(row);
+    if (place === undefined) return;
+    this.#heard[place] = minuteOf(nowMs) * SHARD_COUNT + shard;
+    this.#values[place] = value;
   }
 
   /** The shards have other owners, who follow their devices. */
   forget(shards: ReadonlySet<number>): void {
-    this.#forgetIf(({ shard }) => shards.has(shard));
+    this.#forgetIf((heard) => shards.has(heard % SHARD_COUNT));
   }
 
   /** To be called once a minute. What changed most, by series. */
   look(nowMs: number): Map<string, Changes> {
     const minute = minuteOf(nowMs);
-    this.#forgetIf(({ heardMinute }) => heardMinute < minute - SILENT_MIN);
-    const bySeries = new Map<string, Changes>();
+    this.#forgetIf((heard) => heard < (minute - SILENT_MIN) * SHARD_COUNT);
     const begins = CHANGE_SPANS_MIN.map((span) => this.#looks.findLastIndex((look) => look.minute <= minute - span));
-    for (const [key, devices] of this.#followed) {
+    const bySeries = new Map<string, Changes>();
+    for (const [key, places] of this.#places) {
       bySeries.set(
         key,
-        begins.map((begin) => this.#greatest(devices, Math.max(0, begin))),
+        begins.map((begin) => this.#greatest(places, Math.max(0, begin))),
       );
     }
     this.#looks = this.#looks.filter((look) => isKept(look.minute, minute));
-    this.#looks.push({ minute, values: this.#values.slice() });
+    this.#looks.push({ minute, values: new Float64Array(this.#values) });
     return bySeries;
   }
 
   /** The devices that changed most since a look, the greatest change first. */
-  #greatest(devices: ReadonlyMap<string, Followed>, begin: number): DeviceChange[] {
+  #greatest(places: ReadonlyMap<string, number>, begin: number): DeviceChange[] {
     const greatest: DeviceChange[] = [];
     let least = 0;
-    for (const [device, { place }] of devices) {
+    for (const [device, place] of places) {
       const from = this.#valueSince(place, begin);
       const to = this.#values[place] as number;
       const size = from === undefined ? 0 : Math.abs(to - from);
@@ -103,29 +92,33 @@ export class DeviceChanges {
     return undefined;
   }
 
-  #newPlace(): number {
-    const place = this.#free.pop() ?? this.#count;
-    if (place >= this.#values.length) {
-      const grown = new Float64Array(2 * this.#values.length).fill(Number.NaN);
-      grown.set(this.#values);
-      this.#values = grown;
+  #follow(row: SeriesRow): number | undefined {
+    const { site, device } = row.device;
+    const key = seriesKey(site, row.name);
+    const places = this.#places.get(key) ?? new Map<string, number>();
+    const place = places.get(device) ?? this.#free.pop() ?? this.#values.length;
+    if (place >= FOLLOWED_MAX) {
+      this.unfollowed++;
+      return undefined;
     }
+    this.#places.set(key, places.set(device, place));
+    PLACE.set(row, this.#base + place);
     return place;
   }
 
-  #forgetIf(isForgotten: (followed: Followed) => boolean): void {
-    for (const [key, devices] of this.#followed) {
-      for (const [device, followed] of devices) {
-        if (!isForgotten(followed)) continue;
-        devices.delete(device);
-        this.#count--;
-        this.#free.push(followed.place);
-        for (const values of [this.#values, ...this.#looks.map((look) => look.values)]) {
-          values[followed.place] = Number.NaN;
-        }
+  #forgetIf(isForgotten: (heard: number) => boolean): void {
+    const freeBefore = this.#free.length;
+    for (const [key, places] of this.#places) {
+      for (const [device, place] of places) {
+        if (!isForgotten(this.#heard[place] as number)) continue;
+        places.delete(device);
+        this.#free.push(place);
+        this.#values[place] = Number.NaN;
+        for (const { values } of this.#looks) values[place] = Number.NaN;
       }
-      if (devices.size === 0) this.#followed.delete(key);
+      if (places.size === 0) this.#places.delete(key);
     }
+    if (this.#free.length > freeBefore) this.#base += FOLLOWED_MAX;
   }
 }
 

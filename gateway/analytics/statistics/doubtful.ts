@@ -1,4 +1,4 @@
-import { type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
+import type { Shape } from '../../series/index.ts';
 
 /** Readings that wait at once; beyond, the oldest is decided on by what is known. */
 const DOUBTFUL_MAX = 20_000;
@@ -8,8 +8,16 @@ const SLACK_MS = 100;
 /** By which another gateway may have counted a reading: it came at that time, or it came before this gateway was stopped. */
 export type Doubt = { receivedMs: number } | 'recovered';
 
+/** The part of a reading that statistics need, copied out of its batch. */
+export interface HeldReading {
+  shape: Shape;
+  shard: number;
+  tsMs: number;
+  values: Float64Array;
+}
+
 interface Doubtful {
-  reading: StampedReading;
+  reading: HeldReading;
   doubt: Doubt;
   /** By then others have told what they have counted, monotonic. */
   untilMs: number;
@@ -23,7 +31,7 @@ export interface DoubtfulOptions {
   /** The same of this gateway, before it was stopped. */
   ownMs: (shard: number) => number;
   /** `receivedMs`: 0 for what came before this gateway was stopped. */
-  count: (reading: StampedReading, receivedMs: number) => void;
+  count: (reading: HeldReading, receivedMs: number) => void;
 }
 
 /**
@@ -38,7 +46,7 @@ export class DoubtfulReadings {
     this.#options = options;
   }
 
-  add(reading: StampedReading, doubt: Doubt, nowMs: number): void {
+  add(reading: HeldReading, doubt: Doubt, nowMs: number): void {
     this.#waiting.push({ reading, doubt, untilMs: nowMs + this.#options.waitMs });
     if (this.#waiting.length > DOUBTFUL_MAX) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));
   }
@@ -56,9 +64,8 @@ export class DoubtfulReadings {
     }
   }
 
-  #isCounted(reading: StampedReading, doubt: Doubt): boolean {
+  #isCounted({ shard }: HeldReading, doubt: Doubt): boolean {
     const { othersMs, ownMs } = this.#options;
-    const shard = shardOfReading(reading);
     // Who has counted any later than this gateway has taken over what it had not told.
     if (doubt === 'recovered') return othersMs(shard) > ownMs(shard) + SLACK_MS;
     return othersMs(shard) + SLACK_MS >= doubt.receivedMs;

@@ -1,8 +1,9 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
+import { deviceName } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
+import { Column, DeviceRow, FLAGS, type ReadingBatch, SeriesRow, type Shape } from '../../series/index.ts';
 import { encodeChanges } from './changes.ts';
 import { compactCells } from './compact-cells.ts';
 import { type Counted, decodeCounted, encodeCounted, nothingCounted } from './counted.ts';
@@ -20,10 +21,10 @@ import {
   totalOf,
   windowCells,
 } from './places.ts';
-import { PendingSeries } from './series.ts';
+import { type Pending, PendingSeries } from './series.ts';
 import { StallDetector } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
-import { windowOf } from './windows.ts';
+import { type Window, windowOf } from './windows.ts';
 
 /** Between two versions of the cells; a gateway that dies leaves so much to others to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
@@ -34,6 +35,10 @@ const LATE_MS = 60_000;
 /** Metrics of all sites together; above the default `state.metricNamesMax`, so that no device can crowd out another's. */
 const SERIES_MAX = 5_000;
 
+const NUMBERS = new Column<SeriesRow, Pending<Numbers>>(SeriesRow);
+const DEVICES = new Column<DeviceRow, Pending<Devices>>(DeviceRow);
+const HASH = new Column<DeviceRow, number>(DeviceRow);
+
 export interface GathererOptions {
   /** Monotonic time is the machine's, wall time that of the mesh. */
   clock: Clock;
@@ -41,8 +46,10 @@ export interface GathererOptions {
   log: Logger;
   /** Whether devices of a shard are this gateway's to count. */
   owns: (shard: number) => boolean;
-  /** Behind the newest record of the buffer that `note` was called for. */
+  /** Behind the newest record of the buffer that `noteBatch` was called for. */
   position: () => number;
+  /** The site has no other gateway, so a stall costs it no shard. */
+  isAlone?: boolean;
 }
 
 /**
@@ -63,6 +70,7 @@ export class Gatherer {
   readonly #timers: Timer[] = [];
   #othersMs: readonly number[] = [];
   #isRefusing = false;
+  #window: Window | undefined;
 
   constructor(options: GathererOptions) {
     const { shared, clock } = options;
@@ -76,9 +84,10 @@ export class Gatherer {
       waitMs: 2 * FLUSH_INTERVAL_MS,
       ownMs: (shard) => before[shard] ?? 0,
       othersMs: (shard) => this.#othersMs[shard] ?? 0,
-      count: (reading, receivedMs) => {
-        this.#noteThrough(reading, receivedMs);
-        this.#count(reading, clock.wallMs());
+      count: ({ shape, shard, tsMs, values }, receivedMs) => {
+        if (options.owns(shard)) this.#noteThrough(shard, receivedMs);
+        this.add(shape.device.site, 'readings');
+        this.#count(shape, shard, tsMs, values, 0, clock.wallMs());
       },
     });
   }
@@ -94,8 +103,8 @@ export class Gatherer {
   }
 
   start(): void {
-    const { clock } = this.#options;
-    this.#stallDetector.start();
+    const { clock, isAlone } = this.#options;
+    if (!isAlone) this.#stallDetector.start();
     this.#timers.push(
       repeat(clock, FLUSH_INTERVAL_MS, () => this.flush()),
       repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
@@ -111,32 +120,46 @@ export class Gatherer {
     this.flush();
   }
 
-  /** A reading that is in the buffer now, and was not before. `keptMs`: when it came, if this gateway stood by for its owner then. */
-  note(reading: StampedReading, keptMs?: number): void {
+  /** Readings that are in the buffer now. */
+  noteBatch(batch: ReadingBatch, from = 0, to = batch.count): void {
     const { clock, owns } = this.#options;
-    // What waited while it stood still came at any time since.
-    const waitedMs = keptMs ?? this.#stallDetector.sinceMs();
-    if (waitedMs === undefined && owns(shardOfReading(reading))) {
-      const nowMs = clock.wallMs();
-      this.#noteThrough(reading, nowMs);
-      this.#count(reading, nowMs);
-    } else {
-      this.#doubt(reading, { receivedMs: waitedMs ?? clock.wallMs() });
+    const nowMs = clock.wallMs();
+    // Readings that waited during a stall may have arrived at any time since its start.
+    const stalledMs = this.#stallDetector.sinceMs();
+    const { shapes, flags, tsMs, values, valueAt } = batch;
+    let site = '';
+    let readings = 0;
+    for (let index = from; index < to; index++) {
+      if ((flags[index] as number) & FLAGS.known) continue;
+      const shard = batch.shard[index] as number;
+      const waitedMs = (flags[index] as number) & FLAGS.inherited ? batch.receivedMs[index] : stalledMs;
+      if (waitedMs !== undefined || !owns(shard)) {
+        this.#doubt(batch, index, { receivedMs: waitedMs ?? nowMs });
+        continue;
+      }
+      const shape = shapes[index] as Shape;
+      if (shape.device.site !== site) {
+        if (readings > 0) this.add(site, 'readings', readings);
+        site = shape.device.site;
+        readings = 0;
+      }
+      readings++;
+      this.#noteThrough(shard, nowMs);
+      this.#count(shape, shard, tsMs[index] as number, values, valueAt[index] as number, nowMs);
     }
+    if (readings > 0) this.add(site, 'readings', readings);
   }
 
   /** What came for the shard until then is counted here; others are told so. */
-  #noteThrough(reading: StampedReading, receivedMs: number): void {
-    const shard = shardOfReading(reading);
+  #noteThrough(shard: number, receivedMs: number): void {
     const { throughMs } = this.#counted;
-    if (!this.#options.owns(shard)) return;
-    const knownMs = throughMs[shard] ?? 0;
-    throughMs[shard] = knownMs - receivedMs > SET_BACK_MS ? receivedMs : Math.max(receivedMs, knownMs);
+    const knownMs = throughMs[shard] as number;
+    if (receivedMs > knownMs || knownMs - receivedMs > SET_BACK_MS) throughMs[shard] = receivedMs;
   }
 
-  /** A reading that was in the buffer before the gateway was stopped, and that it has not told of. */
-  noteRecovered(reading: StampedReading): void {
-    this.#doubt(reading, 'recovered');
+  /** Readings that were in the buffer before the gateway was stopped, and that it has not told of. */
+  noteRecovered(batch: ReadingBatch): void {
+    for (let index = 0; index < batch.count; index++) this.#doubt(batch, index, 'recovered');
   }
 
   /** Adds to what is counted for ever. */
@@ -180,26 +203,34 @@ export class Gatherer {
     compactCells(shared, nowMs);
   }
 
-  #count(reading: StampedReading, nowMs: number): void {
-    const { site, device, tsMs, metrics } = reading;
-    this.add(site, 'readings');
-    const window = windowOf(tsMs, nowMs);
+  /** The reading's values begin at `values[at]`. */
+  #count(shape: Shape, shard: number, tsMs: number, values: Float64Array, at: number, nowMs: number): void {
+    const window = windowOf(tsMs, nowMs, this.#window);
     if (window === undefined) {
       this.#leftOut.tooOld++;
       return;
     }
-    this.#devices.at(seriesKey(site, ALL_READINGS), window).add(site, device);
-    for (const metric in metrics) {
-      const value = metrics[metric];
-      if (typeof value !== 'number') continue;
-      const key = seriesKey(site, metric);
-      this.#numbers.at(key, window).add(value);
-      // What comes late was so before what came in between.
-      if (tsMs > nowMs - LATE_MS) this.#changes.note(key, reading, value, nowMs);
+    this.#window = window;
+    const { device, series, kinds, metricCount } = shape;
+    const devices = DEVICES.get(device) ?? DEVICES.set(device, this.#devices.of(seriesKey(device.site, ALL_READINGS)));
+    devices.at(window).add(HASH.get(device) ?? HASH.set(device, deviceName(device.site, device.device).hash | 0));
+    // A late value is older than those that arrived in between.
+    const isRecent = tsMs > nowMs - LATE_MS;
+    for (let field = 0; field < metricCount; field++) {
+      if (kinds[field] !== 'number') continue;
+      const row = series[field] as SeriesRow;
+      const value = values[at + field] as number;
+      const numbers = NUMBERS.get(row) ?? NUMBERS.set(row, this.#numbers.of(seriesKey(device.site, row.name)));
+      numbers.at(window).add(value);
+      if (isRecent) this.#changes.note(row, shard, value, nowMs);
     }
   }
 
-  #doubt(reading: StampedReading, doubt: Doubt): void {
+  #doubt(batch: ReadingBatch, index: number, doubt: Doubt): void {
+    const shape = batch.shapes[index] as Shape;
+    const at = batch.valueAt[index] as number;
+    const values = batch.values.slice(at, at + shape.metricCount);
+    const reading = { shape, shard: batch.shard[index] as number, tsMs: batch.tsMs[index] as number, values };
     this.#doubtful.add(reading, doubt, this.#options.clock.monotonicMs());
   }
 

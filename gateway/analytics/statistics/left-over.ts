@@ -1,5 +1,6 @@
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { decodeRecord, isCounted } from '../../pipeline/buffer/index.ts';
+import { ReadingBatch, SeriesTable } from '../../series/index.ts';
 import type { Gatherer } from './gatherer.ts';
 
 const READ_BYTES = 1024 * 1024;
@@ -11,12 +12,17 @@ export async function countLeftOver(
 ): Promise<void> {
   const end = buffer.durablePosition;
   let position = gatherer.countedPosition ?? end;
+  const table = new SeriesTable();
   while (position < end) {
+    const batch = new ReadingBatch();
     const records = await buffer.read(position, READ_BYTES);
     for (const { position: at, payload } of records) {
       const record = decodeRecord(payload);
-      if (at >= position && isCounted(record)) gatherer.noteRecovered(record.reading);
+      if (at < position || !isCounted(record)) continue;
+      const { reading } = record;
+      batch.append(table.rowOf(reading.site, reading.device).shapeOf(reading.metrics), reading);
     }
+    gatherer.noteRecovered(batch);
     position = (records.at(-1)?.position ?? end - 1) + 1;
   }
 }

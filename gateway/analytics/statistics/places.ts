@@ -18,21 +18,7 @@ export type TotalName = (typeof TOTAL_NAMES)[number];
 
 type Shared = Pick<SharedState, 'doc'>;
 
-const keys = new Map<string, Map<string, string>>();
-const KEYS_MAX = 4_096;
-let keyCount = 0;
-
-/** The key of a series. Known ones are kept: a new text would have to be hashed for each value that is counted. */
-export function seriesKey(site: string, metric: string): string {
-  const known = keys.get(site)?.get(metric);
-  if (known !== undefined) return known;
-  const key = `${site}/${metric}`;
-  if (keyCount < KEYS_MAX) {
-    keyCount++;
-    keys.set(site, (keys.get(site) ?? new Map<string, string>()).set(metric, key));
-  }
-  return key;
-}
+export const seriesKey = (site: string, metric: string): string => `${site}/${metric}`;
 
 /** Undefined for the document of the gateways. */
 export function seriesOf(key: string): { site: string; metric: string } | undefined {

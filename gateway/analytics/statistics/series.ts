@@ -3,41 +3,68 @@ import { addToCell, type SummaryKind } from './cells.ts';
 import type { Summary } from './summaries.ts';
 import type { Window } from './windows.ts';
 
+/** At this many, `of` starts over. Series that rows still refer to keep working. */
+const KNOWN_MAX = 10_000;
+
+/** The summaries of one series since the last flush. Rows of the series table refer to it. */
+export class Pending<T extends Summary<T>> {
+  readonly key: string;
+  readonly #all: PendingSeries<T>;
+  /** By the start of the window. */
+  readonly #windows = new Map<number, { window: Window; summary: T }>();
+  #lastWindow: Window | undefined;
+  #lastSummary: T | undefined;
+
+  constructor(all: PendingSeries<T>, key: string) {
+    this.#all = all;
+    this.key = key;
+  }
+
+  /** The summary that a reading is to be added to. */
+  at(window: Window): T {
+    if (window === this.#lastWindow) return this.#lastSummary as T;
+    if (this.#windows.size === 0) this.#all.changed.push(this);
+    const pending = this.#windows.get(window.startMs) ?? { window, summary: new this.#all.kind() };
+    this.#windows.set(window.startMs, pending);
+    this.#lastWindow = window;
+    this.#lastSummary = pending.summary;
+    return pending.summary;
+  }
+
+  take(): { window: Window; summary: T }[] {
+    const windows = [...this.#windows.values()];
+    this.#windows.clear();
+    this.#lastWindow = this.#lastSummary = undefined;
+    return windows;
+  }
+}
+
 /**
  * What was counted since the last flush, by series and window. It is added then to the cells of this replica as they stand in the shared
  * state: so a gateway that was restarted, or goes on in another name, needs nothing else to go on.
  */
 export class PendingSeries<T extends Summary<T>> {
-  readonly #kind: SummaryKind<T>;
-  /** By the begin of the window: a name for each reading would cost more than to count it. */
-  #series = new Map<string, Map<number, { window: Window; summary: T }>>();
+  readonly kind: SummaryKind<T>;
+  readonly changed: Pending<T>[] = [];
+  readonly #known = new Map<string, Pending<T>>();
 
   constructor(kind: SummaryKind<T>) {
-    this.#kind = kind;
+    this.kind = kind;
   }
 
-  /** The summary that a reading is to be added to. */
-  at(key: string, window: Window): T {
-    let windows = this.#series.get(key);
-    if (windows === undefined) {
-      windows = new Map();
-      this.#series.set(key, windows);
-    }
-    let pending = windows.get(window.startMs);
-    if (pending === undefined) {
-      pending = { window, summary: new this.#kind() };
-      windows.set(window.startMs, pending);
-    }
-    return pending.summary;
+  of(key: string): Pending<T> {
+    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+    const pending = this.#known.get(key) ?? new Pending(this, key);
+    this.#known.set(key, pending);
+    return pending;
   }
 
   /** Adds what waits to the own cells; `put` does so for the cells of a series, or not at all. */
   flush(put: (key: string, add: (cells: WindowCells) => void) => void): void {
-    const series = this.#series;
-    this.#series = new Map();
-    for (const [key, windows] of series) {
-      put(key, (cells) => {
-        for (const { window, summary } of windows.values()) addToCell(this.#kind, cells, window, summary);
+    for (const pending of this.changed.splice(0)) {
+      const windows = pending.take();
+      put(pending.key, (cells) => {
+        for (const { window, summary } of windows) addToCell(this.kind, cells, window, summary);
       });
     }
   }

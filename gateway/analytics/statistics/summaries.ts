@@ -1,5 +1,4 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
-import { deviceName } from '../../../core/protocol/index.ts';
 import { readBytes } from './read-bytes.ts';
 import { DdSketch, HyperLogLog } from './sketches/index.ts';
 
@@ -72,9 +71,10 @@ export class Devices implements Summary<Devices> {
   count = 0;
   #sketch = new HyperLogLog();
 
-  add(site: string, device: string): void {
+  /** `hash`: that of `deviceName`, on which all gateways agree. */
+  add(hash: number): void {
     this.count++;
-    this.#sketch.add(deviceName(site, device).hash);
+    this.#sketch.add(hash);
   }
 
   merge(other: Devices): void {

@@ -14,17 +14,18 @@ export interface Window {
   spanMs: number;
 }
 
-/** The window that a reading of that time is counted in now; undefined when it is too old. */
-export function windowOf(tsMs: number, nowMs: number): Window | undefined {
+/** The window that a reading of that time is counted in now; undefined when it is too old. Returns `last` if that is the one. */
+export function windowOf(tsMs: number, nowMs: number, last?: Window): Window | undefined {
   if (tsMs < nowMs - COARSE_KEPT_MS) return undefined;
-  const coarse = around(tsMs, COARSE_MS);
-  return isAged(coarse, nowMs) ? coarse : around(tsMs, FINE_MS);
+  const spanMs = isAged(startOf(tsMs, COARSE_MS), nowMs) ? COARSE_MS : FINE_MS;
+  const startMs = startOf(tsMs, spanMs);
+  return last?.startMs === startMs && last.spanMs === spanMs ? last : { startMs, spanMs };
 }
 
 /** The window that a finer one goes into once all of the coarser is old enough; undefined before, and for coarse ones. */
 export function coarserOf({ startMs, spanMs }: Window, nowMs: number): Window | undefined {
-  const coarse = around(startMs, COARSE_MS);
-  return spanMs < COARSE_MS && isAged(coarse, nowMs) ? coarse : undefined;
+  const coarse = { startMs: startOf(startMs, COARSE_MS), spanMs: COARSE_MS };
+  return spanMs < COARSE_MS && isAged(coarse.startMs, nowMs) ? coarse : undefined;
 }
 
 export function isExpired({ startMs, spanMs }: Window, nowMs: number): boolean {
@@ -52,10 +53,10 @@ export function windowAt(place: string, nth: number): Window | undefined {
   return placeOf(window) === place ? window : undefined;
 }
 
-function around(tsMs: number, spanMs: number): Window {
-  return { startMs: Math.floor(tsMs / spanMs) * spanMs, spanMs };
+function startOf(tsMs: number, spanMs: number): number {
+  return Math.floor(tsMs / spanMs) * spanMs;
 }
 
-function isAged({ startMs, spanMs }: Window, nowMs: number): boolean {
-  return startMs + spanMs <= nowMs - FINE_KEPT_MS;
+function isAged(coarseStartMs: number, nowMs: number): boolean {
+  return coarseStartMs + COARSE_MS <= nowMs - FINE_KEPT_MS;
 }

@@ -3,13 +3,14 @@ import { expect, it } from 'vitest';
 import { alertSchema } from '../../../../core/protocol/index.ts';
 import { Alerts, anomaliesConfigSchema } from '../../../../gateway/analytics/anomalies/index.ts';
 import { decoder } from '../../inputs/support.ts';
+import { batchOf } from '../../series/batch-of.ts';
 
 /** A jump after a hundred quiet readings. */
 function watch(alerts: Alerts): void {
   for (let second = 0; second <= 100; second++) {
     const metrics = { temperature: second === 100 ? 60 : 20 };
     const identity = { seq: undefined, boot: undefined, timeQuality: 'sync' } as const;
-    alerts.note({ site: 'home', device: 'oven', tsMs: second * 1_000, ...identity, metrics });
+    alerts.noteBatch(batchOf([{ site: 'home', device: 'oven', tsMs: second * 1_000, ...identity, metrics }]));
   }
 }
 
@@ -53,7 +54,7 @@ it.each<[string, (value: number) => unknown]>([
   decode('homeassistant/sensor/den/a/config', { dev_cla: 'temperature', unit_of_meas: '°F', stat_t: topic });
   for (let second = 0; second <= 100; second++) {
     const { site, device, reading } = decode(topic, payloadOf(second === 100 ? 140 : 68))[0]!;
-    alerts.note({ ...reading!, site, device, tsMs: second * 1_000 });
+    alerts.noteBatch(batchOf([{ ...reading!, site, device, tsMs: second * 1_000 }]));
   }
   expect(published).toMatchObject([['mesh/v1/home/den/alert', { metric: 'temperature', value: 60, expected: 20 }]]);
 });

@@ -3,6 +3,8 @@ import { type Alert, parseMeshTopic, parseReading } from '../../../../core/proto
 import { dryRun, parseScenario, type Truth } from '../../../../device-sim/index.ts';
 import { type DeviceAlert, score } from '../../../../device-sim/truth/score.ts';
 import { anomaliesConfigSchema, Detector } from '../../../../gateway/analytics/anomalies/index.ts';
+import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
+import { batchOf } from '../../series/batch-of.ts';
 
 const CONFIG = anomaliesConfigSchema.parse({});
 
@@ -89,6 +91,23 @@ describe('the anomaly detector', () => {
       detector.note({ ...reading(second, 0), metrics: { humidity: second < 100 ? 40 + (second % 2) / 10 : 90 } });
     }
     expect(alerts).toMatchObject([{ metric: 'humidity', state: 'open', value: 90 }]);
+  });
+
+  it.each([
+    ['keeps its model when the row is replaced', false, 1],
+    ['learns again after its shard was handed over', true, 0],
+  ])('%s', (_, isForgotten, alerts) => {
+    const detector = new Detector({ by: 'g', ...CONFIG, onAlert: () => {} });
+    const table = new SeriesTable();
+    const quiet = Array.from({ length: 100 }, (_, second) => reading(second, 20));
+    detector.noteBatch(batchOf(quiet, table));
+    detector.noteBatch(batchOf([reading(100, 90)], table, FLAGS.known));
+    expect(detector.anomalyOf('home', 'a')).toBe('normal');
+    const row = table.rowOf('home', 'a');
+    if (isForgotten) detector.forget(new Set([row.shard]));
+    else table.delete(row);
+    detector.noteBatch(batchOf([reading(101, 60)], table));
+    expect(detector).toMatchObject({ devices: 1, alerts });
   });
 
   it('watches no more devices than it may, and counts the others', () => {

@@ -21,7 +21,7 @@ beforeEach(() => {
 function note(gateway: CountingGateway, device: string, temperature: number, site = 'north'): void {
   const reading = readingOf(device, clock.wallMs(), temperature, site);
   gateway.owns(reading);
-  gateway.gatherer.note(reading);
+  gateway.note(reading);
 }
 
 /** Everybody tells the first gateway. */

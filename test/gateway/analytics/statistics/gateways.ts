@@ -5,6 +5,7 @@ import { countLeftOver, Gatherer, Statistics } from '../../../../gateway/analyti
 import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { DocRef } from '../../../../gateway/cluster/crdt/types/index.ts';
 import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
+import { FLAGS, ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
 
 /** What counts at one gateway, on a state without a disk: what was flushed stands, and a crash takes the rest. */
@@ -14,6 +15,7 @@ export class CountingGateway {
   readonly statistics: Statistics;
   readonly shared;
   readonly shards = new Set<number>();
+  table = new SeriesTable();
   gatherer: Gatherer;
   readonly #clock: VirtualClock;
 
@@ -38,11 +40,20 @@ export class CountingGateway {
 
   async take(reading: StampedReading, keptMs?: number): Promise<void> {
     await this.buffer.append(encodeRecord({ type: 'reading', reading }));
-    this.gatherer.note(reading, keptMs);
+    this.note(reading, keptMs);
+  }
+
+  /** `keptMs`: its receive time, if another gateway owned the shard then. */
+  note(reading: StampedReading, keptMs?: number): void {
+    const batch = new ReadingBatch();
+    const shape = this.table.rowOf(reading.site, reading.device).shapeOf(reading.metrics);
+    batch.append(shape, reading, keptMs, keptMs === undefined ? 0 : FLAGS.inherited);
+    this.gatherer.noteBatch(batch);
   }
 
   /** As after SIGKILL: what was flushed is there, and what is in the buffer. */
   async restart(): Promise<void> {
+    this.table = new SeriesTable();
     this.gatherer = this.#newGatherer();
     await countLeftOver(this.buffer, this.gatherer);
   }

@@ -2,6 +2,8 @@ import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
+import { FLAGS } from '../../../../gateway/series/index.ts';
+import { batchOf } from '../../series/batch-of.ts';
 import { CountingGateway, readingOf } from './gateways.ts';
 
 const MINUTE_MS = 60_000;
@@ -122,6 +124,54 @@ describe('a gateway that counts', () => {
     expect(countAt(a)).toBe(15);
   });
 
+  it('counts a range of a batch by site and window, without known readings and values that are no numbers', () => {
+    const nowMs = clock.wallMs();
+    const readings = [
+      readingOf('before', nowMs, 1),
+      readingOf('one', nowMs, 2),
+      readingOf('one', nowMs, 4, 'south'),
+      readingOf('known', nowMs, 8),
+      readingOf('two', nowMs - 3 * HOUR_MS, 16),
+      { ...readingOf('two', nowMs, 0), metrics: { mode: 'eco', on: true, temperature: 32 } },
+      readingOf('old', nowMs - 25 * HOUR_MS, 64),
+      readingOf('after', nowMs, 128),
+    ];
+    a.owns(...readings);
+    const batch = batchOf(readings, a.table);
+    batch.flags[3] = FLAGS.known;
+    a.gatherer.noteBatch(batch, 1, 7);
+    a.gatherer.flush();
+    expect(ask(a, 'sum(temperature) last 1h').rows).toMatchObject([{ value: 38 }]);
+    expect(ask(a, 'sum(temperature) last 24h').rows).toMatchObject([{ value: 54 }]);
+    expect(ask(a, 'distinct(device) last 24h').rows).toMatchObject([{ value: 3 }]);
+    expect(new Set(a.statistics.numbers(undefined, 0).map(({ metric }) => metric))).toEqual(new Set(['temperature']));
+    expect(a.statistics.totals('readings')).toEqual([
+      { site: 'north', value: 4 },
+      { site: 'south', value: 1 },
+    ]);
+    expect(a.gatherer.leftOut.tooOld).toBe(1);
+  });
+
+  it('follows changes when a row is replaced, and starts over when a shard is handed over', () => {
+    const changesAfter = (...readings: [device: string, value: number][]) => {
+      clock.advance(MINUTE_MS);
+      for (const [device, value] of readings) a.note(nextReading(device, value));
+      a.gatherer.compact();
+      return a.statistics.changes('temperature', 5, clock.wallMs()).map(({ device, from, to }) => [device, from, to]);
+    };
+    a.owns(nextReading('one'), nextReading('two'));
+    changesAfter(['one', 10]);
+    a.table.delete(a.table.rowOf('north', 'one'));
+    expect(changesAfter(['one', 15])).toEqual([['one', 10, 15]]);
+    a.gatherer.forget(a.shards);
+    // The second device gets the place that the first had.
+    expect(changesAfter(['two', 50], ['one', 20])).toEqual([]);
+    expect(changesAfter(['two', 53], ['one', 21])).toEqual([
+      ['two', 50, 53],
+      ['one', 20, 21],
+    ]);
+  });
+
   it('keeps minutes for an hour and ten minutes for a day, and then nothing', async () => {
     a.owns(nextReading());
     for (let minute = 0; minute < 200; minute++) {
@@ -214,7 +264,7 @@ it('comes to the same at every gateway, in whatever order and however often they
         if (step.kind === 'read') {
           const reading = readingOf(`${step.at}-${step.device}`, clock.wallMs(), step.value);
           gateway.owns(reading);
-          gateway.gatherer.note(reading);
+          gateway.note(reading);
           values.push(step.value);
         } else if (step.kind === 'flush') {
           gateway.gatherer.flush();

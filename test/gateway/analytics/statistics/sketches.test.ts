@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { deviceName } from '../../../../core/protocol/index.ts';
 import { Devices, DISTINCT_ERROR, Numbers, RELATIVE_ERROR } from '../../../../gateway/analytics/statistics/index.ts';
 import { VALUE_BYTES_MAX } from '../../../../gateway/cluster/crdt/codec/value-codec.ts';
 
@@ -22,7 +23,7 @@ function numbersOf(given: readonly number[]): Numbers {
 
 function devicesOf(names: Iterable<string>): Devices {
   const devices = new Devices();
-  for (const name of names) devices.add('north', name);
+  for (const name of names) devices.add(deviceName('north', name).hash);
   return devices;
 }
 
