@@ -89,7 +89,11 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
 /** From a publish of one more device until a query returns it. What has not arrived after a grace period counts with its age. */
 async function latencyP99(side: Side, seconds: number): Promise<number> {
   const { ports, ca, username, password } = side;
-  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, { username, password });
+  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, {
+    username,
+    password,
+    ...(ca && { ca }),
+  });
   const sentMs: number[] = [];
   const latenciesMs: number[] = [];
   const count = (1_000 * seconds) / PROBE_MS;

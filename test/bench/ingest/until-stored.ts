@@ -13,7 +13,11 @@ const RETRY_MS = 200;
 /** Resolves when a reading has gone the whole way. */
 export async function untilStored(side: Side): Promise<void> {
   const { ports, ca, username, password } = side;
-  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, { username, password });
+  const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, {
+    username,
+    password,
+    ...(ca && { ca }),
+  });
   const reading = { boot: 'b', timeQuality: 'sync', metrics: { temperature: 20 } } as const;
   let seq = 0;
   try {
