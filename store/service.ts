@@ -1,4 +1,5 @@
 import type { AddressInfo } from 'node:net';
+import type { MessagePort } from 'node:worker_threads';
 import type { FastifyBaseLogger } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
@@ -12,6 +13,7 @@ import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
 import { buildStoreApp } from './http/index.ts';
 import { RunningQueries } from './influxql/index.ts';
+import { serveLocally } from './local/index.ts';
 import { RollupChecker } from './rollups/index.ts';
 import { Scrubber } from './scrubber.ts';
 
@@ -22,12 +24,12 @@ export interface StoreService extends Service {
 const MS_PER_HOUR = 3_600_000;
 const NS_PER_HOUR = 3_600_000_000_000n;
 
-/** Opens the files and listens. Throws DATA_LOCKED, PORT_TAKEN, DISK_FAILED. */
+/** Opens the files and listens, also at `localPort` for a `LocalStore`. Throws DATA_LOCKED, PORT_TAKEN, DISK_FAILED. */
 export async function startStore(
   config: StoreProcessConfig,
-  deps: { clock: Clock; log: FastifyBaseLogger },
+  deps: { clock: Clock; log: FastifyBaseLogger; localPort?: MessagePort },
 ): Promise<StoreService> {
-  const { clock, log } = deps;
+  const { clock, log, localPort } = deps;
   const { host, port } = config.listen;
   const { durationHours, checkIntervalMs } = config.retention;
   await useEncryption(config);
@@ -46,7 +48,10 @@ export async function startStore(
   const { limits, site } = config;
   const running = new RunningQueries(limits.queryMemoryBytesMax);
   const shared = await openGroup(config, { engine, running, clock, log });
-  const app = buildStoreApp({ engine, authenticator, limits, running, clock, site, log, shared });
+  const appDeps = { engine, authenticator, limits, running, clock, site, log, shared };
+  const app = buildStoreApp(appDeps);
+  // Taken before TLS is put in front of them, which a connection inside the process does not need.
+  const plainListeners = app.server.listeners('connection');
   try {
     await engine.createDatabase(config.database);
     if (durationHours !== undefined) {
@@ -62,6 +67,11 @@ export async function startStore(
     shared?.group.close();
     await engine.close();
     throw listenError(error, host, port);
+  }
+  if (localPort !== undefined) {
+    serveLocally(localPort, appDeps, (socket) => {
+      for (const listener of plainListeners) listener.call(app.server, socket);
+    });
   }
   const expiry = repeat(clock, checkIntervalMs, async () => {
     try {
@@ -83,6 +93,7 @@ export async function startStore(
   return {
     detail: { url, db: config.database },
     stop() {
+      localPort?.close();
       expiry.cancel();
       scrubber.stop();
       shared?.group.close();

@@ -1,13 +1,14 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { Worker } from 'node:worker_threads';
+import { MessageChannel, Worker } from 'node:worker_threads';
 import type { Logger } from 'pino';
 import type { Broker } from '../../broker/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { merged } from '../../core/local-mesh/index.ts';
 import type { ChildMessage } from '../../core/process/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
+import { LocalStore } from '../../core/store-client/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import type { Agreement } from '../../gateway/cluster/bootstrap/index.ts';
 import type { Role } from '../arguments/roles.ts';
@@ -120,12 +121,15 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
   return startGateway(config, { clock, random: systemRandom(), log });
 }
 
-async function startStoreThread(workerData: unknown, onFatal: (error: unknown) => void): Promise<Part> {
-  const worker = new Worker(new URL('store-thread.ts', import.meta.url), { name: 'store', workerData });
+async function startStoreThread(settings: object, onFatal: (error: unknown) => void): Promise<Part> {
+  const { port1, port2: localPort } = new MessageChannel();
+  const options = { name: 'store', workerData: { ...settings, localPort }, transferList: [localPort] };
+  const worker = new Worker(new URL('store-thread.ts', import.meta.url), options);
   const exited = new Promise((resolve) => worker.once('exit', resolve));
   const [message] = (await once(worker, 'message')) as [ChildMessage];
   if (message.type === 'failed') throw new LatticeError(message.code, `store: ${message.detail}`);
   worker.on('error', onFatal);
+  LocalStore.attach((message.detail as { url: string }).url, port1);
   return {
     async stop() {
       worker.postMessage('stop');

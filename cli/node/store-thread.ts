@@ -10,12 +10,11 @@ import { createNodeLog } from './log.ts';
 /* The store has its own thread, so that a query delays neither a PUBACK nor a heartbeat. Any message stops it. */
 const parent = parentPort as MessagePort;
 const log = createNodeLog({ level: workerData.level, base: { part: 'store' } });
-const store = await startStore(storeConfigSchema.parse(workerData.config), { clock: systemClock, log }).catch(
-  (error: unknown) => {
-    parent.postMessage({ type: 'failed', code: codeOf(error), detail: messageOf(error) } satisfies ChildMessage);
-    process.exit(1);
-  },
-);
+const deps = { clock: systemClock, log, localPort: workerData.localPort };
+const store = await startStore(storeConfigSchema.parse(workerData.config), deps).catch((error: unknown) => {
+  parent.postMessage({ type: 'failed', code: codeOf(error), detail: messageOf(error) } satisfies ChildMessage);
+  process.exit(1);
+});
 parent.postMessage({ type: 'ready', detail: store.detail } satisfies ChildMessage);
 await once(parent, 'message');
 await store.stop();

@@ -2,6 +2,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { withDeadline } from './deadline.ts';
+import { localStoreAt } from './local-store.ts';
 import { retryAfterMsOf } from './retry-after.ts';
 import { authorizationOf, type StoreConfig, type StoreDeps, withoutLogin } from './target.ts';
 
@@ -54,6 +55,8 @@ export class HttpClient {
     this.#config = config;
     this.#deps = deps;
     this.#agent = new (transportOf(config).Agent)({ keepAlive: true, maxSockets: SOCKETS_MAX });
+    const connect = this.#agent.createConnection.bind(this.#agent);
+    this.#agent.createConnection = (...options) => localStoreAt(config.url)?.connect() ?? connect(...options);
   }
 
   async send(request: HttpRequest, signal?: AbortSignal): Promise<Answer> {
@@ -72,21 +75,27 @@ export class HttpClient {
     }
   }
 
+  /** Runs a request within the timeout. It is not started if the client is closed or the signal has aborted. */
+  limit<T>(start: () => Promise<T>, signal: AbortSignal | undefined, cancel = (): void => {}): Promise<T> {
+    const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
+    if (signals.some((one) => one.aborted)) {
+      return Promise.reject(new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.'));
+    }
+    return withDeadline(start(), { clock: this.#deps.clock, timeoutMs: this.#config.timeoutMs, signals, cancel });
+  }
+
   close(): void {
     this.#closed.abort();
     this.#agent.destroy();
   }
 
   #sendOnce(request: HttpRequest, signal: AbortSignal | undefined): Promise<RawAnswer> {
-    const { clock } = this.#deps;
-    const { timeoutMs } = this.#config;
-    const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
-    if (signals.some((one) => one.aborted)) {
-      return Promise.reject(new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.'));
-    }
-    const outgoing = startRequest(this.#config, request, this.#agent);
-    const answer = answerTo(outgoing, clock);
-    return withDeadline(answer, { clock, timeoutMs, signals, cancel: () => outgoing.destroy() });
+    let outgoing: http.ClientRequest;
+    const start = (): Promise<RawAnswer> => {
+      outgoing = startRequest(this.#config, request, this.#agent);
+      return answerTo(outgoing, this.#deps.clock);
+    };
+    return this.limit(start, signal, () => outgoing.destroy());
   }
 }
 

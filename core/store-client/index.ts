@@ -22,8 +22,10 @@ export {
   unreachableAt,
 } from './http-client.ts';
 export { policyDurationMs } from './influxql-reader.ts';
+export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
+export { PortSocket } from './port-socket.ts';
 export { queryOnce, resultSchema, type Series } from './query.ts';
 export { type EngineReader, hasPolicies, type MetricRange, type ReadTarget, rollupMeasurement } from './reader.ts';
 export { RetryLaterError, retryAfterMsOf } from './retry-after.ts';
@@ -34,4 +36,5 @@ export {
   rollupRequestSchema,
   rollupResponseSchema,
 } from './rollups.ts';
+export { ROW_HEAD, type RowDeclaration, type RowField, type RowWrite } from './rows.ts';
 export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema, withoutLogin } from './target.ts';

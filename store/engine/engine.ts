@@ -149,15 +149,16 @@ export class ColumnarEngine implements Engine {
     try {
       // Lines without a stamp have the same one, whatever turn they come in.
       const nowMs = this.#clock.wallMs();
-      let { body } = request;
+      let { body, rows } = request;
       let outcome: WriteOutcome | undefined;
       for (;;) {
         // Whoever waited beside this one may have filled it again.
         while (this.#compactor.isFull) await this.#compactor.room();
         this.#assertOpen();
-        const turn = await this.#commit({ ...request, body }, nowMs);
+        const turn = await this.#commit({ ...request, body, rows }, nowMs);
         outcome = outcome === undefined ? turn.outcome : joined(outcome, turn.outcome);
         body = body.subarray(turn.taken);
+        rows = undefined;
         if (body.byteLength === 0 || outcome.fencedBy !== undefined) return outcome;
         // Lines of which nothing is stored do not wait for the disk.
         await new Promise((resolve) => setImmediate(resolve));

@@ -95,6 +95,7 @@ export class StoreState {
       rolledUp: policy.isDefault && hasRollups(policy.database) ? MEASUREMENTS.reading : undefined,
       nowNs: BigInt(Math.round(nowMs)) * NS_PER_MS,
       stampUnitNs: request.stampUnitNs,
+      rows: request.rows,
       tableOf: (measurement, era) => this.points.tableOf(measurement, era),
     });
   }

@@ -3,6 +3,7 @@ import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import type { Run } from './columns.ts';
+import type { BodyRows } from './ingest/index.ts';
 
 /** What the query language and the HTTP side need of storage. */
 export type { FieldType, FieldValue };
@@ -115,6 +116,8 @@ export interface WriteRequest {
   policy?: string | undefined;
   /** Line protocol. */
   body: Uint8Array;
+  /** The same points as numbers, which spares parsing the body. */
+  rows?: BodyRows | undefined;
   /** What one unit of a stamp is, in ns. */
   stampUnitNs: bigint;
   /** In whose name the points are written; nothing of them is stored when a later holder has written before. */

@@ -8,7 +8,7 @@ import { authenticate, mayDo } from './auth.ts';
 import { BodyError, unpack } from './body.ts';
 import type { BodyRoom } from './body-room.ts';
 import type { StoreAppDeps } from './deps.ts';
-import { sendError } from './errors.ts';
+import { messageFor, sendError, statusOf } from './errors.ts';
 import { parametersOf, unitNs } from './parameters.ts';
 
 /** Where the points of a write go. */
@@ -109,16 +109,28 @@ export function targetOf(parameters: URLSearchParams, identity: Identity): Write
 }
 
 /** The answer when there is no such database or policy. */
-export function refusalOf(
-  engine: Pick<Engine, 'database'>,
-  { database, policy }: WriteTarget,
-): WriteAnswer | undefined {
+function refusalOf(engine: Pick<Engine, 'database'>, { database, policy }: WriteTarget): WriteAnswer | undefined {
   const found = engine.database(database);
   if (found === undefined) return { status: 404, message: `database not found: "${database}"` };
   const home = policy === undefined ? found.defaultPolicy : found.policy(policy);
   if (home !== undefined) return undefined;
   // influxd's status, for which senders keep the points: the policy can be made, or another one the default.
   return { status: 500, message: `retention policy not found: ${policy ?? 'there is no default'}` };
+}
+
+/** The response to a write that does not pass through the HTTP server. Never rejects. */
+export async function writeTo(
+  store: Pick<Engine, 'write'>,
+  request: WriteRequest,
+  { engine, log }: Pick<StoreAppDeps, 'engine' | 'log'>,
+): Promise<WriteAnswer> {
+  try {
+    return refusalOf(engine, request) ?? answerTo(await store.write(request));
+  } catch (error) {
+    const status = statusOf(error);
+    if (status >= 500) log.error({ err: error }, 'write failed');
+    return { status, message: messageFor(error) };
+  }
 }
 
 /** In influxd's words, which clients match: `partial write` means that the good points are stored. */

@@ -34,7 +34,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['api'],
     ['wiring'],
   ],
-  store: [['engine'], ['influxql'], ['group', 'rollups'], ['http']],
+  store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],
   cli: [['arguments', 'clients'], ['engines'], ['node', 'views'], ['commands']],
 };
 

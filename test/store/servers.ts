@@ -3,9 +3,11 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MessageChannel } from 'node:worker_threads';
 import { pino } from 'pino';
 import { stringify } from 'yaml';
 import { hashPassword } from '../../core/auth/index.ts';
+import { LocalStore } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../store/index.ts';
 import { eventually } from '../support/eventually.ts';
@@ -68,6 +70,22 @@ export async function startEmbedded(
     async stop() {
       await service.stop();
       folder.remove();
+    },
+  };
+}
+
+/** As `serve` runs its store: clients in this process reach it without a socket. */
+export async function startLocal(dataDir: string, overrides: Record<string, unknown> = {}): Promise<TestServer> {
+  const { port1, port2: localPort } = new MessageChannel();
+  const deps = { clock: systemClock, log: pino({ level: 'silent' }), localPort };
+  const service = await startStore(await storeConfig(dataDir, overrides), deps);
+  LocalStore.attach(service.detail.url, port1);
+  const closed = once(port1, 'close');
+  return {
+    url: service.detail.url,
+    async stop() {
+      await service.stop();
+      await closed;
     },
   };
 }

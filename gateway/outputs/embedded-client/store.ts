@@ -1,8 +1,17 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import {
+  FENCE_HEADER,
+  type FencingToken,
+  formatFence,
+  type Point,
+  ReadingPoint,
+} from '../../../core/protocol/index.ts';
+import {
+  type Answer,
+  authorizationOf,
   HttpClient,
+  localStoreAt,
   quoteIdentifier,
   ROLLUPS_PATH,
   type RollupOutcome,
@@ -12,6 +21,7 @@ import {
   type StoreDeps,
 } from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';
 import { type Lines, writeInBatches } from '../line-protocol/index.ts';
@@ -19,14 +29,20 @@ import { probeByQuery } from '../probe.ts';
 import type { ExactSeries, RepairSide, RepairWriteOptions } from '../repair/index.ts';
 import { querySeries, startedMsIn, usageIn, writeVerdict } from '../responses.ts';
 import type { FencedStore, FencedWriteOptions, QuerySeries, Rewrites, StoreUsage, WriteResult } from '../types.ts';
+import { rowsOf } from './rows.ts';
+
+/** As many as a request of line protocol has. */
+const ROWS_MAX = 10_000;
+const NOT_SENT = Symbol('not sent');
 
 /**
- * The driver of the embedded store, which is a process of its own: line protocol and InfluxQL over HTTP. Since that is
- * InfluxDB's API, it also serves an InfluxDB.
+ * The driver of the embedded store: line protocol and InfluxQL over HTTP. Since that is InfluxDB's API, it also serves an InfluxDB.
+ * A store in this process gets readings as rows of numbers.
  */
 export class EmbeddedStoreClient implements FencedStore, RepairSide {
   readonly name: string;
   readonly database: string;
+  readonly #config: StoreConfig;
   readonly #http: HttpClient;
   readonly #clock: Clock;
   /** Of a store of a group: to be asked about its own data. */
@@ -37,12 +53,38 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     this.name = `embedded ${member ?? addressOf(config.url)}/${config.database}`;
     this.#own = member === undefined ? {} : { own: 'true' };
     this.database = config.database;
+    this.#config = config;
     this.#http = new HttpClient(config, deps);
     this.#clock = deps.clock;
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
     return writeInBatches(points, (lines) => this.#send(lines, { signal }));
+  }
+
+  async writeReadings(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult> {
+    const rejected: WriteResult['rejected'] = [];
+    const write = async (from: number, to: number): Promise<void> => {
+      const reason = await this.#judge(() => this.#sendRows(batch, indexes, from, to, signal), to - from);
+      if (reason === undefined) return;
+      if (reason === NOT_SENT) {
+        const points = Array.from(
+          { length: to - from },
+          (_, at) => new ReadingPoint(batch.reading(indexes[from + at] as number)),
+        );
+        for (const one of (await this.write(points, signal)).rejected)
+          rejected.push({ ...one, index: from + one.index });
+      } else if (to - from === 1) rejected.push({ index: from, reason });
+      else {
+        // The store does not say which points it refused; see writeInBatches.
+        const middle = (from + to) >> 1;
+        await write(from, middle);
+        await write(middle, to);
+      }
+    };
+    for (let from = 0; from < indexes.length; from += ROWS_MAX)
+      await write(from, Math.min(indexes.length, from + ROWS_MAX));
+    return { rejected };
   }
 
   writeFenced(fence: FencingToken, points: readonly Point[], options: FencedWriteOptions = {}): Promise<WriteResult> {
@@ -108,10 +150,9 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     this.#http.close();
   }
 
-  async #send(
+  #send(
     lines: Lines,
     options: Omit<RepairWriteOptions, 'signal'> & { signal?: AbortSignal | undefined },
-    isRetry = false,
   ): Promise<string | undefined> {
     const { signal, policy, fence } = options;
     const request = {
@@ -122,12 +163,43 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
       body: lines.bytes,
     } as const;
-    const verdict = writeVerdict(await this.#http.send(request, signal), lines.count);
+    return this.#judge<never>(() => this.#http.send(request, signal), lines.count);
+  }
+
+  /** NOT_SENT if the store is not in this process, or the readings need line protocol. */
+  async #sendRows(
+    batch: ReadingBatch,
+    indexes: ArrayLike<number>,
+    from: number,
+    to: number,
+    signal: AbortSignal | undefined,
+  ): Promise<Answer | typeof NOT_SENT> {
+    const store = localStoreAt(this.#config.url);
+    if (store === undefined) return NOT_SENT;
+    store.assertRoom();
+    return this.#http.limit(async () => {
+      const rows = rowsOf(store, batch, indexes, from, to);
+      if (rows === undefined) return NOT_SENT;
+      const { authorization } = authorizationOf(this.#config);
+      const parameters = { ...this.#own, db: this.database };
+      return { ...(await store.write({ ...rows, authorization, parameters })), isFromInflux: true };
+    }, signal);
+  }
+
+  /** Sends a write, and again after creating a missing database. Resolves with the reason if the store refused points. */
+  async #judge<T extends symbol>(
+    send: () => Promise<Answer | T>,
+    count: number,
+    isRetry = false,
+  ): Promise<string | T | undefined> {
+    const answer = await send();
+    if (typeof answer === 'symbol') return answer;
+    const verdict = writeVerdict(answer, count);
     if (verdict.type === 'stored') return undefined;
     if (verdict.type === 'refused') return verdict.reason;
     if (isRetry) throw new LatticeError('STORE_UNREACHABLE', `The store has no database ${this.database}.`);
     await this.ensureDatabase();
-    return this.#send(lines, options, true);
+    return this.#judge(send, count, true);
   }
 
   async #tell(what: string, body: object, signal?: AbortSignal): Promise<void> {

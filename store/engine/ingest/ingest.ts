@@ -12,6 +12,7 @@ import type { HeadTable } from '../head/index.ts';
 import type { FieldType, FieldValue, WriteOutcome } from '../types.ts';
 import { layoutOf } from './layout.ts';
 import { QuickLines } from './quick-line.ts';
+import { type BodyRows, RowLines } from './row-lines.ts';
 import type { SeriesAdmission } from './series-admission.ts';
 
 export interface IngestLimits {
@@ -33,6 +34,7 @@ export interface IngestContext {
   /** A measurement whose points are taken however old they are, to be rolled up. */
   rolledUp: string | undefined;
   stampUnitNs: bigint;
+  rows?: BodyRows | undefined;
   /** Whether to stop after some ten milliseconds: the rest of the body comes in another turn. */
   isInTurns: boolean;
   /** False for the log: 0.2.0 acknowledged lines with invalid UTF-8. */
@@ -64,13 +66,14 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
   const { policy, expiryNs, stampUnitNs } = context;
   const oldestNs = policy.durationNs === 0n || expiryNs === undefined ? STAMP_MIN : expiryNs - policy.durationNs;
-  const quick = new QuickLines(bytes, {
+  const quickContext = {
     policy,
     stampUnitNs: Number(stampUnitNs),
     oldestS: Math.max(0, Number(oldestNs / NS_PER_S)),
     latestS: Number(STAMP_MAX / NS_PER_S),
     tableOf: context.tableOf,
-  });
+  };
+  const quick = context.rows ? new RowLines(bytes, context.rows, quickContext) : new QuickLines(bytes, quickContext);
   const applier = new LineApplier(context, oldestNs, bytes);
   const line = newLine();
   let start = 0;

@@ -2,8 +2,7 @@ import type { Server, Socket } from 'node:net';
 import { credentialsOf, passOnLogin } from '../auth.ts';
 import type { BodyRoom } from '../body-room.ts';
 import type { StoreAppDeps } from '../deps.ts';
-import { messageFor, statusOf } from '../errors.ts';
-import { answerTo, refusalOf, storeFor, targetOf, type WriteAnswer } from '../write.ts';
+import { storeFor, targetOf, writeTo } from '../write.ts';
 import { type Destination, FastPathConnection } from './connection.ts';
 import type { PlainHead } from './head.ts';
 
@@ -47,7 +46,7 @@ export class WriteFastPath {
       clock: this.#deps.clock,
       authorize: (head) => this.#authorize(head, socket),
       reserve: (bytes) => this.#room.reserve(bytes),
-      write: (destination, body) => this.#write(destination, body),
+      write: ({ target, store }, body) => writeTo(store, { ...target, body }, this.#deps),
       left: () => this.#connections.delete(connection),
       serve,
     });
@@ -68,16 +67,5 @@ export class WriteFastPath {
     const parameters = new URLSearchParams(query);
     const target = targetOf(parameters, result.identity);
     return 'status' in target ? undefined : { target, store: storeFor(parameters, this.#deps) };
-  }
-
-  async #write({ target, store }: Destination, body: Buffer): Promise<WriteAnswer> {
-    const { engine, log } = this.#deps;
-    try {
-      return refusalOf(engine, target) ?? answerTo(await store.write({ ...target, body }));
-    } catch (error) {
-      const status = statusOf(error);
-      if (status >= 500) log.error({ err: error }, 'write failed');
-      return { status, message: messageFor(error) };
-    }
   }
 }

@@ -2,12 +2,27 @@ import { systemClock } from '../../../core/time/index.ts';
 import { createStore, type StoreConfig, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { type StoreUnderTest, timeSeriesStoreContract } from '../../contract/time-series-store.ts';
 import { startGroup } from '../../store/group/stores.ts';
-import { ask, PASSWORD, startEmbedded, startInfluxd, type TestServer, USERNAME } from '../../store/servers.ts';
+import {
+  ask,
+  PASSWORD,
+  startEmbedded,
+  startInfluxd,
+  startLocal,
+  type TestServer,
+  tempFolder,
+  USERNAME,
+} from '../../store/servers.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 
 async function startOneOfThree(): Promise<TestServer> {
   const group = await startGroup(3);
   return { url: group.urls[0] as string, stop: () => group.stop() };
+}
+
+async function startInProcess(): Promise<TestServer> {
+  const folder = tempFolder();
+  const { url, stop } = await startLocal(folder.path);
+  return { url, stop: () => stop().then(folder.remove) };
 }
 
 function storeOn(
@@ -28,6 +43,7 @@ function storeOn(
 }
 
 timeSeriesStoreContract('embedded driver, embedded store', storeOn('embedded', startEmbedded));
+timeSeriesStoreContract('embedded driver, store in the same process', storeOn('embedded', startInProcess));
 timeSeriesStoreContract('influx driver, embedded store', storeOn('influx', startEmbedded));
 timeSeriesStoreContract(
   'embedded driver, one of three stores that share the data',

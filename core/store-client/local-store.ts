@@ -1,0 +1,77 @@
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { LatticeError } from '../errors/index.ts';
+import { isWildcard } from '../net/index.ts';
+import { PortSocket } from './port-socket.ts';
+import type { RowWrite } from './rows.ts';
+
+export type LocalRequest = { type: 'connect'; port: MessagePort } | { type: 'write'; id: number; write: RowWrite };
+
+/** The status and body that `POST /write` would have. */
+export interface LocalResponse {
+  id: number;
+  status: number;
+  body: string;
+}
+
+/** Writes that timed out still wait in the thread's queue, and count until it responds. */
+const WRITES_MAX = 64;
+
+/** By host and port. */
+const stores = new Map<string, LocalStore>();
+
+/** The store that listens at a URL, if it runs in this process. */
+export function localStoreAt(url: string): LocalStore | undefined {
+  if (stores.size === 0) return undefined;
+  const { host, pathname } = new URL(url);
+  return pathname === '/' ? stores.get(host) : undefined;
+}
+
+/** A store in another thread of this process. Until its port closes, clients of its URL reach it without a socket. */
+export class LocalStore {
+  readonly #port: MessagePort;
+  readonly #writes = new Map<number, PromiseWithResolvers<LocalResponse>>();
+  #nextId = 0;
+
+  /** `url` has the address that the store is bound to. */
+  static attach(url: string, port: MessagePort): LocalStore {
+    return new LocalStore(url, port);
+  }
+
+  private constructor(url: string, port: MessagePort) {
+    this.#port = port;
+    const address = new URL(url);
+    if (isWildcard(address.hostname)) address.hostname = '127.0.0.1';
+    stores.set(address.host, this);
+    port.on('message', (response: LocalResponse) => {
+      this.#writes.get(response.id)?.resolve(response);
+      this.#writes.delete(response.id);
+    });
+    port.once('close', () => {
+      if (stores.get(address.host) === this) stores.delete(address.host);
+      for (const { reject } of this.#writes.values())
+        reject(new LatticeError('STORE_UNREACHABLE', 'The store stopped.'));
+    });
+  }
+
+  /** A connection to its HTTP server. */
+  connect(): PortSocket {
+    const { port1, port2 } = new MessageChannel();
+    this.#port.postMessage({ type: 'connect', port: port2 } satisfies LocalRequest, [port2]);
+    return new PortSocket(port1);
+  }
+
+  /** Throws STORE_UNREACHABLE while too many writes wait. */
+  assertRoom(): void {
+    if (this.#writes.size >= WRITES_MAX)
+      throw new LatticeError('STORE_UNREACHABLE', `The store has not responded to ${WRITES_MAX} writes.`);
+  }
+
+  /** Takes `write.numbers` away from the caller. Rejects with STORE_UNREACHABLE. */
+  write(write: RowWrite): Promise<LocalResponse> {
+    const id = this.#nextId++;
+    const response = Promise.withResolvers<LocalResponse>();
+    this.#writes.set(id, response);
+    this.#port.postMessage({ type: 'write', id, write } satisfies LocalRequest, [write.numbers.buffer]);
+    return response.promise;
+  }
+}

@@ -1,0 +1,105 @@
+import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
+import {
+  type LocalStore,
+  ROW_HEAD,
+  type RowDeclaration,
+  type RowField,
+  type RowWrite,
+} from '../../../core/store-client/index.ts';
+import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
+
+const NS_PER_MS = 1_000_000;
+/** In the year 2255, shortly before the store's last timestamp. */
+const TS_MS_MAX = 9e12;
+/** A shape has an id for each combination of these. */
+const VARIANT = { seq: 1, boot: 2, count: 4 } as const;
+/** `seq`, `boot` and `tq`. */
+const OWN_FIELDS_MAX = 3;
+const PLAIN_TAG = /^[\w.-]+$/;
+const PLAIN_FIELD = /^[^\\\r\n]+$/;
+
+/** The first id of a shape, or NONE if it has a name that needs line protocol's own checks. */
+const FIRST_ID = new Column<Shape, number>(Shape);
+/** By id, the store that has its declaration. */
+const declaredTo: (LocalStore | undefined)[] = [];
+/** Ids are used again, so the store keeps no more declarations than there were shapes at one time. */
+const freeIds: number[] = [];
+const collected = new FinalizationRegistry<number>((id) => {
+  declaredTo.fill(undefined, id, id + VARIANT.count);
+  freeIds.push(id);
+});
+
+export type Rows = Pick<RowWrite, 'declarations' | 'numbers' | 'strings'>;
+
+/**
+ * The points of `indexes[from]` to `indexes[to - 1]` as rows, which the caller must send to `store` at once. Undefined if one of them
+ * has a timestamp, name or value that line protocol treats specially.
+ */
+export function rowsOf(
+  store: LocalStore,
+  batch: ReadingBatch,
+  indexes: ArrayLike<number>,
+  from: number,
+  to: number,
+): Rows | undefined {
+  const { shapes, tsMs, seq, boot, tieBreak, timeQuality, valueAt, values } = batch;
+  let length = 0;
+  for (let at = from; at < to; at++)
+    length += ROW_HEAD + OWN_FIELDS_MAX + (shapes[indexes[at] as number] as Shape).kinds.length;
+  const numbers = new Float64Array(length);
+  const strings: string[] = [...TIME_QUALITIES];
+  const declarations: RowDeclaration[] = [];
+  let isPlain = true;
+  let end = 0;
+  for (let at = from; at < to && isPlain; at++) {
+    const index = indexes[at] as number;
+    const shape = shapes[index] as Shape;
+    const first = FIRST_ID.get(shape) ?? FIRST_ID.set(shape, firstIdOf(shape));
+    const ms = tsMs[index] as number;
+    isPlain = first !== NONE && ms > 0 && ms < TS_MS_MAX && Number.isInteger(ms);
+    if (!isPlain) break;
+    const sequence = seq[index] as number;
+    const variant = (sequence === NONE ? 0 : VARIANT.seq) | (boot[index] === NONE ? 0 : VARIANT.boot);
+    if (declaredTo[first + variant] !== store) {
+      declaredTo[first + variant] = store;
+      declarations.push(declarationOf(shape, first, variant));
+    }
+    numbers[end++] = first + variant;
+    numbers[end++] = ms;
+    numbers[end++] = (tieBreak[index] === NONE ? Math.max(0, sequence) : (tieBreak[index] as number)) % NS_PER_MS;
+    const { kinds } = shape;
+    for (let field = 0, source = valueAt[index] as number; field < kinds.length; field++) {
+      const value = values[source + field] as number;
+      isPlain &&= Number.isFinite(value);
+      numbers[end++] = kinds[field] === 'string' ? strings.push(batch.strings[value] as string) - 1 : value;
+    }
+    if (variant & VARIANT.seq) numbers[end++] = sequence;
+    if (variant & VARIANT.boot) numbers[end++] = strings.push(batch.strings[boot[index] as number] as string) - 1;
+    numbers[end++] = timeQuality[index] as number;
+  }
+  if (isPlain) return { declarations, numbers: numbers.subarray(0, end), strings };
+  for (const { id } of declarations) declaredTo[id] = undefined;
+  return undefined;
+}
+
+function firstIdOf(shape: Shape): number {
+  const { device, series } = shape;
+  if (!PLAIN_TAG.test(device.site) || !PLAIN_TAG.test(device.device)) return NONE;
+  if (!series.every(({ name }) => PLAIN_FIELD.test(name))) return NONE;
+  const id = freeIds.pop() ?? declaredTo.push(...new Array<undefined>(VARIANT.count)) - VARIANT.count;
+  collected.register(shape, id);
+  return id;
+}
+
+/** As `ReadingPoint` has it. */
+function declarationOf({ device, series, kinds }: Shape, first: number, variant: number): RowDeclaration {
+  const fields = series.map(
+    ({ name }, at): RowField => (kinds[at] === 'string' ? [textField(name), 'string'] : [name, 'float']),
+  );
+  if (variant & VARIANT.seq) fields.push(['seq', 'integer']);
+  if (variant & VARIANT.boot) fields.push(['boot', 'string']);
+  fields.push(['tq', 'string']);
+  const measurement = device.isProbe ? MEASUREMENTS.probe : MEASUREMENTS.reading;
+  const key = `${measurement},device=${device.device},site=${device.site}`;
+  return { id: first + variant, key, fields: JSON.stringify(fields) };
+}

@@ -1,0 +1,93 @@
+import { ROW_HEAD, type RowField } from '../../../core/store-client/index.ts';
+import type { MeasurementRecord } from '../catalogue/index.ts';
+import { ERA_S } from '../era.ts';
+import type { QuickContext } from './quick-line.ts';
+
+const MS_PER_S = 1_000;
+const NS_PER_MS = 1_000_000;
+const ERA_MS = ERA_S * MS_PER_S;
+
+/** A list of fields that many series share. */
+export interface RowLayout {
+  readonly fields: readonly RowField[];
+  /** Set by the engine: the id of the last measurement that had all fields with these types, and their places in it. */
+  measurement: number;
+  places: readonly number[];
+}
+
+export interface RowShape {
+  key: string;
+  readonly layout: RowLayout;
+  /** Set by the engine: where the key was last found in a policy's index. */
+  keyAt: number;
+}
+
+/** What the lines of a body say, for a sender that made them from rows. See `RowWrite`. */
+export interface BodyRows {
+  /** By line; undefined for one that is left to the parser. */
+  readonly shapes: readonly (RowShape | undefined)[];
+  /** By line: where it starts in the body, and its row in `numbers`. `starts` ends with the body's length. */
+  readonly starts: readonly number[];
+  readonly rowAt: readonly number[];
+  readonly numbers: Float64Array;
+  readonly strings: readonly string[];
+}
+
+/** Stores rows of known series and fields without parsing their lines. The parser creates and refuses everything else. */
+export class RowLines {
+  readonly #bytes: Buffer;
+  readonly #rows: BodyRows;
+  readonly #context: QuickContext;
+  #line = 0;
+
+  constructor(bytes: Buffer, rows: BodyRows, context: QuickContext) {
+    this.#bytes = bytes;
+    this.#rows = rows;
+    this.#context = context;
+  }
+
+  /** Stores the line that starts at the offset and returns where the next one does, or returns -1. */
+  take(start: number): number {
+    const { shapes, starts, rowAt, numbers, strings } = this.#rows;
+    const { policy, oldestS, latestS, tableOf } = this.#context;
+    while ((starts[this.#line] as number) < start) this.#line++;
+    const shape = shapes[this.#line];
+    if (shape === undefined || starts[this.#line] !== start) return -1;
+    let series = policy.keys.owners[shape.keyAt];
+    if (series?.key !== shape.key) {
+      const keyAt = policy.keys.find(this.#bytes, start, -1);
+      series = policy.keys.owners[keyAt];
+      if (series?.key !== shape.key) return -1;
+      shape.keyAt = keyAt;
+      // One string for both, which also makes the next comparison one of pointers.
+      shape.key = series.key;
+    }
+    const { measurement } = series;
+    const { layout } = shape;
+    if (layout.measurement !== measurement.id && !place(layout, measurement)) return -1;
+    const at = rowAt[this.#line] as number;
+    const ms = numbers[at + 1] as number;
+    const seconds = Math.floor(ms / MS_PER_S);
+    if (seconds <= oldestS || seconds >= latestS) return -1;
+    const era = Math.floor(ms / ERA_MS);
+    const table = measurement.table?.era === era ? measurement.table : tableOf(measurement, era);
+    series.version++;
+    const row = table.append(series.id, (ms - era * ERA_MS) * NS_PER_MS + (numbers[at + 2] as number));
+    const { fields, places } = layout;
+    for (let index = 0; index < places.length; index++) {
+      const id = places[index] as number;
+      const column = table.columns[id] ?? table.column(id, (fields[index] as RowField)[1]);
+      const value = numbers[at + ROW_HEAD + index] as number;
+      // Line protocol is written without a negative zero.
+      column.values[row] = column.texts === undefined ? value + 0 : column.placeOf(strings[value] as string);
+    }
+    return starts[this.#line + 1] as number;
+  }
+}
+
+function place(layout: RowLayout, { id, fields }: MeasurementRecord): boolean {
+  if (!layout.fields.every(([name, type]) => fields.get(name)?.type === type)) return false;
+  layout.measurement = id;
+  layout.places = layout.fields.map(([name]) => fields.get(name)?.id as number);
+  return true;
+}

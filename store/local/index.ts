@@ -1,0 +1,1 @@
+export { serveLocally } from './serve.ts';

@@ -1,0 +1,140 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/store-client/index.ts';
+import type { BodyRows, RowLayout, RowShape } from '../engine/index.ts';
+
+const NEWLINE = 0x0a;
+const SPACE = 0x20;
+const MINUS = 0x2d;
+const DOT = 0x2e;
+const ZERO = 0x30;
+const LOWER_I = 0x69;
+const MILLION = 1_000_000;
+/** As in -0.0000012345678901234567, with room for the `i` of an integer. */
+const NUMBER_BYTES_MAX = 26;
+/** With the space before it and the line break. */
+const TIMESTAMP_BYTES_MAX = 21;
+const LAYOUTS_MAX = 1_024;
+/** Such a text is printed byte for byte. */
+const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
+
+interface PrintedLayout extends RowLayout {
+  /** What comes before each value: a separator, the name and `=`. */
+  readonly prefixes: readonly Uint8Array[];
+  /** Of a line without its key and its texts. */
+  readonly bytesMax: number;
+}
+
+type PrintedShape = RowShape & { layout: PrintedLayout };
+
+/** Keeps the declarations of one sender, and prints its rows as line protocol, which is what the log and other stores take. */
+export class RowPrinter {
+  readonly #shapes = new Map<number, PrintedShape>();
+  readonly #layouts = new Map<string, PrintedLayout>();
+
+  /** To be called for each write in the order in which they were sent. */
+  print({ declarations, numbers, strings }: RowWrite): { body: Buffer; rows: BodyRows } {
+    for (const { id, key, fields } of declarations) {
+      if (this.#layouts.size >= LAYOUTS_MAX) this.#layouts.clear();
+      this.#shapes.set(id, { key, layout: getOrCreate(this.#layouts, fields, () => layoutOf(fields)), keyAt: 0 });
+    }
+    const texts = strings.map((text) => (PLAIN_TEXT.test(text) ? `"${text}"` : Buffer.from(quoteString(text))));
+    const shapes: (PrintedShape | undefined)[] = [];
+    const rowAt: number[] = [];
+    let bytesMax = 0;
+    for (let at = 0; at < numbers.length; ) {
+      const shape = this.#shapes.get(numbers[at] as number) as PrintedShape;
+      shapes.push(shape);
+      rowAt.push(at);
+      at += ROW_HEAD;
+      bytesMax += shape.key.length + shape.layout.bytesMax;
+      for (const field of shape.layout.fields) {
+        if (field[1] === 'string') bytesMax += (texts[numbers[at] as number] as string | Buffer).length;
+        at++;
+      }
+    }
+    const body = Buffer.allocUnsafeSlow(bytesMax);
+    const starts = [0];
+    let end = 0;
+    for (let line = 0; line < rowAt.length; line++) {
+      const { key, layout } = shapes[line] as PrintedShape;
+      const at = rowAt[line] as number;
+      end = printAscii(body, end, key);
+      for (let index = 0; index < layout.prefixes.length; index++) {
+        end = printBytes(body, end, layout.prefixes[index] as Uint8Array);
+        const type = (layout.fields[index] as RowField)[1];
+        const value = numbers[at + ROW_HEAD + index] as number;
+        const text = type === 'string' ? texts[value] : undefined;
+        if (text === undefined) end = printNumber(body, end, value);
+        else if (typeof text === 'string') end = printAscii(body, end, text);
+        else {
+          end = printBytes(body, end, text);
+          // The parser decides what escapes and broken surrogate pairs come to.
+          shapes[line] = undefined;
+        }
+        if (type === 'integer') body[end++] = LOWER_I;
+      }
+      end = printTimestamp(body, end, numbers[at + 1] as number, numbers[at + 2] as number);
+      starts.push(end);
+    }
+    return { body: body.subarray(0, end), rows: { shapes, starts, rowAt, numbers, strings } };
+  }
+}
+
+function layoutOf(json: string): PrintedLayout {
+  const fields: RowField[] = JSON.parse(json);
+  const prefixes = fields.map(([name], at) => Buffer.from(`${at === 0 ? ' ' : ','}${escapeName(name)}=`));
+  const bytesMax = prefixes.reduce((sum, { length }) => sum + length + NUMBER_BYTES_MAX, TIMESTAMP_BYTES_MAX);
+  return { fields, prefixes, bytesMax, measurement: -1, places: [] };
+}
+
+// Each of these returns the offset after what it has printed. A loop is faster than a call into Buffer for so few bytes.
+
+function printAscii(body: Buffer, start: number, text: string): number {
+  for (let at = 0; at < text.length; at++) body[start + at] = text.charCodeAt(at);
+  return start + text.length;
+}
+
+function printBytes(body: Buffer, start: number, bytes: Uint8Array): number {
+  for (let at = 0; at < bytes.length; at++) body[start + at] = bytes[at] as number;
+  return start + bytes.length;
+}
+
+/** A whole number below 2^31, padded with zeros to `width` digits. */
+function printDigits(body: Buffer, start: number, value: number, width = 1): number {
+  let digits = 1;
+  for (let limit = 10; limit <= value; limit *= 10) digits++;
+  const end = start + Math.max(digits, width);
+  for (let at = end - 1, rest = value | 0; at >= start; at--) {
+    const tens = (rest / 10) | 0;
+    body[at] = ZERO + rest - tens * 10;
+    rest = tens;
+  }
+  return end;
+}
+
+/** As `String` prints it. Most readings have at most three decimals, which need no string. */
+function printNumber(body: Buffer, start: number, value: number): number {
+  const size = Math.abs(value);
+  const thousandths = Math.round(size * 1_000);
+  if (size >= MILLION || thousandths / 1_000 !== size) return printAscii(body, start, String(value));
+  let end = start;
+  if (value < 0) body[end++] = MINUS;
+  const whole = Math.floor(size);
+  end = printDigits(body, end, whole);
+  if (whole === size) return end;
+  body[end++] = DOT;
+  end = printDigits(body, end, thousandths - whole * 1_000, 3);
+  while (body[end - 1] === ZERO) end--;
+  return end;
+}
+
+function printTimestamp(body: Buffer, start: number, ms: number, restNs: number): number {
+  const millions = Math.floor(ms / MILLION);
+  let end = start;
+  body[end++] = SPACE;
+  if (millions > 0) end = printDigits(body, end, millions);
+  end = printDigits(body, end, ms - millions * MILLION, millions > 0 ? 6 : 1);
+  end = printDigits(body, end, restNs, 6);
+  body[end] = NEWLINE;
+  return end + 1;
+}
