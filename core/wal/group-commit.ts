@@ -2,11 +2,14 @@ import { type ErrorCode, LatticeError } from '../errors/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
 import { GroupCommitDelay } from './group-commit-delay.ts';
+import { type Appended, frameBytesOf, recordsIn } from './run.ts';
 import type { AppendWaiter } from './types.ts';
 
 /** One append that waits: the record, and who is told. */
 export interface Entry {
-  record: Uint8Array;
+  record: Appended;
+  /** With its frames. */
+  bytes: number;
   waiter: AppendWaiter;
 }
 
@@ -15,7 +18,7 @@ export interface GroupSink {
   /** Makes room for a frame of so many bytes; resolves with the bytes that a group may have. Rejects when there is none. */
   room(frameBytes: number): Promise<number>;
   /** Writes and syncs the group; resolves with the position of its first record. Rejects: none of it is in the log. */
-  commit(records: Uint8Array[], bytes: number): Promise<number>;
+  commit(records: Appended[], bytes: number): Promise<number>;
 }
 
 export interface GroupOptions {
@@ -53,6 +56,7 @@ export class GroupCommit {
   #queue: Entry[] = [];
   #head = 0;
   #pendingBytes = 0;
+  #pendingRecords = 0;
   #running: Promise<void> | undefined;
   readonly #commitDelay: GroupCommitDelay | undefined;
   #gathering: { ended: AbortController; recordsMax: number } | undefined;
@@ -68,7 +72,7 @@ export class GroupCommit {
 
   /** Records that are not synced yet. */
   get pendingRecords(): number {
-    return this.#queue.length - this.#head;
+    return this.#pendingRecords;
   }
 
   /** Bytes of records and their frames that are not synced yet. */
@@ -76,10 +80,12 @@ export class GroupCommit {
     return this.#pendingBytes;
   }
 
-  append(record: Uint8Array, waiter: AppendWaiter): void {
+  append(record: Appended, waiter: AppendWaiter): void {
     if (this.#pendingBytes >= this.#options.pendingBytesMax && !this.#admit(waiter)) return;
-    this.#pendingBytes += this.#frameOverhead + record.length;
-    this.#queue.push({ record, waiter });
+    const bytes = frameBytesOf(record, this.#frameOverhead);
+    this.#pendingBytes += bytes;
+    this.#pendingRecords += recordsIn(record);
+    this.#queue.push({ record, bytes, waiter });
     if (this.#running === undefined) this.#running = this.#run();
     else if (this.#gathering !== undefined && this.#isGathered(this.#gathering)) this.#gathering.ended.abort();
   }
@@ -135,25 +141,28 @@ export class GroupCommit {
     let bytes = 0;
     let first: number;
     try {
-      const room = await this.#sink.room(this.#frameOverhead + this.#queue[this.#head]!.record.length);
+      const room = await this.#sink.room(this.#queue[this.#head]!.bytes);
       taken = this.#peek(Math.min(room, this.#options.groupBytesMax));
-      bytes = bytesOf(taken, this.#frameOverhead);
+      bytes = bytesOf(taken);
       const records = taken.map((entry) => entry.record);
       const startMs = this.#clock.monotonicMs();
       first = await this.#sink.commit(records, bytes);
-      this.#drop(taken.length, bytes);
+      this.#drop(taken);
       const endMs = this.#clock.monotonicMs();
       const group = { records: taken.length, tookMs: endMs - startMs, waiting: this.pendingRecords };
       this.#commitDelay?.groupEnded(group, endMs);
       this.counters.groups++;
     } catch (error) {
       if (taken.length === 0) taken = this.#peek(isRefusal(error, 'LOG_FULL') ? 0 : this.#options.groupBytesMax);
-      this.#drop(taken.length, bytesOf(taken, this.#frameOverhead));
+      this.#drop(taken);
       this.counters.groupsFailed++;
       for (const { waiter } of taken) waiter.refused(error);
       return;
     }
-    for (let index = 0; index < taken.length; index++) taken[index]!.waiter.durable(first + index);
+    for (const { record, waiter } of taken) {
+      waiter.durable(first);
+      first += recordsIn(record);
+    }
   }
 
   /** The first entries of the queue that fit into the bytes, at least one. */
@@ -161,16 +170,19 @@ export class GroupCommit {
     let end = this.#head;
     let bytes = 0;
     while (end < this.#queue.length) {
-      bytes += this.#frameOverhead + this.#queue[end]!.record.length;
+      bytes += this.#queue[end]!.bytes;
       if (bytes > bytesMax && end > this.#head) break;
       end++;
     }
     return this.#queue.slice(this.#head, end);
   }
 
-  #drop(count: number, bytes: number): void {
-    this.#head += count;
-    this.#pendingBytes -= bytes;
+  #drop(taken: readonly Entry[]): void {
+    this.#head += taken.length;
+    for (const { record, bytes } of taken) {
+      this.#pendingBytes -= bytes;
+      this.#pendingRecords -= recordsIn(record);
+    }
     // Moving the rest down at half is linear in all; shifting each time would not be.
     if (this.#head * 2 >= this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
@@ -179,9 +191,9 @@ export class GroupCommit {
   }
 }
 
-function bytesOf(entries: Entry[], frameOverhead: number): number {
+function bytesOf(entries: Entry[]): number {
   let bytes = 0;
-  for (const entry of entries) bytes += frameOverhead + entry.record.length;
+  for (const entry of entries) bytes += entry.bytes;
   return bytes;
 }
 

@@ -14,8 +14,9 @@ import { nodeLogFs } from './node-fs.ts';
 import { growthBytesOf } from './padding.ts';
 import { ReadBatch, readSegment } from './reader.ts';
 import { recover } from './recovery.ts';
+import type { Appended } from './run.ts';
 import { SegmentStore } from './store.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogOptions, LogRecord } from './types.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogOptions, LogRecord, RecordRun } from './types.ts';
 import { Waiters } from './waiters.ts';
 
 const MIB = 1024 * 1024;
@@ -129,12 +130,12 @@ export class SegmentedLog implements DurableLog {
     this.#recordBytesMax = options.recordBytesMax ?? MIB;
     const { groupDelayMs = 0, groupDelayBytesMax = GROUP_BYTES_MAX, pendingBytesMax = 32 * MIB } = options;
     const { adaptiveGroupDelay = false } = options;
-    const commit = async (records: Uint8Array[], bytes: number): Promise<number> => {
+    const commit = async (records: Appended[], bytes: number): Promise<number> => {
       const startMs = clock.monotonicMs();
       const first = await store.commit(records, bytes);
       found.liveMark?.advance(store.end);
       this.#waiters.wake(store.end);
-      const group = { records: records.length, bytes, tookMs: clock.monotonicMs() - startMs };
+      const group = { records: store.end - first, bytes, tookMs: clock.monotonicMs() - startMs };
       // The group is durable by now: a listener that throws must not make it look refused.
       if (options.onGroup !== undefined) queueMicrotask(() => options.onGroup?.(group));
       return first;
@@ -191,6 +192,11 @@ export class SegmentedLog implements DurableLog {
       const detail = `The record is ${record.length} bytes; the limit is ${this.#recordBytesMax}.`;
       waiter.refused(new LatticeError('LOG_RECORD_TOO_LARGE', detail));
     } else this.#groups.append(record, waiter);
+  }
+
+  appendRuns(runs: readonly RecordRun[]): Promise<number> {
+    if (this.#closing !== undefined) return Promise.reject(closedError());
+    return new Promise((durable, refused) => this.#groups.append(runs, { durable, refused }));
   }
 
   async read(fromPosition: number, bytesMax: number): Promise<LogRecord[]> {

@@ -1,10 +1,11 @@
 import { LatticeError } from '../errors/index.ts';
 import type { EncryptionKey } from '../files/index.ts';
-import { encodeFrame, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
+import { encodeFrame, FRAME_HEADER_BYTES, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
 import { diskError, isDiskFull, type LogFile, type LogFs } from './fs.ts';
 import type { GroupSink } from './group-commit.ts';
 import { paddingBehind } from './padding.ts';
 import type { Recovered } from './recovery.ts';
+import { type Appended, encodeRun, recordsIn } from './run.ts';
 import { Segment } from './segment.ts';
 
 const BUFFER_BYTES_MIN = 64 * 1024;
@@ -99,7 +100,7 @@ export class SegmentStore implements GroupSink {
     return Math.min(segmentBytes - this.#active!.bytes, bytesMax - this.bytes);
   }
 
-  async commit(records: Uint8Array[], bytes: number): Promise<number> {
+  async commit(records: Appended[], bytes: number): Promise<number> {
     const active = this.#active!;
     const file = this.#file!;
     const first = this.#end;
@@ -125,13 +126,12 @@ export class SegmentStore implements GroupSink {
       await this.#abandon(active, file);
       throw diskError(error, `Syncing ${active.path}`);
     }
-    let at = offset;
-    for (let index = 0; index < records.length; index++) {
-      const length = frameOverheadOf(active.key) + records[index]!.length;
-      active.note(first + index, at, length);
+    const view = new DataView(frames.buffer, frames.byteOffset, bytes);
+    for (let at = 0; at < bytes; ) {
+      const length = FRAME_HEADER_BYTES + view.getUint32(at + 8, true);
+      active.note(this.#end++, offset + at, length);
       at += length;
     }
-    this.#end = first + records.length;
     return first;
   }
 
@@ -245,14 +245,22 @@ export class SegmentStore implements GroupSink {
   }
 
   /** The frames for an offset of the active file, with padding if they make it longer. */
-  #encode(records: Uint8Array[], bytes: number, first: number, fileOffset: number): Buffer {
+  #encode(records: Appended[], bytes: number, first: number, fileOffset: number): Buffer {
     const end = fileOffset + bytes;
     const length = end <= this.#fileBytes ? bytes : bytes + paddingBehind(end, this.#options.growthBytes);
     if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES_MIN, length));
     const { marker, key } = this.#active!;
     let offset = 0;
-    for (let index = 0; index < records.length; index++) {
-      offset = encodeFrame(this.#buffer, offset, marker, first + index, records[index]!, key);
+    let position = first;
+    for (const record of records) {
+      if (record instanceof Uint8Array) {
+        offset = encodeFrame(this.#buffer, offset, marker, position++, record, key);
+        continue;
+      }
+      for (const run of record) {
+        offset = encodeRun(this.#buffer, offset, marker, position, run, key);
+        position += recordsIn([run]);
+      }
     }
     return this.#buffer.fill(0, offset, length).subarray(0, length);
   }

@@ -42,6 +42,9 @@ export interface DurableLog {
    */
   appendFor(waiter: AppendWaiter, record: Uint8Array): void;
 
+  /** As `append` for all records of the runs, or none; they must fit into a segment. Resolves with the position of the first. */
+  appendRuns(runs: readonly RecordRun[]): Promise<number>;
+
   /**
    * Reads records from a position on, synced ones only, at most bytesMax of payload but at least one record if there is one.
    * A position that was dropped or damaged is skipped to the next record that is there: look at the positions returned.
@@ -74,6 +77,12 @@ export interface DurableLog {
 
   /** Syncs what is pending and closes. Safe twice. */
   close(): Promise<void>;
+}
+
+/** Records in one piece of memory: record `i` reaches from `offsets[i]` to `offsets[i + 1]`. */
+export interface RecordRun {
+  bytes: Buffer;
+  offsets: Uint32Array;
 }
 
 /** Told once what became of a record. Neither may throw. */

@@ -1,4 +1,5 @@
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../core/wal/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../core/wal/index.ts';
+import { appendEach } from './append-each.ts';
 
 /** A DurableLog in memory whose syncs can be held back or made to fail, to see what waits for them. */
 export class MemoryLog implements DurableLog {
@@ -22,6 +23,10 @@ export class MemoryLog implements DurableLog {
 
   get bytes(): number {
     return this.#records.reduce((total, record) => total + record.byteLength, 0);
+  }
+
+  appendRuns(runs: readonly RecordRun[]): Promise<number> {
+    return appendEach(this, runs);
   }
 
   appendFor(waiter: AppendWaiter, record: Uint8Array): void {

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord } from '../../../core/wal/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord, RecordRun } from '../../../core/wal/index.ts';
+import { appendEach } from '../../support/append-each.ts';
 
 /** A log in memory. `held` keeps appends from being synced until release(); `failWith` refuses them. */
 export class MemoryLog implements DurableLog {
@@ -24,6 +25,10 @@ export class MemoryLog implements DurableLog {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const finish of held) finish();
+  }
+
+  appendRuns(runs: readonly RecordRun[]): Promise<number> {
+    return appendEach(this, runs);
   }
 
   appendFor(waiter: AppendWaiter, record: Uint8Array): void {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../../core/time/index.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord } from '../../../../core/wal/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../../../core/wal/index.ts';
+import { appendEach } from '../../../support/append-each.ts';
 
 const SYNC_MS = 1;
 
@@ -45,6 +46,10 @@ export class SimLog implements DurableLog {
 
   die(): void {
     this.#isDead = true;
+  }
+
+  appendRuns(runs: readonly RecordRun[]): Promise<number> {
+    return appendEach(this, runs);
   }
 
   appendFor(waiter: AppendWaiter, record: Uint8Array): void {
