@@ -141,6 +141,7 @@ export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, m
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
+export { isUnixMs, sampleTime } from './payload/normalise.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
@@ -154,9 +155,10 @@ export {
   type NormalReading,
   type Observation,
   PAYLOAD_LIMITS,
+  type PayloadRules,
   type Sample,
 } from './payload/types.ts';
-export { convertUnit, isUnit } from './payload/units.ts';
+export { type Converter, converterOf, convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export {
   MEASUREMENTS,
@@ -172,6 +174,7 @@ export {
   checkStamp,
   encodeReading,
   identityOf,
+  isSeq,
   type MetricValue,
   parseReading,
   READING_LIMITS,

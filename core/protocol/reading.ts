@@ -146,10 +146,14 @@ export function hasHeader(json: object): json is z.output<typeof headerSchema> {
   const { ts, seq, boot, tq } = json as Record<string, unknown>;
   return (
     (ts === undefined || Number.isSafeInteger(ts)) &&
-    (seq === undefined || (Number.isSafeInteger(seq) && (seq as number) >= 1 && (seq as number) <= SEQ_MAX)) &&
+    (seq === undefined || isSeq(seq)) &&
     (boot === undefined || (typeof boot === 'string' && BOOT.test(boot))) &&
     (tq === undefined || TIME_QUALITIES.includes(tq as TimeQuality))
   );
+}
+
+export function isSeq(seq: unknown): seq is number {
+  return Number.isSafeInteger(seq) && (seq as number) >= 1 && (seq as number) <= SEQ_MAX;
 }
 
 export function checkStamp(tsMs: number | undefined, nowWallMs: number): void {

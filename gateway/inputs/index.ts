@@ -1,3 +1,3 @@
 export type { DeclarationStore } from './declarations.ts';
-export { createInputs } from './inputs.ts';
+export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { sharedStore } from './shared-store.ts';

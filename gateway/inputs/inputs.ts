@@ -1,5 +1,5 @@
 import { type Convention, createInputRouter, type InputsConfig } from '../../core/inputs/index.ts';
-import type { InputDecoder } from '../../core/protocol/index.ts';
+import type { InputDecoder, PayloadRules } from '../../core/protocol/index.ts';
 import { type DeclarationStore, Declarations, volatileStore } from './declarations.ts';
 import type { Decoder, RoutedMessage } from './decoder.ts';
 import { decodeEsphome } from './decoders/esphome.ts';
@@ -11,8 +11,8 @@ import { decodeByRule } from './decoders/rule.ts';
 import { decodeShellyGen1 } from './decoders/shelly-gen1.ts';
 import { decodeShellyGen2 } from './decoders/shelly-gen2.ts';
 import { decodeSparkplug } from './decoders/sparkplug.ts';
-import { decodeTasmota } from './decoders/tasmota.ts';
-import { decodeZigbee2mqtt } from './decoders/zigbee2mqtt.ts';
+import { decodeTasmota, TASMOTA_RULES } from './decoders/tasmota.ts';
+import { decodeZigbee2mqtt, ZIGBEE2MQTT_RULES } from './decoders/zigbee2mqtt.ts';
 
 const DECODERS: Record<Convention, Decoder> = {
   tasmota: decodeTasmota,
@@ -27,6 +27,12 @@ const DECODERS: Record<Convention, Decoder> = {
   'shelly-gen1': decodeShellyGen1,
   esphome: decodeEsphome,
 };
+
+/** By input. Messages of the other inputs are decoded one by one. */
+export const PAYLOAD_RULES: ReadonlyMap<string | undefined, PayloadRules> = new Map<Convention, PayloadRules>([
+  ['tasmota', TASMOTA_RULES],
+  ['zigbee2mqtt', ZIGBEE2MQTT_RULES],
+]);
 
 /** The decoder of all topics outside `mesh/v1/`. */
 export function createInputs(config: InputsConfig, store: DeclarationStore = volatileStore()): InputDecoder {

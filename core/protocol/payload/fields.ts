@@ -128,7 +128,12 @@ export class Fields {
     const converted = convertUnit(name, value, unit);
     const isOtherQuantity = converted === undefined && metricOf(name) !== undefined;
     const stored = this.#set(path, isOtherQuantity ? fieldName(`${name} (${unit})`) : name, converted ?? value);
-    if (converted !== undefined || stored === undefined) return;
+    if (stored === undefined) return;
+    if (converted !== undefined) {
+      this.#reading.convertedFrom ??= {};
+      this.#reading.convertedFrom[stored] = unit;
+      return;
+    }
     this.#reading.units ??= {};
     this.#reading.units[stored] = unit.slice(0, UNIT_LENGTH_MAX);
   }

@@ -61,7 +61,7 @@ function isFlagOrText(value: unknown): boolean {
   );
 }
 
-function isUnixMs(ts: unknown): ts is number {
+export function isUnixMs(ts: unknown): ts is number {
   return Number.isInteger(ts) && (ts as number) >= READING_LIMITS.pastWallMs && (ts as number) < MILLISECONDS_END;
 }
 
@@ -104,6 +104,13 @@ export function normaliseSample(
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
   if (isTimeRelative) reading.isTimeRelative = true;
   return fields.count === 0 ? undefined : reading;
+}
+
+/** The timestamp that `normaliseSample` takes from a sample's `time`, or the reason why it takes none. */
+export function sampleTime(time: unknown, context: TimeContext): Pick<NormalReading, 'tsMs' | 'issues'> {
+  const reading = emptyReading();
+  takeTime(reading, 'time', time, context);
+  return reading;
 }
 
 /** Raw values as a `state` payload; `{}` if they are nested too deeply to serialize. */

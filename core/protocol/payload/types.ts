@@ -53,6 +53,19 @@ export interface InputMessage {
 /** Returns [] to ignore a message and undefined for an unknown topic. Throws a LatticeError to reject it. */
 export type InputDecoder = (message: InputMessage) => Observation[] | undefined;
 
+/**
+ * Lets gateways cache how an input decoder reads a JSON payload. Only for a decoder that keeps no declarations, and in which a
+ * number or boolean affects nothing but its own field, except under these keys.
+ */
+export interface PayloadRules {
+  /** Keys whose numbers decide names or units. */
+  constant: RegExp;
+  /** Keys whose strings are not used, and may differ between devices or messages. */
+  ignored: RegExp;
+  /** Keys that give the sample's `time`. The first is a top-level string, which `resolve` turns into it. */
+  time?: { keys: readonly string[]; resolve: (text: string, receivedMs: number) => unknown };
+}
+
 export interface NormalReading extends Reading {
   /** Whether the timestamp identifies the reading, so that another one with it overwrites the point. */
   isKeyedByTime: boolean;
@@ -64,6 +77,8 @@ export interface NormalReading extends Reading {
   texts?: Record<string, string> | undefined;
   /** Of metrics outside the metric table. */
   units?: Record<string, string> | undefined;
+  /** The units that metrics of the table were sent in. */
+  convertedFrom?: Record<string, string> | undefined;
   /** The original names of renamed fields. */
   labels?: Record<string, string> | undefined;
   issues?: FieldIssue[] | undefined;

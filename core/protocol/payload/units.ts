@@ -35,19 +35,31 @@ export function isUnit(text: string): boolean {
   return SCALES.some((scales) => scales.has(text));
 }
 
-/** A value in its metric's unit. Undefined if the metric is not in the table, or the unit measures something else. */
-export function convertUnit(metric: string, value: number, unit: string): number | undefined {
+/** Returns undefined if the result is not finite. */
+export type Converter = (value: number) => number | undefined;
+
+const unchanged: Converter = (value) => value;
+
+/** Converts to the metric's unit. Undefined if the metric is not in the table, or the unit measures something else. */
+export function converterOf(metric: string, unit: string): Converter | undefined {
   const target = metricOf(metric);
   if (target === undefined) return undefined;
-  if (unit === target.unit || unit === target.symbol || unit === target.senmlUnit) return value;
+  if (unit === target.unit || unit === target.symbol || unit === target.senmlUnit) return unchanged;
   for (const scales of SCALES) {
     const [from, to] = [scales.get(unit), scales.get(target.unit)];
     if (from === undefined || to === undefined) continue;
-    if (from === to) return value;
-    const converted = Number((((value + (from[2] ?? 0)) * from[1]) / to[1] - (to[2] ?? 0)).toPrecision(DIGITS));
-    return Number.isFinite(converted) ? converted : undefined;
+    if (from === to) return unchanged;
+    return (value) => {
+      const converted = Number((((value + (from[2] ?? 0)) * from[1]) / to[1] - (to[2] ?? 0)).toPrecision(DIGITS));
+      return Number.isFinite(converted) ? converted : undefined;
+    };
   }
   return undefined;
+}
+
+/** A value in its metric's unit; see `converterOf`. */
+export function convertUnit(metric: string, value: number, unit: string): number | undefined {
+  return converterOf(metric, unit)?.(value);
 }
 
 /** Converts those of the flat values that `convertUnit` can. */

@@ -1,4 +1,4 @@
-import { fieldName, isObject, parsePayload } from '../../../core/protocol/index.ts';
+import { fieldName, isObject, type PayloadRules, parsePayload } from '../../../core/protocol/index.ts';
 import { availabilityReport } from '../availability.ts';
 import {
   asObject,
@@ -70,6 +70,12 @@ const SENSOR_OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
 const STATE_OMITTED = /^(Time|Epoch|Uptime|Sleep(Mode)?|Hostname|IPAddress|Wifi\.(AP|B?SSId|Mode|Downtime))$/;
 /** One of several sensors of a type, by index or address. These may report in separate messages. */
 const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
+
+export const TASMOTA_RULES: PayloadRules = {
+  constant: /^(?:TempUnit|PressureUnit|Name|Device|Endpoint)$/,
+  ignored: /^(?:Id|Address|mac|TotalStartTime|Uptime|SleepMode|Hostname|IPAddress|B?SSId|Downtime)$/,
+  time: { keys: ['Time', 'Epoch'], resolve: resolveLocalTime },
+};
 
 export function decodeTasmota({ key, path, captures, payload, receivedMs }: RoutedMessage): Report[] {
   const levels = (captures['name'] ?? key).split('/');

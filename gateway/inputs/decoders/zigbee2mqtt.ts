@@ -1,4 +1,4 @@
-import { isObject, parsePayload, parseValue } from '../../../core/protocol/index.ts';
+import { isObject, type PayloadRules, parsePayload, parseValue } from '../../../core/protocol/index.ts';
 import { availabilityReport } from '../availability.ts';
 import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../decoder.ts';
 import { leavesOf, mapFields, quantities, reportOf } from '../fields.ts';
@@ -13,6 +13,8 @@ const QUANTITIES = quantities({
   power_apparent: ['apparent_power'],
 });
 const OMITTED = /^(last_seen$|update_available$|(update|device)[.-])/;
+
+export const ZIGBEE2MQTT_RULES: PayloadRules = { constant: /^voltage$/, ignored: /^last_seen$/ };
 
 export function decodeZigbee2mqtt({ key, path, payload }: RoutedMessage): Report[] {
   if (path === key) return stateReport(path, parseObject(payload));

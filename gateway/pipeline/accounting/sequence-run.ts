@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { fnv1a, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { fnv1a, type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
 import { IntervalSet } from './interval-set.ts';
 
 const quality = z.enum(TIME_QUALITIES);
@@ -12,43 +12,56 @@ export const runMarksSchema = z.object({
 });
 export type RunMarks = z.infer<typeof runMarksSchema>;
 
+type Reading = Pick<StampedReading, 'tsMs' | 'timeQuality' | 'metrics'>;
+
 const SEEN_RANGES_MAX = 64;
 const EARLY_MAX = 64;
 
 /** Detects a `seq` that starts over under the same `boot`, as with firmware whose `boot` is a constant. */
 export class SequenceRun {
-  /** Checkpointed and shared with the standby. */
-  marks: RunMarks | undefined;
+  #first: RunMarks['first'] | undefined;
+  #newestMs = Number.NEGATIVE_INFINITY;
+  #newestQuality: TimeQuality = 'none';
+  #hasRestarted = false;
   /** Numbers that this process has decoded since it took the shard. */
   readonly seen = new IntervalSet();
   /** Fingerprints of the first readings without a timestamp, in case the very first repeats its values. */
   #early: Map<number, number> | undefined;
 
-  note(reading: StampedReading, seq: number): void {
+  /** Checkpointed and shared with the standby. */
+  get marks(): RunMarks | undefined {
+    if (this.#first === undefined) return undefined;
+    const marks: RunMarks = { first: this.#first, newest: [this.#newestMs, this.#newestQuality] };
+    if (this.#hasRestarted) marks.hasRestarted = true;
+    return marks;
+  }
+
+  note(reading: Reading, seq: number): void {
     const { tsMs, timeQuality } = reading;
-    this.marks ??= { first: [seq, fingerprintOf(reading), timeQuality], newest: [tsMs, timeQuality] };
-    const { first, newest } = this.marks;
-    if (seq < first[0]) this.marks.first = [seq, fingerprintOf(reading), timeQuality];
-    if (tsMs > newest[0]) this.marks.newest = [tsMs, timeQuality];
+    if (this.#first === undefined || seq < this.#first[0]) this.#first = [seq, fingerprintOf(reading), timeQuality];
+    this.#noteTime(tsMs, timeQuality);
     if (timeQuality !== 'none') return;
     this.#early ??= new Map();
     if (this.#early.size < EARLY_MAX) this.#early.set(seq, fingerprintOf(reading));
   }
 
-  noteSeen(seq: number): void {
-    this.seen.add(seq);
+  /** Returns whether the number is new. */
+  noteSeen(seq: number): boolean {
+    const isNew = this.seen.add(seq);
     if (this.seen.ranges.length > SEEN_RANGES_MAX) this.seen.shiftLowest();
+    return isNew;
   }
 
-  noteRestart(reading: StampedReading, seq: number): void {
+  noteRestart(reading: Reading, seq: number): void {
     this.note(reading, seq);
-    (this.marks as RunMarks).hasRestarted = true;
+    this.#hasRestarted = true;
   }
 
   /** Whether a reading with a known number is a different reading. A retry may have a new timestamp only with a better `tq`. */
-  isRestart(reading: StampedReading, seq: number): boolean {
-    if (this.marks === undefined) return false;
-    const { first, newest, hasRestarted } = this.marks;
+  isRestart(reading: Reading, seq: number): boolean {
+    const { marks } = this;
+    if (marks === undefined) return false;
+    const { first, newest, hasRestarted } = marks;
     const { tsMs, timeQuality } = reading;
     if (hasRestarted) return true;
     if (seq === first[0] && timeQuality === first[2]) return fingerprintOf(reading) !== first[1];
@@ -60,14 +73,19 @@ export class SequenceRun {
 
   merge(other: RunMarks | undefined): void {
     if (other === undefined) return;
-    this.marks ??= { ...other };
-    if (other.first[0] < this.marks.first[0]) this.marks.first = other.first;
-    if (other.newest[0] > this.marks.newest[0]) this.marks.newest = other.newest;
-    if (other.hasRestarted) this.marks.hasRestarted = true;
+    if (this.#first === undefined || other.first[0] < this.#first[0]) this.#first = other.first;
+    this.#noteTime(...other.newest);
+    if (other.hasRestarted) this.#hasRestarted = true;
+  }
+
+  #noteTime(tsMs: number, quality: TimeQuality): void {
+    if (tsMs <= this.#newestMs) return;
+    this.#newestMs = tsMs;
+    this.#newestQuality = quality;
   }
 }
 
 /** The device's timestamp, or a hash of the values if it sent none. */
-export function fingerprintOf({ tsMs, timeQuality, metrics }: StampedReading): number {
-  return timeQuality === 'none' ? fnv1a(JSON.stringify(Object.entries(metrics).sort())) : tsMs;
+export function fingerprintOf(reading: Reading): number {
+  return reading.timeQuality === 'none' ? fnv1a(JSON.stringify(Object.entries(reading.metrics).sort())) : reading.tsMs;
 }

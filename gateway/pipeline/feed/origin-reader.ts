@@ -1,12 +1,11 @@
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
-import { deviceKey, type FeedResult, fnv1a, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { deviceKey, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
-import type { Arrival, Intake } from '../ingest/index.ts';
-import { eraOf } from '../retime/index.ts';
+import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
 
 type Batch = Extract<FeedResult, { type: 'batch' }>;
@@ -171,39 +170,24 @@ export class OriginReader {
 
   async #ingest(journal: Journal, batch: Batch, stopped: AbortSignal): Promise<void> {
     const { intake, buffer, clock } = this.#options;
-    const shards: { stretch: Stretch; replayEnd: number; inheritedEnd: number }[] = [];
+    const shards: (ShardProgress & { stretch: Stretch })[] = [];
     for (const { shard, next, lost } of batch.advances) {
       const partition = journal.partitions[shard] as Partition;
       const { replayEnd, inheritedEnd } = partition;
       const stretch = partition.begin(next, buffer.durablePosition);
       stretch.counts.lost = lost;
-      shards[shard] = { stretch, replayEnd, inheritedEnd };
+      shards[shard] = {
+        stretch,
+        counts: stretch.counts,
+        replayEnd,
+        inheritedEnd,
+        resumedMs: this.#resumedMs.get(shard),
+      };
     }
-    const nowMs = clock.wallMs();
-    const salt = fnv1a(this.#origin);
+    const { messages, eras } = batch;
+    const fetched = { origin: this.#origin, messages, eras, shards, backlogEndMs: clock.wallMs() - LIVE_MS };
     try {
-      // Shard by shard, so that each device's state stays in the CPU cache through all stages.
-      const messages = [...Map.groupBy(batch.messages, ({ shard }) => shard).values()].flat();
-      const arrivals = messages.map((message): Arrival => {
-        const { shard, offset, sequence, topic, payload, receivedMs, account } = message;
-        const { stretch, replayEnd, inheritedEnd } = shards[shard] as (typeof shards)[number];
-        return {
-          topic,
-          payload,
-          receivedMs,
-          account,
-          shard,
-          origin: this.#origin,
-          era: eraOf(batch.eras, message.eraTag, receivedMs),
-          tieBreak: salt + sequence,
-          isLive: nowMs - receivedMs < LIVE_MS,
-          isInherited: offset < inheritedEnd,
-          mayBeReplay: offset < replayEnd,
-          resumedMs: this.#resumedMs.get(shard),
-          counts: stretch.counts,
-        };
-      });
-      await intake.takeBatch(arrivals, stopped, this.#declareLost(journal, batch));
+      await intake.takeBatch(fetched, stopped, this.#declareLost(journal, batch));
     } catch (error) {
       for (const partition of journal.partitions) partition.rewind(({ to }) => !Number.isFinite(to));
       intake.forget(new Set(batch.advances.map(({ shard }) => shard)));

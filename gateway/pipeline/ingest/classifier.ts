@@ -1,4 +1,5 @@
-import { deviceKey, isProbe, type StampedReading, shardOfReading } from '../../../core/protocol/index.ts';
+import { type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
+import { Column, DeviceRow, FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { type DedupIndex, fingerprintOf, type ReadingKey } from '../accounting/index.ts';
 
 export type Verdict =
@@ -14,8 +15,6 @@ export type Verdict =
 
 /** Timestamps remembered per device; an overwrite of an older point is not noticed. */
 const STAMPS_MAX = 256;
-/** At the limit the device seen first is forgotten. */
-const DEVICES_MAX = 40_000;
 /** A double holds this many fractions of a millisecond beside a Unix time. */
 const FRACTIONS = 2_048;
 
@@ -26,76 +25,102 @@ interface History {
   count: number;
   newest: number;
   /** The latest renumbered reading without a timestamp. */
-  last?: string;
+  last: string | undefined;
+}
+const HISTORY = new Column<DeviceRow, History>(DeviceRow);
+
+/** One reading of a batch. Its values are rarely needed. */
+class Cursor {
+  batch = new ReadingBatch();
+  index = 0;
+
+  get tsMs(): number {
+    return this.batch.tsMs[this.index] as number;
+  }
+
+  get timeQuality(): TimeQuality {
+    return TIME_QUALITIES[this.batch.timeQuality[this.index] as number] as TimeQuality;
+  }
+
+  get metrics(): StampedReading['metrics'] {
+    return this.batch.reading(this.index).metrics;
+  }
 }
 
 /** Distinguishes new readings from retries, replays and overwrites. */
 export class Classifier {
   readonly #dedupIndex: DedupIndex;
-  readonly #histories = new Map<string, History>();
+  readonly #table: SeriesTable;
+  readonly #reading = new Cursor();
 
-  constructor(dedupIndex: DedupIndex) {
+  constructor(dedupIndex: DedupIndex, table: SeriesTable) {
     this.#dedupIndex = dedupIndex;
+    this.#table = table;
   }
 
   /** `mayBeReplay`: the dedup index may know the reading from this very message. */
-  classify(reading: StampedReading, mayBeReplay: boolean): Verdict {
-    if (isProbe(reading.device)) return 'new';
-    const isRepeated = reading.tieBreak === undefined && this.#noteStamp(reading);
-    const key = keyOf(reading);
-    const boot = key && this.#dedupIndex.bootOf(key);
-    if (key === undefined || boot === undefined) return isRepeated ? 'overwrite' : 'new';
+  classify(batch: ReadingBatch, index: number, mayBeReplay: boolean): Verdict {
+    const row = (batch.shapes[index] as Shape).device;
+    if (row.isProbe) return 'new';
+    const isKeyedByTime = batch.tieBreak[index] === NONE;
+    const isRepeated = isKeyedByTime && noteStamp(batch, index);
+    const name = isTracked(batch, index) ? (batch.strings[batch.boot[index] as number] as string) : undefined;
+    const boot =
+      name === undefined ? undefined : this.#dedupIndex.bootOf({ site: row.site, device: row.device, boot: name });
+    if (boot === undefined) return isRepeated ? 'overwrite' : 'new';
     const { run } = boot;
-    const isSeen = run.seen.has(key.seq);
-    run.noteSeen(key.seq);
-    if (!isSeen && !boot.has(key.seq)) {
-      run.note(reading, key.seq);
+    const seq = batch.seq[index] as number;
+    const reading = this.#reading;
+    reading.batch = batch;
+    reading.index = index;
+    const isSeen = !run.noteSeen(seq);
+    if (!isSeen && !boot.has(seq)) {
+      run.note(reading, seq);
       return isRepeated ? 'overwrite' : 'new';
     }
     if (isRepeated) return 'duplicate';
     // Older checkpoints have no marks to compare with. If it is a retry, it overwrites its own point.
-    if (run.marks === undefined && reading.tieBreak === undefined) return 'replay';
-    if (!run.isRestart(reading, key.seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
-    run.noteRestart(reading, key.seq);
-    return this.#repeatsLast(reading) ? 'duplicate' : 'renumbered';
+    if (run.marks === undefined && isKeyedByTime) return 'replay';
+    if (!run.isRestart(reading, seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
+    run.noteRestart(reading, seq);
+    const history = historyOf(batch, index);
+    const before = history.last;
+    history.last = `${name}/${seq}/${fingerprintOf(reading)}`;
+    return history.last === before ? 'duplicate' : 'renumbered';
   }
 
   /** Call before the shards' messages may be read again. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [key, { shard }] of this.#histories) if (shards.has(shard)) this.#histories.delete(key);
+    for (const row of this.#table.rows()) if (shards.has(HISTORY.get(row)?.shard ?? NONE)) HISTORY.set(row, undefined);
     for (const shard of shards) this.#dedupIndex.forgetSeen(shard);
   }
+}
 
-  #repeatsLast(reading: StampedReading): boolean {
-    const history = this.#historyOf(reading);
-    const before = history.last;
-    history.last = `${reading.boot}/${reading.seq}/${fingerprintOf(reading)}`;
-    return history.last === before;
-  }
+/** Returns whether a recent point of the device has the same timestamp. */
+function noteStamp(batch: ReadingBatch, index: number): boolean {
+  const history = historyOf(batch, index);
+  const stamp = (batch.tsMs[index] as number) + (Math.max(0, batch.seq[index] as number) % FRACTIONS) / FRACTIONS;
+  if (stamp > history.newest) history.newest = stamp;
+  else if (history.stamps.includes(stamp)) return true;
+  history.stamps[history.count++ % STAMPS_MAX] = stamp;
+  return false;
+}
 
-  /** Returns whether a recent point of the device has the same timestamp. */
-  #noteStamp(reading: StampedReading): boolean {
-    const history = this.#historyOf(reading);
-    const stamp = reading.tsMs + ((reading.seq ?? 0) % FRACTIONS) / FRACTIONS;
-    if (stamp > history.newest) history.newest = stamp;
-    else if (history.stamps.includes(stamp)) return true;
-    history.stamps[history.count++ % STAMPS_MAX] = stamp;
-    return false;
-  }
+function historyOf(batch: ReadingBatch, index: number): History {
+  const row = (batch.shapes[index] as Shape).device;
+  return (
+    HISTORY.get(row) ??
+    HISTORY.set(row, { shard: batch.shard[index] as number, stamps: [], count: 0, newest: 0, last: undefined })
+  );
+}
 
-  #historyOf({ site, device, shard }: StampedReading): History {
-    const key = deviceKey(site, device);
-    const known = this.#histories.get(key);
-    if (known !== undefined) return known;
-    if (this.#histories.size >= DEVICES_MAX) this.#histories.delete(this.#histories.keys().next().value as string);
-    const history = { shard: shardOfReading({ site, device, shard }), stamps: [], count: 0, newest: 0 };
-    this.#histories.set(key, history);
-    return history;
-  }
+/** Whether the dedup index tracks the reading. */
+export function isTracked(batch: ReadingBatch, index: number): boolean {
+  return batch.boot[index] !== NONE && batch.seq[index] !== NONE && !batch.has(index, FLAGS.plain);
 }
 
 /** Undefined for a reading that the dedup index does not track. */
 export function keyOf(reading: StampedReading): ReadingKey | undefined {
-  const isTracked = reading.boot !== undefined && reading.seq !== undefined && !reading.isPlain;
-  return isTracked ? (reading as ReadingKey) : undefined;
+  const hasKey = reading.boot !== undefined && reading.seq !== undefined && !reading.isPlain;
+  return hasKey ? (reading as ReadingKey) : undefined;
 }

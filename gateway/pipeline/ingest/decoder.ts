@@ -7,28 +7,30 @@ import {
   decodeMessage,
   deviceKey,
   deviceMetaSchema,
+  fnv1a,
   gapSchema,
   healthSchema,
   type InputMessage,
   identityOf,
-  isProbe,
   linkGapSchema,
   type MeshTopic,
   meshTopic,
   type NormalReading,
   parseMeshTopic,
   type StampedReading,
-  shardOf,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
-import { FLAGS, ReadingBatch, type SeriesTable } from '../../series/index.ts';
+import { FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
-import { isOnEarlierClock, type Taken } from '../retime/index.ts';
+import { eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
-import { Classifier, keyOf, type Verdict } from './classifier.ts';
+import { Classifier, isTracked, type Verdict } from './classifier.ts';
+import type { Fetched, ShardProgress } from './fetched.ts';
+import { Plans, Scanner } from './plans/index.ts';
 
+type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
 /** A message with its time and identity, which alone decide its points. */
@@ -97,7 +99,7 @@ export interface DecoderOptions {
      */
     noteBatch: (batch: ReadingBatch, from: number, to: number) => void;
   };
-  onRepeated?: (reading: StampedReading, verdict: 'duplicate' | 'overwrite') => void;
+  onRepeated?: (source: Source, verdict: 'duplicate' | 'overwrite') => void;
 }
 
 const TIE_BREAKS = 1_000_000;
@@ -107,32 +109,105 @@ const REMOVALS_MAX = 1_000;
 
 /** Turns messages into buffer records and refusals, and updates the devices' live state. */
 export class Decoder {
-  readonly classifier: Classifier;
   readonly counters = { received: 0, refused: 0 };
   readonly #options: DecoderOptions;
+  readonly #classifier: Classifier;
+  readonly #plans: Plans;
   /** Another broker's feed may still bring earlier readings of a removed device. */
   readonly #removedMs = new Map<string, number>();
   #decoded = emptyDecoded(0);
   readonly #decoding: DecodeOptions;
   #nowMs = 0;
+  /** Live state has the batch's readings below this index. */
+  #noted = 0;
   /** Of the message being decoded, while a trace runs. */
   #duplicates: StampedReading[] | undefined;
 
   constructor(options: DecoderOptions) {
     this.#options = options;
     this.#decoding = { site: '', timeZone: 'UTC', ...options.decoding };
-    this.classifier = new Classifier(options.dedupIndex);
+    this.#classifier = new Classifier(options.dedupIndex, options.table);
+    this.#plans = new Plans(this.#decoding);
+  }
+
+  /** Call before the shards' messages may be read again. */
+  forget(shards: ReadonlySet<number>): void {
+    this.#classifier.forget(shards);
+    this.#plans.clear();
   }
 
   /** A timestamp is in the future if it is ahead of both `nowMs` and the receive time, since the broker's clock may be behind. */
-  decode(arrivals: readonly Arrival[], nowMs: number): Decoded {
-    const decoded = emptyDecoded(arrivals.length);
-    this.#decoded = decoded;
-    this.#nowMs = nowMs;
-    const { observer } = this.#options;
-    if (observer?.isTracing) for (const arrival of arrivals) observer.decoded(arrival, this.#decodeTraced(arrival));
-    else for (const arrival of arrivals) this.#decodeOne(arrival);
+  decode(arrival: Arrival, nowMs: number): Decoded {
+    const decoded = this.#begin(1, nowMs);
+    this.#decodeOne(arrival);
     return decoded;
+  }
+
+  /** As `decode`. A message takes a plan if it has one, and otherwise the general decoder, which may build one. */
+  decodeFetched({ origin, messages, eras, shards, backlogEndMs }: Fetched, nowMs: number): Decoded {
+    const decoded = this.#begin(messages.length, nowMs);
+    const { batch } = decoded;
+    const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
+    const scanner = new Scanner(messages.bytes);
+    const salt = fnv1a(origin);
+    for (let at = 0; at < messages.length; at++) {
+      const shard = messages.shard[at] as number;
+      const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
+      const receivedMs = messages.receivedMs[at] as number;
+      const era = eraOf(eras, messages.eraTag[at], receivedMs);
+      const tieBreak = salt + (messages.sequence[at] as number);
+      const isLive = receivedMs > backlogEndMs;
+      const isInherited = (messages.offset[at] as number) < inheritedEnd;
+      const mayBeReplay = (messages.offset[at] as number) < replayEnd;
+      const index = batch.count;
+      const mayPlan = observer === undefined && !isSetBack(era);
+      if (mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs)) {
+        this.counters.received++;
+        if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
+        batch.flags[index] =
+          (batch.flags[index] as number) | FLAGS.fed | (isLive ? FLAGS.live : 0) | (isInherited ? FLAGS.inherited : 0);
+        this.#takeReading(index, era, mayBeReplay, shards[shard] as ShardProgress);
+        continue;
+      }
+      this.#noteLive();
+      const arrival: Arrival = {
+        topic: messages.topic(at),
+        payload: messages.payload(at),
+        receivedMs,
+        account: messages.accounts[messages.account[at] as number] as string,
+        shard,
+        origin,
+        era,
+        tieBreak,
+        isLive,
+        isInherited,
+        mayBeReplay,
+        resumedMs,
+        counts,
+      };
+      if (observer !== undefined) {
+        observer.decoded(arrival, this.#decodeTraced(arrival));
+        continue;
+      }
+      const update = this.#decodeOne(arrival);
+      if (mayPlan && update && batch.count > index)
+        this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
+    }
+    this.#noteLive();
+    return decoded;
+  }
+
+  #begin(capacity: number, nowMs: number): Decoded {
+    this.#decoded = emptyDecoded(capacity);
+    this.#nowMs = nowMs;
+    this.#noted = 0;
+    return this.#decoded;
+  }
+
+  #noteLive(): void {
+    const { batch } = this.#decoded;
+    if (this.#noted < batch.count) this.#options.registry.noteBatch(batch, this.#noted, batch.count);
+    this.#noted = batch.count;
   }
 
   #decodeTraced(arrival: Arrival): DecodedMessage {
@@ -152,15 +227,17 @@ export class Decoder {
     return { records: added, refusals: refusals.slice(before.refusals), duplicates };
   }
 
-  #decodeOne(arrival: Arrival): void {
+  /** Returns the message's update, if it has just one. */
+  #decodeOne(arrival: Arrival): DeviceUpdate | undefined {
     const topic = parseMeshTopic(arrival.topic);
     const isBackfill = topic?.kind === 'backfill';
     try {
-      if (topic === undefined || topic.kind === 'state' || isBackfill) this.#decodeUpdates(arrival, isBackfill);
-      else this.#decodeOther(topic, arrival);
+      if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);
+      this.#decodeOther(topic, arrival);
     } catch (error) {
       this.#refuse(topic, arrival, error);
     }
+    return undefined;
   }
 
   /** Any failure rejects the message: a retry would fail again and block its broker's feed. */
@@ -211,7 +288,7 @@ export class Decoder {
   }
 
   /** One by one, so that a rejected reading costs no other. */
-  #decodeUpdates(message: Arrival, isBackfill: boolean): void {
+  #decodeUpdates(message: Arrival, isBackfill: boolean): DeviceUpdate | undefined {
     this.counters.received++;
     // After a step backwards, devices that follow mesh time are ahead for a while. `#checkFuture` refuses the others.
     this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
@@ -230,6 +307,7 @@ export class Decoder {
       }
       if (updates.length > 1) arrival = { ...arrival, tieBreak: arrival.tieBreak + READING_STRIDE };
     }
+    return updates.length === 1 ? updates[0] : undefined;
   }
 
   /** `isHistory`: the reading describes the device at its timestamp, not at its receipt. */
@@ -257,12 +335,12 @@ export class Decoder {
     const { batch } = this.#decoded;
     const index = batch.append(shape, reading, arrival.receivedMs, flags);
     try {
-      registry.noteBatch(batch, index, index + 1);
+      this.#noteLive();
     } catch (error) {
       batch.pop();
       throw error;
     }
-    this.#takeReading(reading, arrival, index);
+    this.#takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {
@@ -270,25 +348,27 @@ export class Decoder {
     checkStamp(tsMs, Math.max(receivedMs, this.#nowMs));
   }
 
-  #takeReading(reading: StampedReading, arrival: Arrival, index: number): void {
-    const { counts, era } = arrival;
+  /** Classifies and counts the batch's last reading, and takes it back if it is a duplicate. */
+  #takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
     const { batch, eras } = this.#decoded;
-    const verdict = this.classifier.classify(reading, arrival.mayBeReplay);
-    if (counts !== undefined && !isProbe(reading.device)) count(counts, reading, verdict, arrival);
-    if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(reading, verdict);
-    if (verdict === 'duplicate') {
-      this.#options.dedupIndex.countDuplicate();
-      this.#duplicates?.push(reading);
-      batch.pop();
-      return;
-    }
-    if (reading.isPlain) batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
+    const { device: row } = batch.shapes[index] as Shape;
+    // The dedup index files a device under the device's own shard.
+    if (batch.shard[index] !== row.shard) markPlain(batch, index);
+    const verdict = this.#classifier.classify(batch, index, mayBeReplay);
+    if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
+    if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
     eras[index] = era;
+    if (verdict !== 'duplicate') return;
+    this.#options.dedupIndex.countDuplicate();
+    this.#duplicates?.push(batch.reading(index));
+    this.#noteLive();
+    batch.pop();
+    this.#noted = index;
   }
 }
 
 function emptyDecoded(capacity: number): Decoded {
-  return { batch: new ReadingBatch(capacity), eras: [], records: [], refusals: [] };
+  return { batch: new ReadingBatch(capacity), eras: new Array(capacity), records: [], refusals: [] };
 }
 
 function isSetBack(era: ClockEra | undefined): era is ClockEra {
@@ -304,10 +384,8 @@ function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, a
   }
   const hasIdentity = seq === undefined ? parsed.isKeyedByTime && timeQuality !== 'none' : parsed.tsMs !== undefined;
   const tieBreak = hasIdentity ? undefined : arrival.tieBreak % TIE_BREAKS;
-  const shard = input === undefined || arrival.shard === shardOf(site, device) ? undefined : arrival.shard;
-  // The dedup index files a device under the device's own shard.
-  const isPlain = shard === undefined ? undefined : true;
-  return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, isPlain, shard };
+  const shard = input === undefined ? undefined : arrival.shard;
+  return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, shard };
 }
 
 /** One reading of a message as a message of its own, so that replaying its dead letter does not store the others again. */
@@ -315,24 +393,27 @@ function partOf(arrival: Arrival, { site, device, toPayload }: DeviceUpdate): Ar
   return { ...arrival, topic: meshTopic(site, device, 'state'), payload: Buffer.from(toPayload?.() ?? '{}') };
 }
 
+function markPlain(batch: ReadingBatch, index: number): void {
+  batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
+}
+
 /** Also marks the reading as plain if only these counts track it. */
-function count(counts: Outcomes, reading: StampedReading, verdict: Verdict, arrival: Arrival): void {
+function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Verdict, resumedMs = 0): void {
   if (verdict === 'duplicate') {
     counts.duplicates++;
     return;
   }
   counts.stored++;
   if (verdict === 'overwrite') counts.overwritten++;
-  if (mayBeCounted(reading, verdict, arrival)) counts.uncertain++;
-  if (verdict !== 'renumbered' && keyOf(reading) !== undefined) return;
-  reading.isPlain = true;
-  counts.plain++;
-}
-
-/** Whether it may be a retry whose original is below the cursor. Without its own timestamp it is a new point even then. */
-function mayBeCounted(reading: StampedReading, verdict: Verdict, { receivedMs, resumedMs = 0 }: Arrival): boolean {
-  if (reading.tieBreak !== undefined || keyOf(reading) === undefined) return false;
-  return verdict === 'replay' || (verdict === 'new' && Math.min(reading.tsMs, receivedMs) < resumedMs);
+  if (verdict === 'renumbered' || !isTracked(batch, index)) {
+    markPlain(batch, index);
+    counts.plain++;
+    return;
+  }
+  // It may be a retry whose original is below the cursor. Without its own timestamp it is a new point even then.
+  if (batch.tieBreak[index] !== NONE) return;
+  const isOld = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
+  if (verdict === 'replay' || (verdict === 'new' && isOld)) counts.uncertain++;
 }
 
 /** The record of a gap or health report; undefined for messages that are not stored. */

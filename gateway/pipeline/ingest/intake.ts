@@ -3,6 +3,7 @@ import type { Readable } from '../buffer/index.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
 import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal } from './decoder.ts';
+import type { Fetched } from './fetched.ts';
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
@@ -33,18 +34,18 @@ export class Intake extends Appender {
 
   /** Call before the shards' messages may be read again. */
   forget(shards: ReadonlySet<number>): void {
-    this.#decoder.classifier.forget(shards);
+    this.#decoder.forget(shards);
   }
 
   /** Takes a batch of the feed and `extra` records. Retries until all is in the buffer; rejects when the signal aborts first. */
-  async takeBatch(arrivals: readonly Arrival[], signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
+  async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     const { onRefused, onProvisional } = this.#options;
-    const decoded = this.#decoder.decode(arrivals, this.#nowMs());
+    const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs());
     decoded.records.push(...extra);
     if (!isEmpty(decoded)) await this.append(decoded, signal);
     await Promise.all(decoded.refusals.map(onRefused));
-    const origin = arrivals.find(({ era }) => era !== undefined)?.origin;
-    if (origin !== undefined) await onProvisional?.(origin, decoded);
+    if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
+      await onProvisional?.(fetched.origin, decoded);
   }
 
   /** Takes a message of the MQTT session, received now or at `keptMs`. Rejects if it has to be delivered again. */
@@ -68,7 +69,7 @@ export class Intake extends Appender {
 
   /** One attempt. Resolves with the refusals, which the caller has to keep. `nowMs` replaces the clock in judging `ts`. */
   async takeOne(arrival: Arrival, nowMs = this.#nowMs()): Promise<Refusal[]> {
-    const decoded = this.#decoder.decode([arrival], nowMs);
+    const decoded = this.#decoder.decode(arrival, nowMs);
     if (!isEmpty(decoded)) {
       const { shard, count } = decoded.batch;
       const taken = this.appendOnce(decoded)

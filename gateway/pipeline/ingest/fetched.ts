@@ -1,0 +1,23 @@
+import type { ClockEra, FeedMessages } from '../../../core/protocol/index.ts';
+import type { Outcomes } from '../accounting/index.ts';
+
+/** A batch of a broker's feed. */
+export interface Fetched {
+  origin: string;
+  messages: FeedMessages;
+  eras: readonly ClockEra[] | undefined;
+  /** By shard. */
+  shards: readonly ShardProgress[];
+  /** A message that was received until then comes from a backlog. */
+  backlogEndMs: number;
+}
+
+/** What the reader knows of a shard; see `Arrival`. */
+export interface ShardProgress {
+  counts: Outcomes;
+  /** Offsets below it may be replays. */
+  replayEnd: number;
+  /** Offsets below it are inherited. */
+  inheritedEnd: number;
+  resumedMs: number | undefined;
+}

@@ -1,0 +1,121 @@
+import {
+  converterOf,
+  type DeviceUpdate,
+  type InputMessage,
+  isHeaderKey,
+  type MetricValue,
+  type NormalReading,
+  type PayloadRules,
+  storedMetrics,
+  TIME_QUALITIES,
+} from '../../../../core/protocol/index.ts';
+import { FLAGS, NONE } from '../../../series/index.ts';
+import { type Slot, slotsOf } from './slots.ts';
+import { type FieldSource, SLOTS, type Template } from './template.ts';
+
+/*
+ * A template is derived from the general decoder, so it has no naming rules of its own. The payload is decoded again with other
+ * values in its slots. Each field must then either follow exactly one slot, or stay as it was.
+ */
+
+const PAYLOAD_BYTES_MAX = 2_048;
+/** `mesh/v1/{site}/{device}/state` */
+const STATE_TOPIC = /^(?:[^/]+\/){4}state$/;
+
+/** A message that gave one reading and nothing else. */
+export interface Example {
+  message: InputMessage;
+  update: DeviceUpdate;
+  reading: NormalReading;
+  hasTieBreak: boolean;
+  /** Undefined on Lattice's own topics. */
+  rules: PayloadRules | undefined;
+}
+
+/** Equal `key`s mean equal templates. Undefined if the payload can have none. `decode` must have no side effects. */
+export function compile(
+  example: Example,
+  decode: (message: InputMessage) => DeviceUpdate[],
+): { key: string; create: () => Template } | undefined {
+  const { message, update, reading, hasTieBreak, rules } = example;
+  if (message.payload.length > PAYLOAD_BYTES_MAX) return undefined;
+  const text = Buffer.from(message.payload).toString('latin1');
+  const slots = slotsOf(text, rules);
+  if (slots === undefined || (rules === undefined && !isSimple(example, text))) return undefined;
+  const slotOf = (role: Slot['role']): number => slots.findIndex((slot) => slot.role === role);
+  const sent = slots.map(({ start, end }) => text.slice(start, end));
+  const header = { tsSlot: slotOf('ts'), seqSlot: slotOf('seq'), bootSlot: slotOf('boot'), timeSlot: slotOf('time') };
+  const numberIn = (slot: number): number | undefined => (slot === NONE ? undefined : Number(sent[slot]));
+  if (reading.seq !== numberIn(header.seqSlot) || reading.boot !== sent[header.bootSlot]) return undefined;
+  // A `time` that gave no timestamp proves nothing about its use.
+  const isTimed = header.timeSlot === NONE ? reading.tsMs === numberIn(header.tsSlot) : reading.tsMs !== undefined;
+  if (!isTimed || (header.tsSlot !== NONE && !reading.isKeyedByTime)) return undefined;
+
+  const parts = [...slots, undefined].map((slot, at) => text.slice(slots[at - 1]?.end ?? 0, slot?.start));
+  const trials = [sent, ...variations(slots, sent)];
+  const results = [storedMetrics(reading)];
+  for (const values of trials.slice(1)) {
+    const payload = Buffer.from(parts.map((part, at) => part + (values[at] ?? '')).join(''), 'latin1');
+    const [other, ...more] = decode({ ...message, payload });
+    if (other?.reading === undefined || more.length > 0 || outlineOf(other) !== outlineOf(update)) return undefined;
+    results.push(storedMetrics(other.reading));
+  }
+  const fields: FieldSource[] = [];
+  for (const [name, first] of Object.entries(results[0] ?? {})) {
+    const unit = reading.convertedFrom?.[name];
+    const convert = unit === undefined ? undefined : converterOf(name, unit);
+    const inSlot = (value = ''): MetricValue | undefined =>
+      /^[tf]/.test(value) ? value === 'true' : convert ? convert(Number(value)) : Number(value);
+    const slot = slots.findIndex(
+      ({ role }, at) => role === 'value' && trials.every((values, nth) => inSlot(values[at]) === results[nth]?.[name]),
+    );
+    if (slot !== NONE) fields.push({ slot, convert, constant: 0 });
+    else if (results.some((result) => result[name] !== first)) return undefined;
+    else fields.push({ slot, convert: undefined, constant: typeof first === 'string' ? first : Number(first) });
+  }
+  const timeQuality = TIME_QUALITIES.indexOf(reading.timeQuality);
+  const flags = !reading.isCanonical || update.input ? FLAGS.decoded : 0;
+  const kinds = slots.map(({ kind }) => kind);
+  const sources = [Object.keys(results[0] ?? {}), fields, reading.convertedFrom];
+  return {
+    key: JSON.stringify([update.input, parts, kinds, sources, header, timeQuality, hasTieBreak, flags]),
+    create: () => {
+      let end = 0;
+      return {
+        constants: new DataView(Uint8Array.from(Buffer.from(parts.join(''), 'latin1')).buffer),
+        partEnds: Uint16Array.from(parts, ({ length }) => (end += length)),
+        slots: Uint8Array.from(kinds),
+        fields,
+        ...header,
+        timeOf: rules?.time?.resolve,
+        timeQuality,
+        hasTieBreak,
+        flags,
+      };
+    },
+  };
+}
+
+/** An object on `state`, or a bare value. One that is named like a timestamp becomes the timestamp if it is large enough. */
+function isSimple({ message, reading }: Example, text: string): boolean {
+  return text.includes('{') ? STATE_TOPIC.test(message.topic) : !Object.keys(reading.metrics).some(isHeaderKey);
+}
+
+/** Other values for the slots, such that no two slots change alike: the nth boolean flips by the bits of n. */
+function variations(slots: readonly Slot[], sent: readonly string[]): string[][] {
+  const booleans = slots.filter(({ kind }) => kind === SLOTS.boolean);
+  return Array.from({ length: booleans.length.toString(2).length }, (_, bit) =>
+    slots.map((slot, at) => {
+      const value = sent[at] as string;
+      if (slot.role !== 'value') return slot.role === 'ignored' ? `${value}x` : value;
+      if (slot.kind !== SLOTS.boolean) return String(1_000 + at + (Number(value) % 1 === 0.25 ? 0.75 : 0.25));
+      return ((booleans.indexOf(slot) + 1) >> bit) & 1 ? String(value !== 'true') : value;
+    }),
+  );
+}
+
+/** All of an update but its values. */
+function outlineOf({ reading, toPayload: _, ...update }: DeviceUpdate): string {
+  const kinds = Object.entries(reading?.metrics ?? {}).map(([name, value]) => [name, typeof value]);
+  return JSON.stringify([update, { ...reading, metrics: kinds }]);
+}

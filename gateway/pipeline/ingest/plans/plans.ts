@@ -1,0 +1,257 @@
+import {
+  type DecodeOptions,
+  type DeviceUpdate,
+  decodeMessage,
+  type FeedMessages,
+  type InputMessage,
+  isSeq,
+  isUnixMs,
+  type NormalReading,
+  READING_LIMITS,
+  sampleTime,
+  TIME_QUALITIES,
+} from '../../../../core/protocol/index.ts';
+import { PAYLOAD_RULES } from '../../../inputs/index.ts';
+import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../../series/index.ts';
+import { compile, type Example } from './compile.ts';
+import type { FieldSource, Scanner, Template } from './template.ts';
+
+/** A template, bound to a topic's device. */
+interface Plan {
+  template: Template;
+  shape: Shape;
+  units: Shape['units'];
+  account: string;
+  /** Of its readings. */
+  shard: number;
+  boot: string | undefined;
+  /** When the last message that the general decoder took for this plan was received. */
+  checkedMs: number;
+  next: Plan | undefined;
+}
+
+interface Topic {
+  /** Its bytes, as Latin-1. */
+  name: string;
+  shard: number;
+  /** The latest first. */
+  plans: Plan | undefined;
+  /** Each message earns one, and compiling costs COMPILE_COST. */
+  credit: number;
+}
+
+export const PLAN_LIMITS = {
+  topicsMax: 40_000,
+  templatesMax: 1_000,
+  plansPerTopicMax: 4,
+  /** After this long a message takes the general decoder, which repeats the device's input, label and units to the CRDT state. */
+  ageMsMax: 5 * 60_000,
+} as const;
+/** In messages. It limits what a topic whose payloads keep changing shape pays for plans that it never uses. */
+const COMPILE_COST = 64;
+const CREDIT_MAX = PLAN_LIMITS.plansPerTopicMax * COMPILE_COST;
+const ESTIMATED = TIME_QUALITIES.indexOf('est');
+const UNTIMED = TIME_QUALITIES.indexOf('none');
+
+/**
+ * Decodes a message like an earlier one of its topic, from bytes straight into a batch. A plan depends on no state but its
+ * device's row: settings are fixed for the process, decoders that read declarations get no plans, and names once admitted stay so.
+ */
+export class Plans {
+  readonly #decoding: DecodeOptions;
+  /** By hash. Of two topics with one hash, the second has no plans. */
+  readonly #topics = new Map<number, Topic>();
+  readonly #templates = new Map<string, Template>();
+  #clearedMs = 0;
+
+  constructor(decoding: DecodeOptions) {
+    this.#decoding = decoding;
+  }
+
+  clear(): void {
+    this.#topics.clear();
+    this.#templates.clear();
+  }
+
+  /**
+   * Adds the message's reading with all that its payload decides; `tieBreak` is 0 if it needs one. Returns false if the message
+   * has to take the general decoder. `scanner` is over the messages' bytes.
+   */
+  read(scanner: Scanner, messages: FeedMessages, at: number, batch: ReadingBatch, nowMs: number): boolean {
+    const topic = this.#topicOf(scanner, messages, at);
+    if (topic === undefined) return false;
+    if (topic.credit < CREDIT_MAX) topic.credit++;
+    const receivedMs = messages.receivedMs[at] as number;
+    for (let plan = topic.plans; plan !== undefined; plan = plan.next) {
+      const { template, shape, boot, checkedMs } = plan;
+      if (!fits(plan, scanner, messages, at)) continue;
+      // An earlier message may be from before the device's removal.
+      if (receivedMs < checkedMs || receivedMs - checkedMs > PLAN_LIMITS.ageMsMax) return false;
+      if (shape.device.isDeleted || shape.units !== plan.units) return false;
+      const { bootSlot } = template;
+      if (boot && !scanner.equals(boot, scanner.values[bootSlot] as number, scanner.textEnds[bootSlot] as number))
+        return false;
+      const index = batch.add(shape);
+      batch.receivedMs[index] = receivedMs;
+      batch.shard[index] = plan.shard;
+      batch.boot[index] = boot === undefined ? NONE : batch.strings.push(boot) - 1;
+      if (this.#readHeader(template, scanner, batch, index, nowMs) && readFields(template, scanner, batch, index))
+        return true;
+      batch.pop();
+      return false;
+    }
+    return false;
+  }
+
+  /** Call after the general decoder has made the batch's last reading from the message, and nothing else. */
+  learn(
+    scanner: Scanner,
+    messages: FeedMessages,
+    at: number,
+    batch: ReadingBatch,
+    taken: Pick<Example, 'message' | 'update'>,
+  ): void {
+    const { message, update } = taken;
+    const reading = update.reading as NormalReading;
+    const index = batch.count - 1;
+    const shape = batch.shapes[index] as Shape;
+    if (batch.has(index, FLAGS.removed | FLAGS.history)) return;
+    const rules = PAYLOAD_RULES.get(update.input);
+    if (rules === undefined && update.input !== undefined && update.input !== 'lattice') return;
+    if (reading.issues ?? update.meta ?? update.availability) return;
+    const topic = this.#topicOf(scanner, messages, at) ?? this.#addTopic(messages, at);
+    if (topic === undefined) return;
+    const others: Plan[] = [];
+    let template: Template | undefined;
+    for (let plan = topic.plans; plan !== undefined; plan = plan.next) {
+      if (!fits(plan, scanner, messages, at)) others.push(plan);
+      else if (plan.shape === shape) template = plan.template;
+    }
+    template ??= this.#templateOf(topic, {
+      message,
+      update,
+      reading,
+      rules,
+      hasTieBreak: batch.tieBreak[index] !== NONE,
+    });
+    if (template === undefined) return;
+    const { account, receivedMs: checkedMs } = message;
+    const shard = batch.shard[index] as number;
+    topic.plans = {
+      template,
+      shape,
+      units: shape.units,
+      account,
+      shard,
+      boot: reading.boot,
+      checkedMs,
+      next: others[0],
+    };
+    for (const [nth, other] of others.entries())
+      other.next = nth + 2 < PLAN_LIMITS.plansPerTopicMax ? others[nth + 1] : undefined;
+  }
+
+  #topicOf(scanner: Scanner, messages: FeedMessages, at: number): Topic | undefined {
+    const topic = this.#topics.get(hashOf(messages, at));
+    if (topic === undefined || topic.shard !== messages.shard[at]) return undefined;
+    return scanner.equals(topic.name, messages.topicStart[at] as number, messages.topicEnd[at] as number)
+      ? topic
+      : undefined;
+  }
+
+  #addTopic(messages: FeedMessages, at: number): Topic | undefined {
+    const hash = hashOf(messages, at);
+    if (this.#topics.has(hash)) return undefined;
+    if (this.#topics.size >= PLAN_LIMITS.topicsMax) return this.#noteFull(messages.receivedMs[at] as number);
+    const name = messages.bytes.toString('latin1', messages.topicStart[at], messages.topicEnd[at]);
+    const topic = { name, shard: messages.shard[at] as number, plans: undefined, credit: CREDIT_MAX };
+    this.#topics.set(hash, topic);
+    return topic;
+  }
+
+  #templateOf(topic: Topic, example: Example): Template | undefined {
+    if (topic.credit < COMPILE_COST) return undefined;
+    topic.credit -= COMPILE_COST;
+    const compiled = compile(example, (message) => this.#tryDecode(message));
+    if (compiled === undefined) return undefined;
+    const known = this.#templates.get(compiled.key);
+    if (known !== undefined) return known;
+    if (this.#templates.size >= PLAN_LIMITS.templatesMax) return this.#noteFull(example.message.receivedMs);
+    const template = compiled.create();
+    this.#templates.set(compiled.key, template);
+    return template;
+  }
+
+  /** Starts over, but rarely: with more topics than fit, most keep their plans and the rest take the general decoder. */
+  #noteFull(receivedMs: number): undefined {
+    if (Math.abs(receivedMs - this.#clearedMs) < PLAN_LIMITS.ageMsMax) return;
+    this.#clearedMs = receivedMs;
+    this.clear();
+  }
+
+  #tryDecode(message: InputMessage): DeviceUpdate[] {
+    try {
+      return decodeMessage(message, this.#decoding);
+    } catch {
+      return [];
+    }
+  }
+
+  #readHeader(template: Template, scanner: Scanner, batch: ReadingBatch, index: number, nowMs: number): boolean {
+    const { tsSlot, seqSlot, timeSlot } = template;
+    const receivedMs = batch.receivedMs[index] as number;
+    let { timeQuality, flags } = template;
+    let tsMs = receivedMs;
+    if (tsSlot !== NONE) {
+      tsMs = scanner.values[tsSlot] as number;
+      if (!isUnixMs(tsMs) || tsMs > Math.max(receivedMs, nowMs) + READING_LIMITS.futureMsMax) return false;
+    } else if (timeSlot !== NONE) {
+      const raw = template.timeOf?.(scanner.text(timeSlot), receivedMs);
+      const time = sampleTime(raw, { timeZone: this.#decoding.timeZone, receivedMs, nowMs });
+      if (time.issues !== undefined) return false;
+      tsMs = time.tsMs ?? receivedMs;
+      timeQuality = time.tsMs === undefined ? UNTIMED : ESTIMATED;
+      if (time.tsMs === undefined) flags |= FLAGS.receiveTimed;
+    } else flags |= FLAGS.receiveTimed;
+    const seq = seqSlot === NONE ? NONE : (scanner.values[seqSlot] as number);
+    if (seqSlot !== NONE && !isSeq(seq)) return false;
+    batch.tsMs[index] = tsMs;
+    batch.seq[index] = seq;
+    batch.timeQuality[index] = timeQuality;
+    batch.tieBreak[index] = template.hasTieBreak ? 0 : NONE;
+    batch.flags[index] = flags;
+    return true;
+  }
+}
+
+/** Leaves the payload's values in the scanner. */
+function fits({ template, account }: Plan, scanner: Scanner, messages: FeedMessages, at: number): boolean {
+  return (
+    account === messages.accounts[messages.account[at] as number] &&
+    scanner.matches(template, messages.payloadStart[at] as number, messages.payloadEnd[at] as number)
+  );
+}
+
+function readFields({ fields }: Template, { values }: Scanner, batch: ReadingBatch, index: number): boolean {
+  const first = batch.valueAt[index] as number;
+  for (let field = 0; field < fields.length; field++) {
+    const { slot, convert, constant } = fields[field] as FieldSource;
+    if (slot === NONE) {
+      batch.values[first + field] = typeof constant === 'string' ? batch.strings.push(constant) - 1 : constant;
+    } else if (convert === undefined) batch.values[first + field] = values[slot] as number;
+    else {
+      const converted = convert(values[slot] as number);
+      if (converted === undefined) return false;
+      batch.values[first + field] = converted;
+    }
+  }
+  return true;
+}
+
+/** FNV-1a of the topic, cut to a small integer. */
+function hashOf({ bytes, topicStart, topicEnd }: FeedMessages, index: number): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = topicStart[index] as number, end = topicEnd[index] as number; at < end; at++)
+    hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+  return hash >> 2;
+}

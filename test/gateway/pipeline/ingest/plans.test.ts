@@ -1,0 +1,258 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { inputsSchema } from '../../../../core/inputs/index.ts';
+import { type ClockEra, FeedMessages, fnv1a, shardOf } from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { createInputs } from '../../../../gateway/inputs/index.ts';
+import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
+import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
+import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
+import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/index.ts';
+import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
+
+const NOW_MS = Date.UTC(2026, 2, 8, 6, 59);
+const STATE = 'mesh/v1/home/d1/state';
+const ERA: ClockEra = { run: 'r', tag: 1, fromMs: NOW_MS - 1_000, earliestMs: 0, offsetsMs: [], isOpen: true };
+const ERAS = [ERA, { ...ERA, tag: 2, stepMs: -600_000 }];
+
+interface Message {
+  topic: string;
+  payload: string;
+  receivedMs?: number;
+  account?: string;
+  eraTag?: number;
+}
+
+/** A decoder with all that it reports. While a trace runs, every message takes the general decoder. */
+function gateway({ isTracing = false } = {}) {
+  const table = new SeriesTable();
+  const dedupIndex = new DedupIndex();
+  const counts = { stored: 0, plain: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, uncertain: 0 };
+  const shards = Array(64).fill({ counts, replayEnd: 50, inheritedEnd: 100, resumedMs: NOW_MS }) as ShardProgress[];
+  const calls = { general: 0, inputs: 0 };
+  const inputs = createInputs(inputsSchema.parse({}));
+  const live: unknown[] = [];
+  const repeated: unknown[] = [];
+  const rowAt = (batch: ReadingBatch, at: number) => ({
+    ...batch.reading(at),
+    receivedMs: batch.receivedMs[at],
+    flags: batch.flags[at] as number,
+    metricCount: batch.shapes[at]?.metricCount,
+    unavailable: batch.shapes[at]?.unavailable,
+  });
+  const decoder = new Decoder({
+    table,
+    dedupIndex,
+    observer: { isTracing, decoded: () => {}, buffered: () => {} },
+    decoding: {
+      site: 'home',
+      timeZone: 'America/New_York',
+      trustedAccounts: ['admin'],
+      inputs: (message) => {
+        calls.inputs++;
+        return inputs(message);
+      },
+    },
+    onRepeated: ({ device }, verdict) => repeated.push([device, verdict]),
+    registry: {
+      noteUpdate: ({ reading, availability, meta }) => {
+        calls.general++;
+        if (reading?.issues ?? availability ?? meta) live.push([reading?.issues, availability, meta]);
+      },
+      noteAvailability: (...args) => live.push(args),
+      noteMeta: (...args) => live.push(args),
+      remove: (site, device) => {
+        live.push(['removed', device]);
+        table.delete(table.rowOf(site, device));
+      },
+      noteBatch: (batch, from, to) => {
+        // Live state may come before or after the classification, which sets FLAGS.plain.
+        for (let at = from; at < to; at++) {
+          const row = rowAt(batch, at);
+          live.push({ ...row, flags: row.flags | 1, isPlain: true, units: batch.shapes[at]?.units });
+        }
+      },
+    },
+  });
+  let offset = 0;
+  const decode = (list: readonly Message[]) => {
+    const messages = FeedMessages.of(
+      list.map(({ topic, payload, receivedMs = NOW_MS, account = 'admin', eraTag }) => ({
+        shard: topic.startsWith('mesh/') ? shardOf('home', topic.split('/')[3] as string) : fnv1a(topic) % 64,
+        offset: offset++,
+        sequence: 4_096 * offset,
+        receivedMs,
+        isClockSynced: true,
+        eraTag,
+        account,
+        topic,
+        payload: Buffer.from(payload),
+      })),
+    );
+    const fetched = { origin: 'b1', messages, eras: ERAS, shards, backlogEndMs: NOW_MS + 20_000 };
+    const { batch, eras, records, refusals } = decoder.decodeFetched(fetched, NOW_MS);
+    const readings = batch.shapes.map((_, at) => ({ ...rowAt(batch, at), era: eras[at]?.tag }));
+    for (const key of readings.flatMap((reading) => keyOf(reading) ?? [])) dedupIndex.take(key);
+    return {
+      readings,
+      records,
+      refusals: refusals.map(({ topic, error, tieBreak }) => [topic, error.code, error.message, tieBreak]),
+      live: live.splice(0),
+      repeated: repeated.splice(0),
+      counts: { ...counts, ...decoder.counters },
+    };
+  };
+  return { decode, calls, decoder, dedupIndex };
+}
+
+/** `#` is a number, `?` a boolean, `<word>` a header value. */
+const PLANNED: [topic: string, form: string][] = [
+  [STATE, '{"temperature":#,"humidity":#,"pressure":#}'],
+  ['mesh/v1/home/d2/state', '{"ts":<ts>,"seq":<seq>,"boot":"<boot>","tq":"sync","temperature":#,"open":?}'],
+  ['mesh/v1/home/d3/state', '{"boot":"<boot>","seq":<seq>,"a":?,"b":?,"c":?,"power":?,"2":#,"1":#}'],
+  ['mesh/v1/home/d4/state', ' { "ts" : <ts>, "level" : #, "gone": null, "mode": "eco" }\n'],
+  ['mesh/v1/home/d5/state', '{"in":{"temperature":{"value":#,"unit":"°F"}},"flow":{"value":#,"unit":"l"},"fan":"off"}'],
+  ['mesh/v1/home/Living Room/state', '{"temperature":#,"temperature_unit":"K"}'],
+  ['mesh/v1/home/d6/temperature', '#'],
+  ['mesh/v1/home/d6/open', '?'],
+  [
+    'tele/t1/SENSOR',
+    '{"Time":"<time>","BME280":{"Temperature":#,"DewPoint":#,"Pressure":#},"PressureUnit":"mmHg","TempUnit":"F"}',
+  ],
+  ['tele/t2/SENSOR', '{"Time":"<time>","DS18B20-1":{"Id":"<boot>","Temperature":#},"Switch1":"ON","TempUnit":"C"}'],
+  ['tele/t3/SENSOR', '{"Time":"<time>","ENERGY":{"TotalStartTime":"<time>","Today":#,"Power":[#,#]}}'],
+  ['tele/t3/STATE', '{"Time":"<time>","Uptime":"0T<seq>","UptimeSec":#,"POWER":"OFF","Wifi":{"AP":#,"Signal":#}}'],
+  ['zigbee2mqtt/z1', '{"battery":#,"contact":?,"last_seen":"<time>","voltage":3000}'],
+];
+/** Here a value decides more than its own field. */
+const TRICKY: typeof PLANNED = [
+  ['zigbee2mqtt/z2', '{"battery":#,"voltage":#}'],
+  ['zigbee2mqtt/z2/voltage', '#'],
+  ['tele/hub/SENSOR', '{"ZbReceived":{"0x1":{"Device":"0x1","Name":#,"Power":#,"Endpoint":#}}}'],
+  ['tele/t4/SENSOR', '{"Time":"<time>","Epoch":#,"A":{"Temperature":#},"Id":"<boot>"}'],
+  ['stat/t5/STATUS10', '{"Time":"<time>","StatusSNS":{"A":{"Temperature":#}}}'],
+  ['mesh/v1/home/d7/timestamp', '#'],
+  ['mesh/v1/home/d7/level', '{"value":#,"seq":<seq>,"ts":<ts>}'],
+  ['mesh/v1/home/d7/state', '{"time":#,"a":#}'],
+  ['mesh/v1/home/d8/state', '{"a":#,"a":#}'],
+  ['mesh/v1/home/d9/state', '[{"ts":<ts>,"a":#},{"ts":<ts>,"a":#}]'],
+  ['mesh/v1/home/d10/state', '{"n":"a","v":#,"t":#}'],
+  ['mesh/v1/home/d2/availability', 'online'],
+];
+const CORPUS = readFileSync(new URL('../../inputs/messages.txt', import.meta.url), 'utf8')
+  .split('\n')
+  .flatMap((line): typeof PLANNED => {
+    const [, topic, payload] = /^(\w\S*\/\S*) (.*)$/.exec(line) ?? [];
+    return topic && payload ? [[topic, payload.replace(/(?<=^|[:,[])-?[\d.]+(?=[,}\]]|$)/g, '#')]] : [];
+  });
+const ODD_NUMBERS =
+  `0 -0 -0.0 1e3 1E-2 12e5 1e999 1e308 -1e308 01 1. .5 - +1 1.2.3 1-2 0.1234567890123456789 999999999999999
+  9007199254740993 12345678901234567890 ${NOW_MS} ${NOW_MS / 1_000} ${NOW_MS + 400_000} 2 600 3000 null true "7" NaN`.split(
+    /\s+/,
+  );
+const ODD_TIMES = [
+  '1970-01-01T00:00:09',
+  '2026-03-08T01:30:00',
+  '2026-03-09T02:30:00',
+  '2026-03-08T06:00:00Z',
+  '',
+  'x',
+];
+
+function generator(seed: number, oddRate: number) {
+  const random = seededRandom(seed);
+  const below = (end: number): number => random.below(end);
+  const pick = <T>(list: readonly T[]): T => list[below(list.length)] as T;
+  const isOdd = (): boolean => random.next() < oddRate;
+  const seqs = new Map<string, number>();
+  let nowMs = NOW_MS;
+  const message = ([topic, form]: [string, string]): Message => {
+    nowMs += below(40);
+    const seq = isOdd() ? 1 + below(5) : (seqs.get(topic) ?? 0) + 1;
+    seqs.set(topic, Math.max(seq, seqs.get(topic) ?? 0));
+    const values: Record<string, () => unknown> = {
+      '#': () => (random.next() < 0.2 ? random.next() * 100 : (random.next() * 2_000 - 500).toFixed(below(6))),
+      '?': () => random.next() < 0.5,
+      '<ts>': () => (isOdd() ? NOW_MS : nowMs),
+      '<seq>': () => seq,
+      '<boot>': () => (isOdd() ? pick(['b2', '', 'a b', ':', 'é', 'a\\"']) : 'b1'),
+      '<time>': () => (isOdd() ? pick(ODD_TIMES) : new Date(nowMs + 3_600_000).toISOString().slice(0, 19)),
+    };
+    let payload = form.replace(/[#?]|<\w+>/g, (mark) =>
+      isOdd() ? pick(ODD_NUMBERS) : String(values[mark]?.() ?? mark),
+    );
+    if (isOdd()) {
+      const at = below(payload.length + 1);
+      payload = payload.slice(0, at) + pick(['', ...'"{}[],:.-e0F \0\\']) + payload.slice(at + below(2));
+    }
+    const receivedMs = isOdd() ? nowMs - below(5_000) : nowMs;
+    if (isOdd() && isOdd())
+      return { topic: pick([STATE, 'mesh/v1/home/t1/state']).replace('state', 'removed'), payload: '', receivedMs };
+    return { topic, payload, receivedMs, account: isOdd() ? 'guest' : 'admin', eraTag: isOdd() ? below(3) : 1 };
+  };
+  return { message, pick, below };
+}
+
+describe('plans', () => {
+  it.each([1, 2, 3])('give the same results as the general decoder (seed %i)', (seed) => {
+    const { message, pick, below } = generator(seed, 0.04);
+    const [planned, general] = [gateway(), gateway({ isTracing: true })];
+    for (let round = 0; round < 120; round++) {
+      const forms = [pick(PLANNED), pick(PLANNED), pick(PLANNED), pick(TRICKY), pick(CORPUS)];
+      const messages = Array.from({ length: 1 + below(60) }, () => message(pick(forms)));
+      if (below(5) === 0) messages.push(...messages.slice(-3));
+      expect(planned.decode(messages)).toEqual(general.decode(messages));
+      if (below(30) === 0) for (const { decoder } of [planned, general]) decoder.forget(new Set([below(64)]));
+    }
+    expect(planned.dedupIndex.snapshot()).toEqual(general.dedupIndex.snapshot());
+    expect(planned.calls.general).toBeLessThan(0.7 * general.calls.general);
+  });
+
+  it.each(PLANNED)('decode all but the first message of %s', (topic, form) => {
+    const { message } = generator(1, 0);
+    const { decode, calls } = gateway();
+    // A bare number of 16 digits may be an identifier.
+    const messages = Array.from({ length: 20 }, () => message([topic, form])).filter(
+      ({ payload }) => !/^[\d.]{16}/.test(payload),
+    );
+    expect(decode(messages).readings).toHaveLength(messages.length);
+    expect(calls.general).toBe(1);
+  });
+
+  it('are not used after a removal, a change of owner or their maximum age', () => {
+    const { decode, decoder, calls } = gateway();
+    const generalCalls = (receivedMs: number): number => {
+      calls.general = 0;
+      decode(Array(3).fill({ topic: STATE, payload: '{"a":1}', receivedMs }));
+      return calls.general;
+    };
+    expect([generalCalls(NOW_MS), generalCalls(NOW_MS)]).toEqual([1, 0]);
+    decode([{ topic: 'mesh/v1/home/d1/removed', payload: '' }]);
+    expect(generalCalls(NOW_MS)).toBe(1);
+    decoder.forget(new Set([shardOf('home', 'd1')]));
+    expect(generalCalls(NOW_MS)).toBe(1);
+    expect(generalCalls(NOW_MS + PLAN_LIMITS.ageMsMax + 1)).toBe(1);
+  });
+
+  it('are rarely compiled for a topic whose shape changes each time', () => {
+    const { decode, calls } = gateway();
+    decode(Array.from({ length: 640 }, (_, nth) => ({ topic: 'tele/t/SENSOR', payload: `{"S":{"f${nth}":1}}` })));
+    expect(calls.inputs).toBeLessThanOrEqual(640 + 14);
+  });
+
+  it('share a template between devices, and keep those in use at the limit', () => {
+    const { decode, calls } = gateway();
+    const fleet = (payloadOf: (nth: number) => string): number => {
+      const messages = Array.from({ length: PLAN_LIMITS.templatesMax + 50 }, (_, nth) => ({
+        topic: `mesh/v1/home/d${nth}/state`,
+        payload: payloadOf(nth),
+      }));
+      decode([...messages, ...messages]);
+      calls.general = 0;
+      decode(messages);
+      return calls.general;
+    };
+    expect(fleet((nth) => `{"boot":"b${nth}","a":${nth}}`)).toBe(0);
+    expect(fleet((nth) => `{"f${nth}":1}`)).toBe(50);
+  });
+});
