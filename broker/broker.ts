@@ -1,5 +1,7 @@
+import type { Duplex } from 'node:stream';
 import type { AccountDirectory } from '../core/auth/index.ts';
 import { damageProblems } from '../core/files/index.ts';
+import type { LocalFeed } from '../core/net/mqtt/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
 import { repeat, type Timer } from '../core/time/index.ts';
@@ -62,6 +64,8 @@ export interface Broker {
   reachable(): readonly string[];
   /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
+  /** Serves MQTT on a stream from this process, as on a socket. Undefined unless the broker is listening. */
+  acceptInProcess(stream: Duplex): LocalFeed | undefined;
   /** What its bridges do, in the order of the configuration. */
   bridges(): BridgeState[];
   /** Throws PORT_TAKEN, DATA_LOCKED or DISK_FAILED. */
@@ -331,6 +335,11 @@ class RunningBroker implements Broker {
 
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void {
     this.#federation.setPeers?.(peers, removed);
+  }
+
+  acceptInProcess(stream: Duplex): LocalFeed | undefined {
+    const connection = this.#listeners?.acceptInProcess(stream);
+    return connection && this.#feed.localFeed(connection);
   }
 
   bridges(): BridgeState[] {

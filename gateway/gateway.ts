@@ -145,8 +145,10 @@ class Gateway {
       owns: (shard) => this.#shards === undefined || this.#shards.service.roles.of(shard) === 'owner',
     });
     this.#fixedShards = shardsOwnedBy(config.id, config.members);
-    this.#feedClient = new FeedClient(clock, (payload) =>
-      this.#client.publish(FEED_REQUEST_TOPIC, payload, { qos: 0, retain: false }),
+    this.#feedClient = new FeedClient(
+      clock,
+      (payload) => this.#client.publish(FEED_REQUEST_TOPIC, payload, { qos: 0, retain: false }),
+      () => this.#client.localFeed,
     );
     this.#readings = new Readings({
       ...{ config, deps, buffer, recovered, letters, meshClock: this.#site.meshClock },

@@ -28,6 +28,8 @@ const HEAD_START_MS_MAX = 600_000;
 
 /** Records the steps of a broker's clock, so that gateways can correct the receive times that it gave before. */
 export class ClockEras {
+  /** Called when an era begins, ends or is corrected. */
+  onChange: () => void = () => {};
   readonly #options: ClockErasOptions;
   readonly #timer: Timer;
   readonly #unsubscribe: () => void;
@@ -101,5 +103,6 @@ export class ClockEras {
     const kept = eras.slice(-ERAS_MAX);
     this.#eras = kept;
     this.#saved = this.#saved.then(() => this.#options.file.write(kept));
+    this.onChange();
   }
 }

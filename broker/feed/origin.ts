@@ -32,6 +32,8 @@ export interface FeedOriginOptions {
 /** More concurrent requests are answered with an error. */
 export const REQUESTS_MAX = 4_096;
 const EPOCH_DIGITS = 16;
+/** Deferred cursors get a write of their own after this many times `commitDelayMs`. */
+const DEFERRAL_FACTOR = 10;
 
 /** Answers feed requests from this broker's journal. */
 export class FeedOrigin {
@@ -41,7 +43,7 @@ export class FeedOrigin {
   readonly #polls = new Map<() => void, Offsets>();
   /** Shards by site whose cursors are not yet in the journal. */
   readonly #unsaved = new Map<string, Set<number>>();
-  #save: { timer: Timer; done: PromiseWithResolvers<void> } | undefined;
+  #save: { sinceMs: number; isDeferred: boolean; timer: Timer; done: PromiseWithResolvers<void> } | undefined;
   #newEpoch: Promise<unknown> | undefined;
   #requests = 0;
 
@@ -49,7 +51,8 @@ export class FeedOrigin {
     this.#options = options;
     this.#store = options.store;
     this.#reader = new FeedReader(options.store);
-    options.store.onRecord = () => {
+    options.store.onRecord = (position, record) => {
+      this.#reader.noteRecord(position, record);
       for (const [wake, from] of this.#polls) if (this.#reader.hasMore(from)) wake();
     };
   }
@@ -69,13 +72,21 @@ export class FeedOrigin {
         request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);
       if (!this.#checkEpoch(request.epoch, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
-      if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors);
+      if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors, request.mayDefer);
       return await this.#withEras(await this.#fetch(offsets, request.waitMs, consumer));
     } catch (error) {
       return { type: 'error', reason: 'failed', detail: messageOf(error) };
     } finally {
       this.#requests -= 1;
     }
+  }
+
+  /** Call when the journal is about to write, so that cursors that are due share its sync. */
+  joinWrite(): void {
+    const { clock, commitDelayMs } = this.#options;
+    if (this.#save === undefined || clock.monotonicMs() - this.#save.sinceMs < commitDelayMs) return;
+    // Not at once: the caller is in the middle of an append.
+    queueMicrotask(() => this.#saveNow());
   }
 
   stop(): void {
@@ -142,12 +153,17 @@ export class FeedOrigin {
     });
   }
 
-  async #commit(site: string, cursors: readonly FeedCursor[]): Promise<FeedResult> {
+  async #commit(site: string, cursors: readonly FeedCursor[], mayDefer = false): Promise<FeedResult> {
     const { clock, commitDelayMs } = this.#options;
     this.#store.state.feed.commit(site, cursors);
     const unsaved = getOrCreate(this.#unsaved, site, () => new Set<number>());
     for (const { shard } of cursors) unsaved.add(shard);
-    this.#save ??= { timer: clock.setTimer(commitDelayMs, () => this.#saveNow()), done: Promise.withResolvers() };
+    if (this.#save === undefined || (this.#save.isDeferred && !mayDefer)) {
+      const { sinceMs = clock.monotonicMs(), done = Promise.withResolvers<void>(), timer: replaced } = this.#save ?? {};
+      replaced?.cancel();
+      const timer = clock.setTimer(commitDelayMs * (mayDefer ? DEFERRAL_FACTOR : 1), () => this.#saveNow());
+      this.#save = { sinceMs, isDeferred: mayDefer, timer, done };
+    }
     await this.#save.done.promise;
     return { type: 'committed' };
   }

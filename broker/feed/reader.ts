@@ -2,6 +2,7 @@ import { asBuffer } from '../../core/bytes/index.ts';
 import type { FeedResult } from '../../core/protocol/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { type FeedMark, zeroPerShard } from '../persistence/state/index.ts';
+import { JournalTail } from './journal-tail.ts';
 import { AccountNames, type Offsets, type ReadOptions, Scan } from './scan.ts';
 
 export type Batch = Extract<FeedResult, { type: 'batch' }>;
@@ -19,9 +20,15 @@ export class FeedReader {
   readonly #recent: FeedMark[] = [];
   readonly #names = new AccountNames();
   #oldest: FeedMark | undefined;
+  #tail: JournalTail | undefined;
 
   constructor(store: Pick<BrokerStore, 'log' | 'state'>) {
     this.#store = store;
+  }
+
+  /** Call for every record that takes effect. */
+  noteRecord(position: number, record: Buffer): void {
+    this.#tail?.add(position, record);
   }
 
   hasMore(from: Offsets): boolean {
@@ -41,6 +48,12 @@ export class FeedReader {
     const head = this.#head();
     const scan = new Scan(from, [start, head], this.#names, options);
     while (scan.position < head.position && !scan.isFull) {
+      // The tail reaches the head, so nothing is awaited while the scan holds views on it.
+      const recent = scan.position < this.#store.log.firstPosition ? undefined : this.#tail?.at(scan.position);
+      if (recent !== undefined) {
+        scan.add(recent);
+        continue;
+      }
       const records = await this.#store.log.read(scan.position, READ_BYTES);
       const next = Math.min(records[0]?.position ?? head.position, head.position);
       if (next > scan.position) scan.jumpTo(await this.#markAt(next));
@@ -52,12 +65,12 @@ export class FeedReader {
     // Messages that the counts include and the journal lacks are lost.
     if (scan.position === head.position) scan.jumpTo(head);
     if (this.#recent.push({ position: scan.position, offsets: scan.offsets }) > RECENT_MARKS_MAX) this.#recent.shift();
-    return {
-      type: 'batch',
-      messages: scan.messages(),
-      advances: scan.advances(),
-      hasMore: scan.position < head.position,
-    };
+    const messages = scan.messages();
+    if (options.isInProcess) {
+      this.#tail ??= new JournalTail();
+      this.#tail.dropBelow(scan.position);
+    }
+    return { type: 'batch', messages, advances: scan.advances(), hasMore: scan.position < head.position };
   }
 
   #head(): FeedMark {

@@ -4,8 +4,10 @@ import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import {
   decodeFeedRequest,
+  decodeFeedResponse,
   encodeFeedResponse,
   FEED_WAIT_MS_MAX,
+  type FeedRequest,
   type FeedResult,
   feedRequestSchema,
 } from '../../core/protocol/index.ts';
@@ -52,6 +54,12 @@ interface Pending {
   timer: Timer;
 }
 
+/** Gateways consume the feed, and operators may look at it. Throws TOPIC_FORBIDDEN. */
+function authorize({ role, username }: Identity, type: FeedRequest['type']): void {
+  if (role === 'gateway' || (role === 'operator' && (type === 'origins' || type === 'state'))) return;
+  throw new LatticeError('TOPIC_FORBIDDEN', `"${username}" may not consume the feed.`);
+}
+
 /**
  * Takes feed requests from clients to their origin. A request travels hop by hop and collects the filters of each link, which the
  * origin applies. Brokers on the way store nothing.
@@ -73,28 +81,43 @@ export class FeedRelay {
   }
 
   /** Throws TOPIC_FORBIDDEN or PACKET_MALFORMED. */
-  request({ role, username }: Identity, payload: Buffer, respond: Respond): void {
-    const { site, origin, federation, clock } = this.#options;
-    const isGateway = role === 'gateway';
-    const request = isGateway || role === 'operator' ? decodeFeedRequest(payload) : undefined;
-    if (request === undefined || (!isGateway && request.type !== 'origins' && request.type !== 'state')) {
-      throw new LatticeError('TOPIC_FORBIDDEN', `"${username}" may not consume the feed.`);
-    }
+  request(identity: Identity, payload: Buffer, respond: Respond): void {
+    authorize(identity, 'state');
+    const request = decodeFeedRequest(payload);
+    authorize(identity, request.type);
     const answer = (result: FeedResult): void => respond(encodeFeedResponse({ ...result, id: request.id }));
     if (request.type === 'origins') answer(this.#origins());
-    else if (request.origin === federation.brokerId) {
-      void origin.answer(request, { site, isGateway, bytesMax: LOCAL_BATCH_BYTES }).then(answer);
-    } else {
-      const token = this.#nextToken++;
-      const timer = clock.setTimer(2 * FEED_WAIT_MS_MAX, () => this.#fail(token));
-      this.#pending.set(token, { request, respond, timer, assembler: new ResponseAssembler() });
-      const envelope = { replyTo: federation.brokerId, token, site, isGateway, hops: 0, gates: [], request };
-      if (this.#pending.size > REQUESTS_MAX || !this.#forward(request.origin, envelope)) this.#fail(token);
-    }
+    else if (request.origin === this.#options.federation.brokerId) void this.#answer(identity, request).then(answer);
+    else this.#relay(identity, request, respond);
+  }
+
+  /** The same for a client in this process. This broker's own results are not encoded. */
+  async call(identity: Identity, request: FeedRequest): Promise<FeedResult> {
+    authorize(identity, request.type);
+    if (request.type === 'origins') return this.#origins();
+    // Cursors go into the journal, which must be able to read them back.
+    if (request.type === 'commit') feedRequestSchema.parse(request);
+    if (request.origin === this.#options.federation.brokerId) return this.#answer(identity, request, true);
+    return decodeFeedResponse(await new Promise<Buffer>((resolve) => this.#relay(identity, request, resolve)));
   }
 
   stop(): void {
     for (const token of this.#pending.keys()) this.#fail(token);
+  }
+
+  #answer({ role }: Identity, request: OriginRequest, isInProcess = false): Promise<FeedResult> {
+    const { site, origin } = this.#options;
+    return origin.answer(request, { site, isGateway: role === 'gateway', bytesMax: LOCAL_BATCH_BYTES, isInProcess });
+  }
+
+  #relay({ role }: Identity, request: OriginRequest, respond: Respond): void {
+    const { site, federation, clock } = this.#options;
+    const isGateway = role === 'gateway';
+    const token = this.#nextToken++;
+    const timer = clock.setTimer(2 * FEED_WAIT_MS_MAX, () => this.#fail(token));
+    this.#pending.set(token, { request, respond, timer, assembler: new ResponseAssembler() });
+    const envelope = { replyTo: federation.brokerId, token, site, isGateway, hops: 0, gates: [], request };
+    if (this.#pending.size > REQUESTS_MAX || !this.#forward(request.origin, envelope)) this.#fail(token);
   }
 
   #origins(): FeedResult {

@@ -15,6 +15,8 @@ export interface ReadOptions {
   bytesMax: number;
   /** Whether link filters let the topic reach the consumer. Absent without a link. */
   allows?: ((topic: string) => boolean) | undefined;
+  /** The consumer is the gateway in this process, for which the latest records are kept in memory. */
+  isInProcess?: boolean;
 }
 
 /** Limits the work for one request when few messages are wanted. */
@@ -82,7 +84,7 @@ export class Scan {
     this.offsets = offsets;
   }
 
-  /** The record's bytes must stay as they are. */
+  /** The record's bytes must stay as they are until `messages` is called. */
   add(record: Buffer): void {
     const cursor = this.#cursor;
     const { offsets } = this;
@@ -107,7 +109,7 @@ export class Scan {
   }
 
   messages(): FeedMessages {
-    this.#messages.bytes = this.#pieces.length === 1 ? this.#pieces[0]! : Buffer.concat(this.#pieces);
+    this.#messages.bytes = Buffer.concat(this.#pieces);
     return this.#messages;
   }
 

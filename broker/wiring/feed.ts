@@ -1,11 +1,15 @@
 import { uptime } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
+import { LatticeError } from '../../core/errors/index.ts';
 import { createInputRouter } from '../../core/inputs/index.ts';
+import type { LocalFeed } from '../../core/net/mqtt/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
 import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
 import { FairIntake, FeedBacklog, FeedOrigin, FeedRecorder, FeedRelay, IntakeMonitor } from '../feed/index.ts';
+import type { Connection } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { BrokerDataDeps } from './broker-data.ts';
 
@@ -23,6 +27,8 @@ export interface Feed {
   intake: FairIntake;
   monitor: IntakeMonitor;
   isClockSynced(): boolean;
+  /** For a connection inside this process. */
+  localFeed(connection: Connection): LocalFeed;
   /** Appends all deferred records. Call it before the store closes. */
   stop(): Promise<void>;
 }
@@ -67,6 +73,35 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     firstToken: random.below(2 ** 31),
     compresses: links.compresses,
   });
+  const flushRecorder = store.flushDeferred;
+  store.flushDeferred = () => {
+    flushRecorder();
+    origin.joinWrite();
+  };
+  const locals = new Set<LocalFeed>();
+  const notifyLocals = (): void => {
+    for (const local of locals) queueMicrotask(() => local.onChange());
+  };
+  federation.onReachableChanged(notifyLocals);
+  if (eras) eras.onChange = notifyLocals;
+  const localFeed = (connection: Connection): LocalFeed => {
+    const local: LocalFeed = {
+      brokerId: federation.brokerId,
+      onChange: () => {},
+      async request(request) {
+        const { identity, stream } = connection;
+        if (identity === undefined || !stream.isAccepted || stream.destroyed)
+          throw new LatticeError('UNREACHABLE', 'The client is not connected.');
+        const result = await relay.call(identity, request);
+        // The broker sends its PUBACKs and reads its sockets between any two batches.
+        await setImmediate();
+        return result;
+      },
+    };
+    locals.add(local);
+    connection.stream.once('close', () => locals.delete(local));
+    return local;
+  };
   const stop = async (): Promise<void> => {
     intake.stop();
     relay.stop();
@@ -74,5 +109,5 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     origin.stop();
     await eras?.stop();
   };
-  return { recorder, relay, intake, monitor, isClockSynced, stop };
+  return { recorder, relay, intake, monitor, isClockSynced, localFeed, stop };
 }

@@ -1,7 +1,8 @@
 import { dirname, resolve } from 'node:path';
 import querystring from 'node:querystring';
-import mqtt, { type MqttClient } from 'mqtt';
+import type { MqttClient } from 'mqtt';
 import { accountTopic, ownLogin } from '../auth/index.ts';
+import { connectBroker } from '../net/mqtt/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
@@ -57,7 +58,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     const { brokers } = options;
     const url = brokers[attempt % brokers.length];
     if (url === undefined) return;
-    const current = mqtt.connect(brokerUrlFor(options.tls, url), {
+    const current = connectBroker(brokerUrlFor(options.tls, url), {
       ...{ ...ownLogin(options, 'console', 'console'), clientId: '' },
       ...{ reconnectPeriod: 0, keepalive: KEEPALIVE_S, connectTimeout: CONNECT_TIMEOUT_MS },
     });

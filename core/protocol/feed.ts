@@ -13,7 +13,8 @@ import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from './trace.
  * consuming site has committed them.
  *
  * A gateway publishes requests to its own broker at QoS 0, which relays them over the links. The response arrives on the same
- * connection without a subscription. Either may be lost; every request is idempotent.
+ * connection without a subscription. Either may be lost; every request is idempotent. A gateway in its broker's process
+ * makes the same requests by calls.
  */
 export const FEED_REQUEST_TOPIC = '$feed/request';
 export const FEED_RESPONSE_TOPIC = '$feed/response';
@@ -52,6 +53,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     origin: name,
     epoch: name,
     cursors: z.array(feedCursorSchema).max(SHARD_COUNT),
+    /** The consumer does not wait for the response, so the cursors may wait for another write to share its sync. */
+    mayDefer: z.boolean().optional(),
   }),
   /** Rejections and traces use the feed's route to the brokers. */
   z.object({

@@ -62,7 +62,7 @@ const PROGRESS_CHECK_MS = 1_000;
  * it frees a segment or has accounting that the brokers lack.
  */
 const PACES = {
-  normal: { fetchMs: 400, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
+  normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
   low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
@@ -245,6 +245,7 @@ export class Readings {
       ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
+      isOnlyGateway: config.members.length === 1,
       settledPosition: () => this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
       save: () => this.#progress.save(),
     });

@@ -33,6 +33,8 @@ export interface Listeners {
   readonly port: number;
   readonly wsPort: number | undefined;
   readonly tlsPort: number | undefined;
+  /** Serves a client in this process, which needs no TLS and takes no place among the sockets. Undefined once closing. */
+  acceptInProcess(stream: Duplex): Connection | undefined;
   /** Accepts no more; connections that are open stay. */
   refuse(): void;
   /** The same, and ends every connection. */
@@ -51,11 +53,11 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
 
   const serve = (
     stream: Duplex,
-    socket: net.Socket,
+    socket: net.Socket | undefined,
     { onChunk, onClient = () => {} }: { onChunk?: SharedRead['onChunk']; onClient?: () => void } = {},
-  ): void => {
-    options.onSocket?.(socket);
-    const address = socket.remoteAddress ?? 'unknown';
+  ): Connection => {
+    if (socket !== undefined) options.onSocket?.(socket);
+    const address = socket === undefined ? 'in-process' : (socket.remoteAddress ?? 'unknown');
     const onViolation = (error: LatticeError, { clientId, username }: ViolationContext): void => {
       options.onRefused();
       throttled.warn({ code: error.code, clientId, address }, error.message);
@@ -65,11 +67,16 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     };
     const { packetBytesMax, connectPacketBytesMax, connectTimeoutMs } = limits;
     const onAccepted = (): void => {
-      admission.accept(tcpSocketOf(socket));
+      if (socket !== undefined) admission.accept(tcpSocketOf(socket));
       onClient();
     };
     const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, turnEnd, onChunk };
-    const connection = options.serve(strictDuplex(stream, bounds, onViolation), address, certificateOf(socket));
+    const connection = options.serve(
+      strictDuplex(stream, bounds, onViolation),
+      address,
+      socket && certificateOf(socket),
+    );
+    return connection;
   };
 
   const tls = TlsAcceptor.of(config.tls, {
@@ -140,15 +147,22 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     tlsPort: tlsPort === undefined ? undefined : await open(mqttServer(true), tlsPort),
   };
   let closing: Promise<unknown> | undefined;
+  const inProcess = new Set<Duplex>();
+  const acceptInProcess = (stream: Duplex): Connection | undefined => {
+    if (closing !== undefined) return undefined;
+    inProcess.add(stream.once('close', () => inProcess.delete(stream)));
+    return serve(stream, undefined);
+  };
   const refuse = (): void => {
     closing ??= Promise.all(servers.map(closeServer));
   };
   const close = async (): Promise<void> => {
     refuse();
     admission.closeAll();
+    for (const stream of inProcess) stream.destroy();
     await closing;
   };
-  return { ...ports, refuse, close };
+  return { ...ports, acceptInProcess, refuse, close };
 }
 
 /** Packets of the largest size that one WebSocket message of a client may hold together: MQTT.js in a browser puts all of a turn into one. */

@@ -1,7 +1,7 @@
-import { connect, type MqttClient } from 'mqtt';
+import type { MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
-import { readPublishes } from '../../../core/net/mqtt/index.ts';
+import { connectBroker, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
@@ -58,7 +58,7 @@ export class BrokerFeed {
 
   start(): void {
     for (const { id, host, port } of this.#options.brokers) {
-      const client = connect(brokerUrlFor(this.#options.tls, `mqtt://${hostPort(host, port)}`), {
+      const client = connectBroker(brokerUrlFor(this.#options.tls, `mqtt://${hostPort(host, port)}`), {
         protocolVersion: 4,
         username: 'console',
         password: this.#options.password,

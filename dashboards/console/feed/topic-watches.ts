@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { connect, type MqttClient } from 'mqtt';
+import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
 import { viewerClientId } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { createInputRouter, type InputRouter, inputNameOf, inputsSchema } from '../../../core/inputs/index.ts';
+import { connectBroker } from '../../../core/net/mqtt/index.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
@@ -131,7 +132,7 @@ class Watch {
 
   #connect(viewer: Viewer, filter: string): void {
     const { brokers, password, clock } = this.#options;
-    const client = connect(brokers[this.#attempts % brokers.length] as string, {
+    const client = connectBroker(brokers[this.#attempts % brokers.length] as string, {
       ...{ username: 'console', password, clientId: viewerClientId(viewer, randomUUID()) },
       ...{ protocolVersion: 5, reconnectPeriod: 0, connectTimeout: 5_000, keepalive: 15 },
     });

@@ -1,4 +1,5 @@
 import { messageOf } from '../../../core/errors/index.ts';
+import type { LocalFeed } from '../../../core/net/mqtt/index.ts';
 import {
   decodeFeedResponse,
   encodeFeedRequest,
@@ -9,18 +10,31 @@ import type { Clock } from '../../../core/time/index.ts';
 
 type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never;
 
-/** Matches feed requests with their responses. */
+/** Sends feed requests, by calls to a broker in this process and over MQTT to any other, and matches the responses. */
 export class FeedClient {
   /** Sees a broker's response before the requester does. */
   onResponse: ((origin: string, result: FeedResult) => void) | undefined;
+  /** Called when a broker in this process reports other origins or clock eras. */
+  onChange: () => void = () => {};
   readonly #clock: Clock;
   readonly #publish: (payload: Buffer) => Promise<void>;
+  readonly #local: () => LocalFeed | undefined;
   readonly #waiting = new Map<number, (result: FeedResult) => void>();
   #id = 0;
 
-  constructor(clock: Clock, publish: (payload: Buffer) => Promise<void>) {
+  constructor(
+    clock: Clock,
+    publish: (payload: Buffer) => Promise<void>,
+    local = (): LocalFeed | undefined => undefined,
+  ) {
     this.#clock = clock;
     this.#publish = publish;
+    this.#local = local;
+  }
+
+  /** The broker in this process, while the connection leads to it. */
+  get localOrigin(): string | undefined {
+    return this.#local()?.brokerId;
   }
 
   /** Never rejects: a timeout, an abort and a closed connection give an `unreachable` error. */
@@ -32,7 +46,7 @@ export class FeedClient {
     const timer = this.#clock.setTimer(timeoutMs, () => resolve(TIMED_OUT));
     signal?.addEventListener('abort', cancel);
     this.#waiting.set(id, resolve);
-    this.#publish(encodeFeedRequest({ ...request, id })).catch((error) => resolve(unreachable(messageOf(error))));
+    this.#send({ ...request, id }).catch((error) => resolve(unreachable(messageOf(error))));
     const result = await promise;
     timer.cancel();
     signal?.removeEventListener('abort', cancel);
@@ -43,7 +57,7 @@ export class FeedClient {
 
   /** Sends a request without waiting for its response. */
   send(request: WithoutId<FeedRequest>): void {
-    this.#publish(encodeFeedRequest({ ...request, id: ++this.#id })).catch(() => {});
+    this.#send({ ...request, id: ++this.#id }).catch(() => {});
   }
 
   /** Throws PACKET_MALFORMED. */
@@ -55,6 +69,14 @@ export class FeedClient {
   /** Fails the requests in flight. */
   disconnected(): void {
     for (const resolve of this.#waiting.values()) resolve(unreachable('The broker connection closed.'));
+  }
+
+  async #send(request: FeedRequest): Promise<void> {
+    const local = this.#local();
+    if (local === undefined) return this.#publish(encodeFeedRequest(request));
+    local.onChange = this.onChange;
+    const result = await local.request(request);
+    this.#waiting.get(request.id)?.(result);
   }
 }
 

@@ -1,10 +1,14 @@
 import { setMaxListeners } from 'node:events';
-import { delay, repeat, type Timer, waitAtMost } from '../../../core/time/index.ts';
+import { delay, waitAtMost } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Stretch } from '../accounting/index.ts';
+import type { FeedClient } from './client.ts';
 import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
 export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited'> {
+  client: FeedClient;
+  /** No other gateway commits cursors or waits for sequence numbers. */
+  isOnlyGateway: boolean;
   buffer: Pick<DurableLog, 'durablePosition' | 'gaps'>;
   /** Every buffer record below this position is settled in the store. */
   settledPosition: () => number;
@@ -15,7 +19,7 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
 }
 
 /** Links come up in the first seconds of a mesh; later, new brokers are rare. */
-const DISCOVERY = { intervalMs: 1_000, eagerRounds: 30, laterEvery: 3 };
+const DISCOVERY = { eagerIntervalMs: 1_000, eagerMs: 30_000, intervalMs: 3_000 };
 const REFRESH_INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5_000;
 /** How long a status request waits for the brokers. */
@@ -30,9 +34,10 @@ export class FeedConsumer {
   readonly #options: FeedConsumerOptions;
   readonly #readers = new Map<string, OriginReader>();
   readonly #running: Promise<void>[] = [];
-  readonly #timers: Timer[] = [];
   readonly #stopped = new AbortController();
   #gainedMs = 0;
+  /** Ends the wait of an idle consumer. */
+  #wake: () => void = () => {};
 
   constructor(options: FeedConsumerOptions) {
     this.#options = options;
@@ -40,25 +45,18 @@ export class FeedConsumer {
   }
 
   start(): void {
-    const { clock, delivery, removed = [] } = this.#options;
+    const { clock, client, delivery, removed = [] } = this.#options;
     for (const journal of removed.flatMap((broker) => delivery.journals.current(broker) ?? [])) {
       delivery.noteJournalLost(journal, Math.round(clock.wallMs()));
     }
     for (const { broker, state } of delivery.journals.all) if (state !== 'lost') this.#read(broker);
-    this.#running.push(this.#commitRegularly());
-    let round = 0;
-    this.#timers.push(
-      repeat(clock, DISCOVERY.intervalMs, async () => {
-        if (++round < DISCOVERY.eagerRounds || round % DISCOVERY.laterEvery === 0) await this.#discover();
-      }),
-      repeat(clock, REFRESH_INTERVAL_MS, () => this.refresh()),
-    );
+    client.onChange = () => void this.refresh();
+    this.#running.push(this.#runRounds());
   }
 
   /** Call before the connection closes. */
   async stop(): Promise<void> {
     this.#stopped.abort();
-    for (const timer of this.#timers) timer.cancel();
     this.restart();
     await Promise.all(this.#running);
     this.#commit();
@@ -68,6 +66,7 @@ export class FeedConsumer {
   restart(gained: readonly number[] = []): void {
     if (gained.length > 0) this.#gainedMs = this.#options.clock.monotonicMs();
     for (const reader of this.#readers.values()) reader.interrupt(gained);
+    this.#wake();
     void this.#discover();
   }
 
@@ -79,6 +78,7 @@ export class FeedConsumer {
     );
     await waitAtMost(this.#options.clock, REFRESH_WAIT_MS, refreshed);
     this.settle();
+    this.#wake();
   }
 
   /** Advances the cursors to the store's position. Records that the buffer lost are fetched again. */
@@ -124,15 +124,35 @@ export class FeedConsumer {
     this.#running.push(reader.run(this.#stopped.signal));
   }
 
-  async #commitRegularly(): Promise<void> {
-    const { clock } = this.#options;
+  /** Commits, and polls for what nobody reports: new origins, lost commits, and the cursors of other gateways. */
+  async #runRounds(): Promise<void> {
+    const { clock, client } = this.#options;
     const { signal } = this.#stopped;
+    const firstMs = clock.monotonicMs();
+    let [discoveredMs, refreshedMs] = [firstMs, firstMs];
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
       this.#commit();
       const pauseMs = (clock.monotonicMs() - startMs) / COMMIT.costShare;
+      const discoveryMs = startMs - firstMs < DISCOVERY.eagerMs ? DISCOVERY.eagerIntervalMs : DISCOVERY.intervalMs;
+      if (startMs - refreshedMs >= REFRESH_INTERVAL_MS) {
+        refreshedMs = startMs;
+        void this.refresh();
+      } else if (client.localOrigin === undefined && startMs - discoveredMs >= discoveryMs) {
+        discoveredMs = startMs;
+        void this.#discover();
+      }
+      if (this.#isIdle && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
       await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(COMMIT.intervalMsMin, pauseMs)), signal);
     }
+  }
+
+  /** Everything is committed, and the only broker is in this process, where it reports each change. */
+  get #isIdle(): boolean {
+    const { client, delivery, isOnlyGateway } = this.#options;
+    const journal = delivery.journals.current(client.localOrigin ?? '');
+    if (!isOnlyGateway || this.#readers.size > 1 || journal?.state !== 'up') return false;
+    return delivery.journals.partitions().every(({ offset, settledOffset }) => offset <= settledOffset);
   }
 
   #commit(): void {
@@ -141,7 +161,7 @@ export class FeedConsumer {
     beforeCommit();
     for (const { broker, epoch, state, partitions } of delivery.journals.all) {
       const cursors = state === 'up' ? partitions.flatMap((partition) => partition.takeCommit() ?? []) : [];
-      if (cursors.length > 0) client.send({ type: 'commit', origin: broker, epoch, cursors });
+      if (cursors.length > 0) client.send({ type: 'commit', origin: broker, epoch, cursors, mayDefer: true });
     }
   }
 }

@@ -1,8 +1,8 @@
-import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
+import type { IClientOptions, MqttClient } from 'mqtt';
 import type { Logger } from 'pino';
 import { type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../../../core/device/link/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { readPublishes } from '../../../core/net/mqtt/index.ts';
+import { connectBroker, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { BROKERS_TOPIC } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
@@ -93,6 +93,11 @@ export class MeshClient {
     return this.#subscriptions.isUp && !this.#stopping.signal.aborted;
   }
 
+  /** Present while it is connected to a broker in this process. */
+  get localFeed(): LocalFeed | undefined {
+    return this.#client && localFeedOf(this.#client);
+  }
+
   start(): void {
     this.#running ??= this.#run();
   }
@@ -145,7 +150,7 @@ export class MeshClient {
   #connection(broker: string): Promise<ConnectionEnd> {
     const log = this.#options.log.child({ broker });
     return new Promise((resolve) => {
-      const client = mqtt.connect(brokerUrlFor(this.#options.tls, broker), {
+      const client = connectBroker(brokerUrlFor(this.#options.tls, broker), {
         ...this.#clientOptions(),
         manualConnect: true,
       });

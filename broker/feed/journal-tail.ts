@@ -1,0 +1,41 @@
+/** Enough for a reader that keeps up. One that is further behind reads from disk. */
+const TAIL_BYTES = 2 * 1_024 * 1_024;
+
+/** A copy of the journal's latest records, from the first that the gateway in this process has not read. */
+export class JournalTail {
+  readonly #bytes = Buffer.allocUnsafeSlow(TAIL_BYTES);
+  #firstPosition = 0;
+  /** Where each record begins, and where the last one ends. */
+  #bounds = [0];
+
+  /** Call for every record, in order. A tail that is full starts again. */
+  add(position: number, record: Buffer): void {
+    const isNext = position === this.#firstPosition + this.#bounds.length - 1;
+    if (!isNext || this.#end + record.length > TAIL_BYTES) {
+      this.#firstPosition = position;
+      this.#bounds = [0];
+    }
+    if (record.length <= TAIL_BYTES) this.#bounds.push(this.#end + record.copy(this.#bytes, this.#end));
+  }
+
+  /** A view that is valid until the tail changes. */
+  at(position: number): Buffer | undefined {
+    const index = position - this.#firstPosition;
+    if (index < 0 || index >= this.#bounds.length - 1) return undefined;
+    return this.#bytes.subarray(this.#bounds[index], this.#bounds[index + 1]);
+  }
+
+  /** The rest moves to the front, so that a quiet node touches few pages. */
+  dropBelow(position: number): void {
+    const count = Math.min(position - this.#firstPosition, this.#bounds.length - 1);
+    if (count <= 0) return;
+    const start = this.#bounds[count] as number;
+    this.#bytes.copyWithin(0, start, this.#end);
+    this.#bounds = this.#bounds.slice(count).map((bound) => bound - start);
+    this.#firstPosition += count;
+  }
+
+  get #end(): number {
+    return this.#bounds.at(-1) as number;
+  }
+}
