@@ -236,7 +236,7 @@ export class SiteNode {
     while (!signal.aborted) {
       try {
         await step();
-        await delay(clock, INTERVAL_MS, signal);
+        await delay(clock, INTERVAL_MS, signal, 'coarse');
       } catch (error) {
         if (!signal.aborted) this.log.warn({ reason: messageOf(error) }, `failed to ${task}; retrying`);
         await delay(clock, RETRY_MS, signal);

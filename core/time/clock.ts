@@ -10,8 +10,15 @@ export interface Clock {
   /** Milliseconds since 1970-01-01 UTC, as the machine believes; may jump. For stamps. */
   wallMs(): number;
   /** Calls back once after delayMs of monotonic time. */
-  setTimer(delayMs: number, callback: () => void): Timer;
+  setTimer(delayMs: number, callback: () => void, precision?: 'coarse'): Timer;
 }
+
+/**
+ * A coarse timer whose delay is a multiple of this may fire up to half of it early or late, so that periodic work shares its
+ * wakeups, as with Linux's round_jiffies(). A loop of such timers is shifted once, and then keeps its period. Never use one for
+ * a timeout or a lease.
+ */
+export const COARSE_GRID_MS = 500;
 
 export interface Timer {
   /** Stops the timer; safe after it has fired, and safe twice. */
@@ -19,7 +26,7 @@ export interface Timer {
 }
 
 /** Resolves after delayMs on the given clock, or at once when the signal aborts. */
-export function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function delay(clock: Clock, delayMs: number, signal?: AbortSignal, precision?: 'coarse'): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) {
       resolve();
@@ -30,23 +37,19 @@ export function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
       signal?.removeEventListener('abort', finish);
       resolve();
     };
-    const timer = clock.setTimer(delayMs, finish);
+    const timer = clock.setTimer(delayMs, finish, precision);
     signal?.addEventListener('abort', finish, { once: true });
   });
 }
 
-/** Calls back every intervalMs, the next time counted from the end of the last call, until cancelled. */
+/** Calls back every intervalMs, the next time counted from the end of the last call, until cancelled. All but the first are coarse. */
 export function repeat(clock: Clock, intervalMs: number, callback: () => void | Promise<void>): Timer {
   let cancelled = false;
-  let timer: Timer;
-  const arm = (): void => {
-    timer = clock.setTimer(intervalMs, () => {
-      void Promise.resolve(callback()).finally(() => {
-        if (!cancelled) arm();
-      });
-    });
+  const rearm = (): void => {
+    if (!cancelled) timer = clock.setTimer(intervalMs, fire, 'coarse');
   };
-  arm();
+  const fire = (): void => void Promise.resolve(callback()).finally(rearm);
+  let timer = clock.setTimer(intervalMs, fire);
   return {
     cancel() {
       cancelled = true;

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import { type Clock, COARSE_GRID_MS } from './clock.ts';
 
 const NS_PER_MS = 1_000_000;
 const MS_PER_S = 1_000;
@@ -27,6 +27,12 @@ function machineOffsetMs(): number {
 
 const OFFSET_MS = machineOffsetMs();
 
+/** The delay that ends at the grid point nearest to the one asked for. */
+export function onGridMs(delayMs: number, nowMs: number): number {
+  if (delayMs <= 0 || delayMs % COARSE_GRID_MS !== 0) return delayMs;
+  return Math.round((nowMs + delayMs) / COARSE_GRID_MS) * COARSE_GRID_MS - Math.floor(nowMs);
+}
+
 /**
  * The machine's own clocks. The only file of core/ that may touch Date, performance and timers.
  *
@@ -37,14 +43,17 @@ const OFFSET_MS = machineOffsetMs();
 export const systemClock: Clock = {
   monotonicMs: () => performance.now() + OFFSET_MS,
   wallMs: () => Date.now(),
-  setTimer(delayMs, callback) {
+  setTimer(delayMs, callback, precision) {
     if (delayMs > TIMEOUT_MS_MAX) {
       let timer = systemClock.setTimer(TIMEOUT_MS_MAX, () => {
         timer = systemClock.setTimer(delayMs - TIMEOUT_MS_MAX, callback);
       });
       return { cancel: () => timer.cancel() };
     }
-    const handle = setTimeout(callback, delayMs);
+    const handle = setTimeout(
+      callback,
+      precision === 'coarse' ? onGridMs(delayMs, systemClock.monotonicMs()) : delayMs,
+    );
     return { cancel: () => clearTimeout(handle) };
   },
 };

@@ -56,7 +56,7 @@ export class RoleWatch {
 
   async #again(): Promise<void> {
     await this.#look();
-    if (!this.#isStopped) this.#timer = this.#clock.setTimer(LOOK_EVERY_MS, () => void this.#again());
+    if (!this.#isStopped) this.#timer = this.#clock.setTimer(LOOK_EVERY_MS, () => void this.#again(), 'coarse');
   }
 
   async #look(): Promise<void> {

@@ -292,8 +292,8 @@ export class ClockService {
     const { clock } = this.#options;
     this.#timer?.cancel();
     if (this.#isStopped || this.#node === undefined) return;
-    // A timer may come a little early: then it is set again, a millisecond on.
-    this.#timer = clock.setTimer(Math.max(1, this.#node.nextDueMs - nowMs), () => {
+    // Timers count whole milliseconds and may fire one early, which would cost a second wakeup.
+    this.#timer = clock.setTimer(Math.max(0, Math.ceil(this.#node.nextDueMs - nowMs)) + 1, () => {
       this.#do({ type: 'tick' });
       this.#arm(clock.monotonicMs());
     });

@@ -40,7 +40,7 @@ export class SiteParts {
     this.meshClock = {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => this.#time?.wallMs() ?? clock.wallMs(),
-      setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+      setTimer: (delayMs, callback, precision) => clock.setTimer(delayMs, callback, precision),
     };
     this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
   }

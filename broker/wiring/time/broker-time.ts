@@ -51,7 +51,7 @@ export class BrokerTime {
       clock: {
         monotonicMs: () => clock.monotonicMs(),
         wallMs: () => this.#system.wallMs(),
-        setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+        setTimer: (delayMs, callback, precision) => clock.setTimer(delayMs, callback, precision),
       },
       random,
       servers: time?.servers ?? [],

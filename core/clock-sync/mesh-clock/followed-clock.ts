@@ -67,8 +67,8 @@ export class FollowedClock implements Clock {
     return this.#follower.isSynchronised ? Math.floor(this.#follower.at(clock.monotonicMs()).ms) : clock.wallMs();
   }
 
-  setTimer(delayMs: number, callback: () => void): Timer {
-    return this.#options.clock.setTimer(delayMs, callback);
+  setTimer(delayMs: number, callback: () => void, precision?: 'coarse'): Timer {
+    return this.#options.clock.setTimer(delayMs, callback, precision);
   }
 
   /** How far wallMs may be wrong; infinite before it is synchronised. */

@@ -30,6 +30,8 @@ import { DocRef } from './types/index.ts';
 import { decodeVersion, encodeVersion } from './version-token.ts';
 
 const TICK_MS = 250;
+/** Without a peer, a tick only looks for timestamps from a wrong clock. */
+const LONE_TICK_MS = 1_000;
 const DURABLE_POLL_MS = 20;
 /** How long a disk may take for what was written last, when the gateway stops, and when a checkpoint waits for it. */
 const STOP_TIMEOUT_MS = 1_000;
@@ -51,7 +53,9 @@ export class SharedState {
   readonly #store: StateStore;
   readonly #node: SyncNode;
   readonly #checkpointer: Checkpointer;
-  readonly #timers: Timer[] = [];
+  /** Set from `start` to `stop`. */
+  #ticks: Timer | undefined;
+  #hasPeers = false;
   #isStopped = false;
   #flushTimer: Timer | undefined;
 
@@ -108,16 +112,16 @@ export class SharedState {
   }
 
   start(): void {
-    const { clock } = this.#options;
     this.#introduce();
-    this.#timers.push(repeat(clock, TICK_MS, () => this.#tick()));
+    this.#restartTicks();
     this.#flushSoon();
   }
 
   /** Safe twice. What was written is on the disk then, unless the disk does not take it. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    for (const timer of this.#timers.splice(0)) timer.cancel();
+    this.#ticks?.cancel();
+    this.#ticks = undefined;
     this.#flushTimer?.cancel();
     await this.#flushed(STOP_TIMEOUT_MS).catch(() => {});
     this.#isStopped = true;
@@ -126,6 +130,9 @@ export class SharedState {
 
   /** Whom this replica can reach, and who has to know of a removal before it is dropped. */
   setPeers(peers: readonly string[], required: readonly string[]): void {
+    const hadPeers = this.#hasPeers;
+    this.#hasPeers = peers.length > 0;
+    if (this.#ticks !== undefined && this.#hasPeers !== hadPeers) this.#restartTicks();
     this.#step({ type: 'peers', peers, required });
   }
 
@@ -214,22 +221,29 @@ export class SharedState {
     );
   }
 
+  #restartTicks(): void {
+    this.#ticks?.cancel();
+    this.#ticks = repeat(this.#options.clock, this.#hasPeers ? TICK_MS : LONE_TICK_MS, () => this.#tick());
+  }
+
   #tick(): void {
     const { hlc, log } = this.#options;
     const restamped = this.isWhole ? this.state.restampAbove(hlc.believedMsMax) : 0;
     if (restamped > 0) log.warn({ restamped }, 'assigned new timestamps to writes made with a wrong clock');
     this.#step({ type: 'tick' });
+    if (!this.#hasPeers) this.#step({ type: 'flush' });
   }
 
   #step(event: SyncEvent): void {
     if (this.#isStopped) return;
     for (const effect of this.#node.step(event, this.#options.clock.monotonicMs())) this.#do(effect);
-    if (event.type !== 'flush') this.#flushSoon();
+    if (event.type === 'flush') return;
+    if (event.type !== 'tick' || this.#hasPeers) this.#flushSoon();
   }
 
   /** Every write and event is followed by a flush, so an idle replica wakes only for its ticks. */
   #flushSoon(): void {
-    if (this.#timers.length === 0) return;
+    if (this.#ticks === undefined) return;
     this.#flushTimer ??= this.#options.clock.setTimer(this.#options.flushIntervalMs, () => {
       this.#flushTimer = undefined;
       this.#step({ type: 'flush' });

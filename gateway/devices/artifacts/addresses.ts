@@ -70,7 +70,7 @@ export async function keepAddressesAnnounced(
       });
       announced = urls.join();
     }
-    await delay(clock, REFRESH_MS, signal);
+    await delay(clock, REFRESH_MS, signal, 'coarse');
   }
 }
 

@@ -77,7 +77,7 @@ export class RolloutRunner {
       } catch (error) {
         if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');
       }
-      await delay(clock, lookMs, signal);
+      await delay(clock, lookMs, signal, 'coarse');
     }
   }
 

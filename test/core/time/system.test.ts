@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
+import { onGridMs } from '../../../core/time/system.ts';
 
 const CHILD = new URL('machine-clock-child.ts', import.meta.url);
 const ROUNDS = 20;
@@ -74,5 +75,17 @@ describe('a timer of the system', () => {
     await new Promise((resolve) => systemClock.setTimer(20, () => resolve(undefined)));
     timer.cancel();
     expect(hasFired).toBe(false);
+  });
+});
+
+describe('coarse timers', () => {
+  it('end on one grid, and a loop of them keeps its period', () => {
+    expect([10_020, 10_240, 10_260, 10_499].map((nowMs) => nowMs + onGridMs(1_000, nowMs))).toEqual([
+      11_000, 11_000, 11_500, 11_500,
+    ]);
+  });
+
+  it('keep a delay that the grid would distort', () => {
+    expect([0, 100, 750].map((delayMs) => onGridMs(delayMs, 10_020))).toEqual([0, 100, 750]);
   });
 });

@@ -102,14 +102,19 @@ export class Boot {
   }
 
   start(): void {
-    const { clock, transport, storage } = this.#options;
+    const { transport, storage } = this.#options;
     this.#stopListening = transport.onFrame(CHANNEL, (peer, bytes) => this.#onFrame(peer, bytes));
-    this.#asking = repeat(clock, ASK_EVERY_MS, () => this.#ask());
+    this.keepAsking();
     if (!storage.isNew) {
       this.#takePart(this.#ownId ?? this.#own(this.members) ?? idWithout(this.members));
       return;
     }
     this.#ask();
+  }
+
+  /** Queries the other members until this one takes part and hears a leader. */
+  keepAsking(): void {
+    if (!this.#isStopped) this.#asking ??= repeat(this.#options.clock, ASK_EVERY_MS, () => this.#ask());
   }
 
   stop(): void {
@@ -160,7 +165,11 @@ export class Boot {
   #ask(): void {
     const { name: ownName, hasLeader, membersNow } = this.#options;
     // One that takes part and hears no leader may not know the one that there is by now.
-    if (this.#isReady && hasLeader()) return;
+    if (this.#isReady && hasLeader()) {
+      this.#asking?.cancel();
+      this.#asking = undefined;
+      return;
+    }
     for (const { name } of membersNow() ?? this.members) if (name !== ownName) this.#askOne(name);
     if (!this.#isReady) this.#judge();
   }

@@ -13,6 +13,8 @@ import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
 const TICK_MS = 15;
 const ELECTION_TICKS = 10;
 const HEARTBEAT_TICKS = 2;
+/** The tick of a group's only member while it has nothing to time. */
+const IDLE_TICK_MS = 5_000;
 const CHECKPOINT_AGAIN_MS = 2_000;
 
 /** What the member cannot do alone; `persist`, `checkpoint` and `send` it carries out itself. */
@@ -54,6 +56,9 @@ export class MemberIncarnation {
   #queue: ReplicaEvent[] = [];
   #isStepping = false;
   #isSteadyTick = false;
+  #isIdleTick = false;
+  /** Whether anything but a read has happened during this tick. */
+  #wasActive = false;
   #checkpointing: Promise<void> = Promise.resolve();
 
   /** Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED. */
@@ -145,6 +150,7 @@ export class MemberIncarnation {
   step(event: ReplicaEvent): void {
     const { clock } = this.#options.deps;
     this.#queue.push(event);
+    this.#wasActive ||= event.type !== 'tick' && event.type !== 'read';
     if (this.#isStepping) return;
     this.#isStepping = true;
     try {
@@ -157,8 +163,11 @@ export class MemberIncarnation {
     } finally {
       this.#isStepping = false;
     }
-    // The election after a crash must not wait for a long tick to end.
-    if (this.#isSteadyTick && this.#replica?.hasLeader === false && !this.#isOver) this.#armTick();
+    if (this.#isOver) return;
+    const isLeaderless = this.#replica?.hasLeader === false;
+    if (isLeaderless) this.#boot?.keepAsking();
+    // Neither the election after a crash, nor a new member or lease, must wait for a long tick to end.
+    if ((this.#isSteadyTick && isLeaderless) || (this.#isIdleTick && this.#wasActive)) this.#armTick();
   }
 
   get #isOver(): boolean {
@@ -204,15 +213,19 @@ export class MemberIncarnation {
     this.#isSteadyTick = this.#replica?.hasLeader === true;
     const { lengthMs, electionTicks } = this.#pace.beginTick(isLeader, clock.monotonicMs(), this.#isSteadyTick);
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(lengthMs, () => {
+    this.#isIdleTick = !this.#wasActive && this.#replica?.isIdle === true;
+    this.#wasActive = false;
+    const onDue = (): void => {
       this.#isSteadyTick = false;
+      this.#isIdleTick = false;
       // What has arrived while this process did something else is read before time is counted: else a late leader looks dead.
       setImmediate(() => {
         if (this.#isOver) return;
         this.step({ type: 'tick', electionTicks });
         if (!this.#isOver) this.#armTick();
       });
-    });
+    };
+    this.#timer = this.#isIdleTick ? clock.setTimer(IDLE_TICK_MS, onDue, 'coarse') : clock.setTimer(lengthMs, onDue);
   }
 
   #carryOut(effect: ReplicaEffect): void {

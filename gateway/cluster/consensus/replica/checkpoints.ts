@@ -48,6 +48,10 @@ export class Checkpoints {
     this.#isDemanded = true;
   }
 
+  get isTaking(): boolean {
+    return this.#taking !== undefined;
+  }
+
   get isDue(): boolean {
     if (this.#taking !== undefined || this.#writing !== undefined) return false;
     if (this.#isDemanded) return true;

@@ -108,6 +108,10 @@ export class GroupState {
     this.takeCheckpoint();
   }
 
+  get isTakingCheckpoint(): boolean {
+    return this.#checkpoints.isTaking;
+  }
+
   /** Goes on with the checkpoint that is being taken, if there is one. */
   takeCheckpoint(): void {
     const snapshot = this.#checkpoints.take();

@@ -30,6 +30,8 @@ export interface LeaderDuties {
   end(): void;
   /** Commands to propose now. */
   due(nowMs: number): Uint8Array[];
+  /** True if nothing falls due until another command is applied. */
+  readonly isIdle?: boolean;
 }
 
 /** A member of the group, as people and the transport know it. */

@@ -28,6 +28,10 @@ export class Lessor {
     return this.#terms !== undefined;
   }
 
+  get hasLeases(): boolean {
+    return (this.#terms?.size ?? 0) > 0;
+  }
+
   becameLeader(leases: Iterable<Lease>, nowMs: number): void {
     this.#terms = new Map();
     this.#earliestEndMs = Number.POSITIVE_INFINITY;

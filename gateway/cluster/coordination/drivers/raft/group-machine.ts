@@ -88,6 +88,10 @@ export class GroupMachine implements StateMachine, LeaderDuties {
     return commands.map((command) => encodeRequest({ id: this.nextId(), command }));
   }
 
+  get isIdle(): boolean {
+    return this.#renewed.size === 0 && !this.#lessor.hasLeases;
+  }
+
   nextId(): RequestId {
     return { client: this.#client, sequence: ++this.#sequence };
   }
