@@ -7,20 +7,25 @@ export interface HistoryOptions extends FileOptions {
   device?: string | undefined;
 }
 
-/** The rows of a CSV file that have values, each with a valid device id. Throws FILE_INVALID. */
+/** The rows of a CSV file that have values, in batches, each with a valid device id. Throws FILE_INVALID. */
 export async function* csvHistory(
   file: TextFile,
   options: HistoryOptions,
   siteTimeZone: string,
-): AsyncGenerator<TableRow> {
+): AsyncGenerator<Iterable<TableRow>> {
   const { report } = file;
-  const { devices, rows } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
+  const { devices, batches } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {
     throw report.error(`--device would merge the rows of ${devices.length} devices; omit it`);
   }
   const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');
   const ids = new Map(devices.map((name) => [name, deviceId(options.device ?? (name || fileName))]));
-  for await (const row of rows) {
-    if (Object.keys(row.values).length > 0) yield { ...row, device: ids.get(row.device) ?? deviceId(row.device) };
+  function* usable(rows: Iterable<TableRow>): Generator<TableRow> {
+    for (const row of rows) {
+      if (Object.keys(row.values).length === 0) continue;
+      row.device = ids.get(row.device) ?? deviceId(row.device);
+      yield row;
+    }
   }
+  for await (const rows of batches) yield usable(rows);
 }

@@ -1,4 +1,4 @@
-import { headOf, NS_PER_UNIT, type TextFile } from '../../../core/data-files/index.ts';
+import { headOf, NS_PER_UNIT, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
 import { isNestedDeeper, messageOf } from '../../../core/errors/index.ts';
 import {
   type DecodeOptions,
@@ -44,7 +44,7 @@ export async function* recordedReadings(
     return;
   }
   const readings: (RecordedReading & { tsMs: number })[] = [];
-  for await (const { line, device, timeNs, values } of csvHistory(file, options, decoding.timeZone)) {
+  const add = ({ line, device, timeNs, values }: TableRow): void => {
     for (const [name, value] of Object.entries(values)) {
       // sensor.hall_temperature is the temperature of sensor.hall.
       const metric = monitored.find(
@@ -64,7 +64,8 @@ export async function* recordedReadings(
     }
     if (readings.length > CSV_READINGS_MAX)
       throw file.report.error(`the table exceeds the limit of ${CSV_READINGS_MAX} monitored values`);
-  }
+  };
+  for await (const rows of csvHistory(file, options, decoding.timeZone)) for (const row of rows) add(row);
   yield* readings.sort((a, b) => a.tsMs - b.tsMs);
 }
 

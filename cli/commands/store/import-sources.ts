@@ -7,8 +7,9 @@ import {
   type TableRow,
   type TextFile,
 } from '../../../core/data-files/index.ts';
-import { ReadingPoint } from '../../../core/protocol/index.ts';
-import { encodePoint } from '../../../gateway/outputs/line-protocol/index.ts';
+import { isProbe, MEASUREMENTS, type Point, textField } from '../../../core/protocol/index.ts';
+import { encodeLine, encodeSeries } from '../../../gateway/outputs/line-protocol/index.ts';
+import { RecentTimestamps } from './recent-timestamps.ts';
 
 export type ImportFormat = 'csv' | 'line-protocol';
 
@@ -73,37 +74,49 @@ export class TimestampScaler {
 
 /** Rows as the points that a gateway would write, in line protocol. Adds each device to `devices`. */
 export async function* pointLines(
-  rows: AsyncIterable<TableRow>,
+  batches: AsyncIterable<Iterable<TableRow>>,
   { site, report, devices }: { site: string; report: FileReport; devices: Set<string> },
 ): AsyncGenerator<string[]> {
-  let recent = new Map<string, number>();
-  let older = new Map<string, number>();
-  for await (const { line, timeNs, device, series, values } of rows) {
-    const key = [device, timeNs, series].join(' ');
-    const repeats = recent.get(key) ?? older.get(key) ?? 0;
-    if (recent.set(key, repeats + 1).size >= RECENT_ROWS) [older, recent] = [recent, new Map()];
-    if (repeats > 0)
-      report.warn(
-        'a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column',
-        line,
-      );
-    const { measurement, tags, fields } = new ReadingPoint({
-      site,
-      device,
-      metrics: values,
-      timeQuality: 'est',
-      tsMs: 0,
-      boot: undefined,
-      seq: undefined,
-    });
-    // `lattice status` counts the points that have a time quality, and imported ones must not hide a loss.
-    delete fields['tq'];
-    const encoded = encodePoint({ measurement, tags, fields, timeNs: timeNs + BigInt(repeats) });
-    if (typeof encoded !== 'string') {
-      report.skip('a row that cannot be stored', line, encoded.fault);
-      continue;
+  const timestamps = new RecentTimestamps(RECENT_ROWS);
+  const starts = new Map<string, ReturnType<typeof encodeSeries>>();
+  const startOf = (device: string): ReturnType<typeof encodeSeries> => {
+    const measurement = isProbe(device) ? MEASUREMENTS.probe : MEASUREMENTS.reading;
+    const start = encodeSeries({ measurement, tags: { device, site } });
+    starts.set(device, start);
+    return start;
+  };
+  for await (const rows of batches) {
+    const lines: string[] = [];
+    for (const { line, timeNs, device, series, values } of rows) {
+      const repeats = timestamps.count(series === '' ? device : `${device} ${series}`, timeNs);
+      if (repeats > 0)
+        report.warn(
+          'a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column',
+          line,
+        );
+      const start = starts.get(device) ?? startOf(device);
+      const encoded = encodeLine(start, {
+        fields: fieldsOf(values),
+        timeNs: repeats === 0 ? timeNs : timeNs + BigInt(repeats),
+      });
+      if (typeof encoded !== 'string') {
+        report.skip('a row that cannot be stored', line, encoded.fault);
+        continue;
+      }
+      devices.add(device);
+      lines.push(encoded);
     }
-    devices.add(device);
-    yield [encoded];
+    yield lines;
   }
+}
+
+/** Without a time quality: `lattice status` counts the points that have one, and imported ones must not hide a loss. */
+function fieldsOf(values: TableRow['values']): Point['fields'] {
+  const fields: Point['fields'] = {};
+  for (const name in values) {
+    const value = values[name];
+    if (typeof value === 'string') fields[textField(name)] = value;
+    else if (name !== 'tq') fields[name] = Number(value);
+  }
+  return fields;
 }

@@ -67,9 +67,14 @@ function timeColumns({ headings, sample }: Layout, chosen: number | undefined): 
 
 /** The timestamp of a row as one text. */
 export function timeText(cells: readonly string[], { time }: Columns): string {
+  if (time.length === 1) return cells[time[0] as number] ?? '';
+  if (time.length === 2) {
+    const day = cells[time[0] as number];
+    const clock = cells[time[1] as number];
+    return day && clock ? `${day} ${clock}` : '';
+  }
   const parts = time.map((column) => cells[column] ?? '');
-  if (parts.includes('')) return '';
-  if (parts.length < 3) return parts.join(' ');
+  if (parts.length === 0 || parts.includes('')) return '';
   const [year, month, day, hour = 0, minute = 0, second = 0] = parts;
   return `${year}-${month}-${day} ${hour}:${minute}:${second}`;
 }

@@ -68,6 +68,8 @@ const ZONE_HOURS = new Map(
 const CLOCK =
   /^(.{6,}?)(?:T|_|,? (?:at |- |@ )?)(\d\d?)[:.](\d\d?)(?:[:.](\d\d?)(?:[.,](\d+))?)?(?: ?([ap])\.? ?m\.?)? ?(.*)$/i;
 const COMPACT = /^((?:18|19|20)\d\d)(\d\d)(\d\d)(?:[T_ -]?(\d\d)(?::?(\d\d)(?::?(\d\d(?:\.\d+)?))?)?(Z|[+-]\d{4})?)?$/;
+/** Digits only, with a 24-hour clock. */
+const NUMERIC = /^\d{1,4}[-./]\d\d?[-./]\d{2,4}[T ]\d\d?:[0-5]\d(?::[0-5]\d(?:[.,]\d{1,9})?)?(?:Z|[+-]\d\d:?\d\d)?$/;
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i;
 const ZONE = /^(?:[A-Z]{2,5}|[Zz]|(?:UTC|GMT)? ?[+-]\d\d?(?::?\d\d)?|)$/;
 const CELL_LENGTH_MAX = 100;
@@ -86,19 +88,57 @@ export function zoneOffsetMs(zone: string): number | undefined {
 
 /** Parses a date with an optional time and zone. Unlike Date.parse, it never guesses the order of day and month. */
 export function parseDate(cell: string): DateCell | undefined {
-  if (cell.length > CELL_LENGTH_MAX) return undefined;
+  return NUMERIC.test(cell) ? parseNumeric(cell) : parseWritten(cell);
+}
+
+/** Fast path for a cell that matches NUMERIC. */
+function parseNumeric(cell: string): DateCell | undefined {
+  const digit = (at: number): number => cell.charCodeAt(at) - 0x30;
+  const isDigit = (at: number): boolean => at < cell.length && digit(at) >= 0 && digit(at) <= 9;
+  const pair = (at: number): number => 10 * digit(at) + digit(at + 1);
+  const colon = cell.indexOf(':');
+  const hasTens = isDigit(colon - 2);
+  let clockS = (hasTens ? pair(colon - 2) : digit(colon - 1)) * 3_600 + pair(colon + 1) * 60;
+  let at = colon + 3;
+  if (cell.startsWith(':', at)) {
+    clockS += pair(at + 1);
+    at += 3;
+  }
+  let fractionNs = 0;
+  if (cell.startsWith('.', at) || cell.startsWith(',', at)) {
+    for (let unitNs = 1e8; isDigit(++at); unitNs /= 10) fractionNs += digit(at) * unitNs;
+  }
+  const localMs = localMsOf(cell.slice(0, colon - (hasTens ? 3 : 2)), clockS);
+  return localMs && { localMs, fractionNs, zone: cell.slice(at), hasClock: true };
+}
+
+export function parseWritten(cell: string): DateCell | undefined {
+  if (cell.length > CELL_LENGTH_MAX || (/^\d+$/.test(cell) && !COMPACT.test(cell))) return undefined;
   const text = canonical(cell);
   const [, date = text, hours, minutes = 0, seconds = 0, fraction = '', half, zone = ''] = CLOCK.exec(text) ?? [];
   const hour = half === undefined ? Number(hours ?? 0) : (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0);
   const clockS = hour * 3_600 + Number(minutes) * 60 + Number(seconds);
-  if (clockS > 86_400 || Number(minutes) > 59 || Number(seconds) > 60 || !ZONE.test(zone)) return undefined;
-  const localMs: DateCell['localMs'] = {};
-  for (const [order, year, month, day] of readingsOf(date)) {
-    const dayMs = midnightMs(year, Number(month), Number(day));
-    if (dayMs !== undefined) localMs[order] = dayMs + clockS * 1_000;
+  if (Number(minutes) > 59 || Number(seconds) > 60 || !ZONE.test(zone)) return undefined;
+  const localMs = localMsOf(date, clockS);
+  const fractionNs = Number(fraction.padEnd(9, '0').slice(0, 9));
+  return localMs && { localMs, fractionNs, zone, hasClock: hours !== undefined };
+}
+
+/** Midnight for each field order that gives a valid date. Consecutive rows mostly share their date. */
+let last: { date: string; days: { order: Reading[0]; dayMs: number }[] } = { date: '', days: [] };
+
+function localMsOf(date: string, clockS: number): DateCell['localMs'] | undefined {
+  if (date !== last.date) {
+    const days = readingsOf(date).flatMap(([order, year, month, day]) => {
+      const dayMs = midnightMs(year, Number(month), Number(day));
+      return dayMs === undefined ? [] : [{ order, dayMs }];
+    });
+    last = { date, days };
   }
-  if (Object.keys(localMs).length === 0) return undefined;
-  return { localMs, fractionNs: Number(fraction.padEnd(9, '0').slice(0, 9)), zone, hasClock: hours !== undefined };
+  if (last.days.length === 0 || clockS > 86_400) return undefined;
+  const localMs: DateCell['localMs'] = {};
+  for (const { order, dayMs } of last.days) localMs[order] = dayMs + clockS * 1_000;
+  return localMs;
 }
 
 /** Rewrites the rarer spellings as date, time, zone. */

@@ -32,11 +32,16 @@ const OTHER =
   '°[CF]?|deg ?[CF]?|[CFK]|%(?: ?R?H| ?rH)?|pp[mb]|dB[mA]?|rpm|mph|kn|psi|(?:in|mm) ?Hg|in|ft|gal|mins?|h|hours?|days?|Mil|Bil';
 const UNIT = new RegExp(`^(?:(?:${[...PREFIXES.keys()].join('|')})?(?:${SCALABLE})|${OTHER})(?:/\\w{1,3})?$`);
 
-const PLAIN = /^-?\d+(?:\.\d\d?)?$/;
 const PARTS = /^([+-]?)([.,]?\d(?:[\d.,' ]*[\d.])?)(e[+-]?\d+)?(-?) ?(.*)$/i;
 const POINT = /^(?:\d*|[1-9]\d{0,2}(?:[,' ]\d{3})+|[1-9]\d?(?:,\d\d)+,\d{3})(?:\.\d*)?$/;
 const COMMA = /^(?:\d*|[1-9]\d{0,2}(?:[.' ]\d{3})+)(?:,\d+)?$/;
 const CELL_LENGTH_MAX = 64;
+/** So many digits are exact in a double, so one division rounds them correctly. */
+const EXACT_DIGITS = 15;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const POINT_MARK = 0x2e;
+const COMMA_MARK = 0x2c;
 
 export function isUnit(text: string): boolean {
   return isConvertibleUnit(text) || UNIT.test(text.normalize('NFKC'));
@@ -44,8 +49,36 @@ export function isUnit(text: string): boolean {
 
 /** Parses a number as spreadsheets format it: grouped, with either decimal mark, any minus notation, and a unit. */
 export function parseNumber(cell: string): NumberCell | undefined {
+  return parsePlain(cell) ?? parseFormatted(cell);
+}
+
+/** Fast path for a minus, digits and one mark between them. */
+export function parsePlain(cell: string): NumberCell | undefined {
+  const start = cell.charCodeAt(0) === MINUS ? 1 : 0;
+  if (cell.length === start || cell.length - start > EXACT_DIGITS) return undefined;
+  let digits = 0;
+  let divisor = 1;
+  let markAt = 0;
+  for (let at = start; at < cell.length; at++) {
+    const code = cell.charCodeAt(at);
+    if (code >= ZERO && code <= ZERO + 9) {
+      digits = digits * 10 + (code - ZERO);
+      if (markAt > 0) divisor *= 10;
+    } else if ((code === POINT_MARK || code === COMMA_MARK) && markAt === 0 && at > start && at < cell.length - 1)
+      markAt = at;
+    else return undefined;
+  }
+  const whole = start === 0 ? digits : -digits;
+  if (markAt === 0) return { point: whole, comma: whole, unit: '' };
+  const isGroup = divisor === 1_000 && markAt - start <= 3 && cell.charCodeAt(start) !== ZERO;
+  const grouped = isGroup ? whole : Number.NaN;
+  return cell.charCodeAt(markAt) === POINT_MARK
+    ? { point: whole / divisor, comma: grouped, unit: '' }
+    : { point: grouped, comma: whole / divisor, unit: '' };
+}
+
+export function parseFormatted(cell: string): NumberCell | undefined {
   if (cell.length > CELL_LENGTH_MAX) return undefined;
-  if (PLAIN.test(cell)) return { point: Number(cell), comma: cell.includes('.') ? Number.NaN : Number(cell), unit: '' };
   // Normalization would turn 10² into 102.
   if (/\d\p{No}/u.test(cell)) return undefined;
   const text = cell

@@ -14,44 +14,115 @@ export interface CsvRecord {
 }
 
 const RECORD_BYTES_MAX = 1024 ** 2;
+/** Within RECORD_BYTES_MAX in any script. */
+const SIMPLE_LENGTH_MAX = RECORD_BYTES_MAX / 4;
 
 /** The records of a file's first lines, as far as this separator can parse them. */
 export function sampleRecords(lines: readonly string[], separator: string): CsvRecord[] {
-  const text = lines.map((line) => prepared(line, separator)).join('');
+  const text = textOf(lines, separator);
   return parseSync(text, { ...optionsOf(separator), skip_records_with_error: true }) as unknown as CsvRecord[];
 }
 
-/** Streams the non-empty records below the header. Throws FILE_INVALID. */
+/**
+ * Streams the non-empty records below the header, in batches. Throws FILE_INVALID.
+ * Lines are split here, several times faster than by csv-parse, which takes over from the first line that is not simple.
+ */
 export async function* readRecords(
   batches: LineBatches | string[][],
   { separator, headerEnd }: { separator: string; headerEnd: number },
   report: FileReport,
-): AsyncGenerator<CsvRecord> {
+): AsyncGenerator<CsvRecord[]> {
+  const source = (async function* () {
+    yield* batches;
+  })();
+  let number = 0;
+  for await (const batch of source) {
+    const records: CsvRecord[] = [];
+    for (let at = 0; at < batch.length; at++) {
+      if (++number <= headerEnd) continue;
+      const raw = splitSimple(prepared(batch[at] as string, separator), separator);
+      if (raw === undefined) {
+        yield records;
+        return yield* parseRest(number - 1, batch.slice(at), source, separator, report);
+      }
+      const record = recordOf(raw, number);
+      if (record !== null) records.push(record);
+    }
+    yield records;
+  }
+}
+
+async function* parseRest(
+  linesBefore: number,
+  first: string[],
+  rest: LineBatches,
+  separator: string,
+  report: FileReport,
+): AsyncGenerator<CsvRecord[]> {
   async function* text(): AsyncGenerator<string> {
-    let number = 0;
-    for await (const batch of batches)
-      yield batch.map((line) => (++number > headerEnd ? prepared(line, separator) : '\n')).join('');
+    // Empty lines keep the line numbers in the parser's messages right.
+    yield '\n'.repeat(linesBefore) + textOf(first, separator);
+    for await (const batch of rest) yield textOf(batch, separator);
   }
   try {
-    yield* pipeline(text(), parse(optionsOf(separator)), () => {});
+    const parser = pipeline(text(), parse(optionsOf(separator)), () => {});
+    for await (const record of parser) {
+      const records: CsvRecord[] = [record];
+      while (parser.readableLength > 0) records.push(parser.read());
+      yield records;
+    }
   } catch (error) {
     throw error instanceof CsvError ? report.error(error.message) : error;
   }
 }
 
+/** Undefined unless quotes occur only in pairs, around a whole cell. */
+function splitSimple(text: string, separator: string): string[] | undefined {
+  if (separator.length !== 1 || separator === '"' || text.length > SIMPLE_LENGTH_MAX) return undefined;
+  const cells: string[] = [];
+  let quote = text.indexOf('"');
+  for (let start = 0, end = 0; start <= text.length; start = end + 1) {
+    if (quote === start) {
+      end = text.indexOf('"', start + 1) + 1;
+      if (end === 0 || (end < text.length && text[end] !== separator)) return undefined;
+      cells.push(text.slice(start + 1, end - 1));
+      quote = text.indexOf('"', end);
+    } else {
+      end = text.indexOf(separator, start);
+      if (end < 0) end = text.length;
+      if (quote >= 0 && quote < end) return undefined;
+      cells.push(text.slice(start, end));
+    }
+  }
+  return cells;
+}
+
+function textOf(lines: readonly string[], separator: string): string {
+  return lines.map((line) => `${prepared(line, separator)}\n`).join('');
+}
+
+/** A line has CR and LF only at its end. */
 function prepared(line: string, separator: string): string {
+  let end = line.length;
+  while (end > 0 && (line[end - 1] === '\n' || line[end - 1] === '\r')) end--;
   // Loggers leave NUL bytes after a power cut.
-  const text = line.replace(/[\r\n\0]/g, '');
-  return `${separator === ' ' ? text.trim().replace(/\s+/g, ' ') : text}\n`;
+  const text = line.includes('\0') ? line.slice(0, end).replaceAll('\0', '') : line.slice(0, end);
+  return separator === ' ' ? text.trim().replace(/\s+/g, ' ') : text;
+}
+
+/** Takes over `cells`. */
+function recordOf(cells: string[], line: number): CsvRecord | null {
+  const width = cells.length;
+  for (let at = 0; at < width; at++) {
+    const cell = (cells[at] as string).trim();
+    // ="007" is how an export keeps a spreadsheet from dropping zeros.
+    cells[at] = cell.startsWith('=') ? cell.replace(/^="(.*)"$/, '$1') : cell;
+  }
+  while (cells.at(-1) === '') cells.pop();
+  return cells.length === 0 ? null : { line, cells, width };
 }
 
 function optionsOf(delimiter: string): Options {
-  const toRecord = (raw: string[], { lines }: { lines: number }): CsvRecord | null => {
-    // ="007" is how an export keeps a spreadsheet from dropping zeros.
-    const cells = raw.map((cell) => cell.trim().replace(/^="(.*)"$/, '$1'));
-    while (cells.at(-1) === '') cells.pop();
-    return cells.length === 0 ? null : { line: lines, cells, width: raw.length };
-  };
   return {
     delimiter,
     record_delimiter: '\n',
@@ -60,6 +131,6 @@ function optionsOf(delimiter: string): Options {
     relax_column_count: true,
     skip_empty_lines: true,
     max_record_size: RECORD_BYTES_MAX,
-    on_record: toRecord as never,
+    on_record: ((cells: string[], { lines }: { lines: number }) => recordOf(cells, lines)) as never,
   };
 }

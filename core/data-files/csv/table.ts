@@ -36,6 +36,8 @@ export interface Table {
   rowCount: number;
   /** In file order. Can be iterated once. */
   rows: AsyncIterable<TableRow>;
+  /** The same rows, without a promise for each. Iterate one of the two, and each batch to its end. */
+  batches: AsyncIterable<Iterable<TableRow>>;
 }
 
 /**
@@ -50,19 +52,30 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   const reader = new RowReader(layout, options, report);
   const [first, second] = twoPasses(file);
   let rowCount = 0;
-  for await (const record of readRecords(first, layout, report)) {
-    reader.survey(record);
-    rowCount++;
+  for await (const records of readRecords(first, layout, report)) {
+    for (const record of records) reader.survey(record);
+    rowCount += records.length;
   }
-  async function* rows(): AsyncGenerator<TableRow> {
-    let left = rowCount;
-    for await (const record of readRecords(second, layout, report)) {
-      if (left-- === 0) return report.skip('rows that were appended during the read', record.line);
+  // Lazy, so that a caller's warnings and the reader's come in file order.
+  function* rowsOf(records: readonly CsvRecord[]): Generator<TableRow> {
+    for (const record of records) {
       const row = reader.read(record);
       if (row !== undefined) yield row;
     }
   }
-  return { metrics: reader.settle(), devices: [...reader.devices], rowCount, rows: rows() };
+  async function* batches(): AsyncGenerator<Iterable<TableRow>> {
+    let left = rowCount;
+    for await (const records of readRecords(second, layout, report)) {
+      yield rowsOf(records.slice(0, left));
+      const appended = records[left];
+      if (appended !== undefined) return report.skip('rows that were appended during the read', appended.line);
+      left -= records.length;
+    }
+  }
+  async function* rows(): AsyncGenerator<TableRow> {
+    for await (const batch of batches()) yield* batch;
+  }
+  return { metrics: reader.settle(), devices: [...reader.devices], rowCount, rows: rows(), batches: batches() };
 }
 
 class RowReader {
@@ -74,8 +87,9 @@ class RowReader {
   readonly #time: TimeColumn | undefined;
   readonly #valueColumns: number[];
   readonly #missing: Set<string | number>;
-  /** By column number and series. */
-  readonly #values = new Map<string, ValueColumn>();
+  readonly #values: ValueColumn[] = [];
+  /** By series, then by column number. */
+  readonly #bySeries = new Map<string, ValueColumn[]>();
   readonly #names = new Map<ValueColumn, string>();
 
   constructor(layout: Layout, options: TableOptions, report: FileReport) {
@@ -125,7 +139,7 @@ class RowReader {
       throw report.error(`no usable row; the first is ${this.#problemOf(cells) ?? 'empty'}`);
     }
     this.#time?.settle();
-    const columns = [...this.#values.values()];
+    const columns = this.#values;
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
     for (const column of columns) column.settle(marks, decimal, !isReplay);
     for (const column of columns) {
@@ -149,7 +163,9 @@ class RowReader {
     const device = cellAt(cells, this.#columns.device);
     const series = cellAt(cells, this.#columns.long?.metric);
     const timeNs =
-      this.#time === undefined ? 0n : this.#time.read(timeText(cells, this.#columns), `${device}\n${series}`);
+      this.#time === undefined
+        ? 0n
+        : this.#time.read(timeText(cells, this.#columns), series === '' ? device : `${device}\n${series}`);
     if (timeNs === undefined) return skip('a row without a valid timestamp');
     if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
     const values: TableRow['values'] = {};
@@ -165,8 +181,8 @@ class RowReader {
   /** Loggers repeat the header after a restart. A different header would silently change the meaning of the columns. */
   #isHeader({ cells, line }: CsvRecord): boolean {
     const { headings } = this.#layout;
-    if (/^#(?![A-Z/0]+[!?]?$|\d)/.test(cells[0] ?? '') || headings.every((heading, at) => heading === cells[at]))
-      return true;
+    if (cells[0]?.startsWith('#') && /^#(?![A-Z/0]+[!?]?$|\d)/.test(cells[0])) return true;
+    if (headings[0] === cells[0] && headings.every((heading, at) => heading === cells[at])) return true;
     const timeHeading = cellAt(headings, this.#columns.time[0]);
     if (timeHeading === '' || !cells.includes(timeHeading) || cells.some((cell) => /^\d/.test(cell))) return false;
     throw this.#report.error('a table with other columns starts here; put each table in its own file', line);
@@ -193,13 +209,16 @@ class RowReader {
   }
 
   #column(at: number, series: string): ValueColumn {
-    const known = this.#values.get(`${at} ${series}`);
+    const columns = this.#bySeries.get(series) ?? [];
+    const known = columns[at];
     if (known !== undefined) return known;
-    if (this.#values.size >= METRICS_MAX)
+    if (this.#values.length >= METRICS_MAX)
       throw this.#report.error(`the table exceeds the limit of ${METRICS_MAX} metrics`);
     const heading = at === this.#columns.long?.value ? '' : cellAt(this.#layout.headings, at);
     const column = new ValueColumn([series, heading].filter(Boolean).join('.'), this.#report);
-    this.#values.set(`${at} ${series}`, column);
+    columns[at] = column;
+    this.#bySeries.set(series, columns);
+    this.#values.push(column);
     return column;
   }
 

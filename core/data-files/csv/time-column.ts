@@ -26,7 +26,8 @@ export interface TimeOptions extends FileOptions {
 
 /** The unit of a Unix timestamp, by its magnitude. */
 export function epochUnit(value: number): Precision {
-  return (['s', 'ms', 'us'] as const).find((_, power) => value < 1e11 * 1_000 ** power) ?? 'ns';
+  if (value < 1e14) return value < 1e11 ? 's' : 'ms';
+  return value < 1e17 ? 'us' : 'ns';
 }
 
 /** Reads timestamps in two passes: `survey` every cell, `settle` on one format, then `read` every cell. */
@@ -40,6 +41,8 @@ export class TimeColumn {
   /** The first cell of each sort; `dmy` and `mdy` fit that order and not the other. */
   readonly #first: Partial<Record<'any' | 'ambiguous' | 'dmy' | 'mdy', Example>> = {};
   readonly #lastMs = new Map<string, number>();
+  /** The zone of the previous cell. */
+  #zone = { text: '', offsetMs: undefined as number | undefined };
   #stepMs = 0;
   #hasFractions = false;
   /** Positive if the rows mostly run forward in time. */
@@ -65,7 +68,7 @@ export class TimeColumn {
       this.#hasFractions ||= !Number.isInteger(value);
     } else if (date !== undefined) this.#surveyDate(date, { line, text });
     else return;
-    const position = value ?? (Object.values(date?.localMs ?? {})[0] as number);
+    const position = value ?? firstOf(date as DateCell);
     this.#direction += Math.sign(position - (this.#previous ?? position));
     this.#previous = position;
   }
@@ -97,7 +100,7 @@ export class TimeColumn {
 
   #surveyDate({ localMs, zone }: DateCell, example: Example): void {
     this.#counts.date++;
-    if (zone !== '' && zoneOffsetMs(zone) === undefined && this.#options.timeZone === undefined) {
+    if (zone !== '' && this.#offsetMs(zone) === undefined && this.#options.timeZone === undefined) {
       const option = this.#report.option('timeZone', 'AREA/CITY');
       throw this.#report.error(
         `the time zone in "${example.text}" is unknown or ambiguous; set ${option}`,
@@ -106,7 +109,8 @@ export class TimeColumn {
     }
     if (localMs.certain !== undefined) return;
     for (const order of Object.keys(localMs)) this.#fits[order as DateOrder]++;
-    if (new Set(Object.values(localMs)).size > 1) this.#first.ambiguous ??= example;
+    if (this.#first.ambiguous === undefined && new Set(Object.values(localMs)).size > 1)
+      this.#first.ambiguous = example;
     if ('dmy' in localMs !== 'mdy' in localMs) this.#first['dmy' in localMs ? 'dmy' : 'mdy'] ??= example;
   }
 
@@ -156,8 +160,13 @@ export class TimeColumn {
     throw report.error(`the date "${ambiguous.text}" is ambiguous; set ${choice(orders)}`, ambiguous.line);
   }
 
+  #offsetMs(zone: string): number | undefined {
+    if (zone !== this.#zone.text) this.#zone = { text: zone, offsetMs: zoneOffsetMs(zone) };
+    return this.#zone.offsetMs;
+  }
+
   #instant(localMs: number, zone: string, series: string): bigint {
-    const offsetMs = zoneOffsetMs(zone || this.#headingZone);
+    const offsetMs = this.#offsetMs(zone || this.#headingZone);
     return BigInt(offsetMs === undefined ? this.#fromLocal(localMs, series) : localMs - offsetMs) * NS_PER_UNIT.ms;
   }
 
@@ -183,6 +192,10 @@ export class TimeColumn {
   }
 }
 
+function firstOf({ localMs }: DateCell): number {
+  return localMs.certain ?? localMs.dmy ?? localMs.mdy ?? (localMs.ymd as number);
+}
+
 function numberOf(text: string): number | undefined {
   const value = NUMBER.test(text) ? Number(text.replace(',', '.')) : Number.NaN;
   return Math.abs(value) < 2 ** 63 ? value : undefined;
@@ -205,6 +218,7 @@ function elapsedUnit(heading: string): Precision {
 
 /** Exact, since a double cannot hold a timestamp in nanoseconds. */
 function scaled(text: string, unit: Precision): bigint {
+  if (/^\d+$/.test(text)) return BigInt(text) * NS_PER_UNIT[unit];
   const [, whole, fraction = '', exponent = 'e0'] = NUMBER.exec(text) ?? [];
   return (
     (BigInt(`${whole}${fraction}`) * NS_PER_UNIT[unit] * 10n ** BigInt(exponent.slice(1))) /

@@ -2,7 +2,7 @@ import { convertUnit, type MetricValue, metricOf, parseValue } from '../../proto
 import type { DecimalMark } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { splitUnit } from './headings.ts';
-import { type NumberCell, parseNumber, provenMark, rescale } from './numbers.ts';
+import { type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
 
 /** Leading zeros, or more digits than a double holds. */
 const IDENTIFIER = /^(?:0\d{2,}|\d{16,})$/;
@@ -42,7 +42,7 @@ export class ValueColumn {
       return;
     }
     this.#counts.numbers++;
-    if (IDENTIFIER.test(cell)) this.#counts.identifiers++;
+    if ((cell.startsWith('0') || cell.length > 15) && IDENTIFIER.test(cell)) this.#counts.identifiers++;
     if (this.#units.size < UNITS_MAX) this.#units.add(value.unit || unit || this.#headingUnit);
     const mark = provenMark(value);
     if (mark !== undefined) this.marks.add(mark);
@@ -79,7 +79,11 @@ export class ValueColumn {
     if (typeof value === 'string')
       return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
     if (typeof value === 'boolean') return Number(value);
-    if (PLACEHOLDER.test(cell) && (cell.startsWith('-') || !this.metric?.includes('pressure'))) {
+    if (
+      cell.includes('999') &&
+      PLACEHOLDER.test(cell) &&
+      (cell.startsWith('-') || !this.metric?.includes('pressure'))
+    ) {
       report.warn(`"${this.label}" has ${cell}; if that means no value, set ${report.option('missing', cell)}`, line);
     }
     const converted = this.#convert(value[provenMark(value) ?? this.#mark], value.unit || unit || this.#headingUnit);
@@ -106,7 +110,7 @@ export class ValueColumn {
 
 /** Null means unavailable. */
 function parseCell(cell: string): NumberCell | boolean | string | null {
-  const number = parseNumber(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
+  const number = parsePlain(cell) ?? parseFormatted(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
   if (number !== undefined) return number;
   const flag = BOOLEAN.exec(cell);
   if (flag !== null) return flag[1] !== undefined;

@@ -17,6 +17,11 @@ const STAMP_MAX = INT64_MAX - 1n;
  * What line protocol has no form for (a line break or an ending backslash in a name, a point without a field) is a fault.
  */
 export function encodePoint(point: Point): string | PointFault {
+  return encodeLine(encodeSeries(point), point);
+}
+
+/** The start of a line: its measurement and tags. */
+export function encodeSeries(point: Pick<Point, 'measurement' | 'tags'>): string | PointFault {
   if (point.measurement === '') return { fault: 'the measurement has no name' };
   if (!isWritable(point.measurement)) return { fault: `the measurement ${show(point.measurement)} cannot be written` };
   // A measurement needs no escape of `=`, but a backslash before one would be taken for it.
@@ -30,6 +35,13 @@ export function encodePoint(point: Point): string | PointFault {
       return { fault: `the tag ${show(name)} cannot be written` };
     line += `,${writtenKey}=${writtenValue}`;
   }
+  return line;
+}
+
+/** `series` is a result of `encodeSeries`, which many points can share. */
+export function encodeLine(series: string | PointFault, point: Pick<Point, 'fields' | 'timeNs'>): string | PointFault {
+  if (typeof series !== 'string') return series;
+  let line = series;
   let separator = ' ';
   for (const name of Object.keys(point.fields)) {
     const text = encodeValue(point.fields[name]);
