@@ -67,6 +67,11 @@ export class Engine {
   #tenure: AbortController | undefined;
   #seenMs = new Map<string, number>();
   #isCaughtUp = false;
+  #rulesVersion = 0;
+  /** Whether this gateway's own report is recent. A lone gateway without rules makes none. */
+  #isReporting = false;
+  /** Resumes the loops that have nothing to do. */
+  readonly #sleepers: (() => void)[] = [];
   /** Until then, by the monotonic clock, the site's state is not judged. */
   #warmMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
@@ -79,7 +84,13 @@ export class Engine {
     const targets = new Targets({ ...options, mirror }, this.signal);
     this.#options = options;
     [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
-    this.#writer = new InboxWriter({ group, mirror, gateway, bootId: randomDigits(random, 1, 16) });
+    this.#writer = new InboxWriter({
+      group,
+      mirror,
+      gateway,
+      bootId: randomDigits(random, 1, 16),
+      onQueued: () => this.#wake(),
+    });
     this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector });
     this.reports = new Reports(agreement.transport, clock);
     this.quorum = new QuorumAlarm({ site, mirror, targets, clock });
@@ -101,21 +112,36 @@ export class Engine {
       ...(trust === undefined ? [] : [trust.onStep((step) => this.#onStep(step))]),
       agreement.onMembers((names) => {
         if (names.length > 0) this.gateways = names;
+        this.#wake();
       }),
       agreement.onLeadership((token) => {
         this.#tenure?.abort();
         this.#tenure = token === undefined ? undefined : new AbortController();
       }),
     ];
+    const isInUse = (): boolean => this.#isInUse();
+    const hasUnsent = (): boolean => this.#writer.unsent > 0;
+    const canLead = (): boolean => this.#isReporting && isInUse();
+    // A peer needs this gateway's report as soon as it sees a rule.
+    const needsReport = (): boolean => {
+      const isNeeded = isInUse() || this.gateways.length > 1;
+      this.#isReporting &&= isNeeded;
+      return isNeeded;
+    };
     this.#running = [
-      this.mirror.run(signal, () => this.#writer.forgetApplied()),
+      this.mirror.run(signal, () => this.#onMirrored()),
       // Apart from the flush, which blocks while there is no quorum.
-      this.#every(INTERVAL_MS.round, async () => this.watcher.tick(clock.wallMs(), this.#isCaughtUp)),
-      this.#every(INTERVAL_MS.flush, () => this.#writer.flush(signal)),
-      this.#every(INTERVAL_MS.report, () => this.#report()),
-      this.#every(INTERVAL_MS.round, () => this.#lead()),
-      this.#every(INTERVAL_MS.quorum, () => this.#checkQuorum()),
+      this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
+      this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
+      this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
+      this.#every(INTERVAL_MS.round, canLead, () => this.#lead()),
+      this.#every(INTERVAL_MS.quorum, isInUse, () => this.#checkQuorum()),
     ];
+  }
+
+  /** Resolves when `reports` has a recent one of this gateway. */
+  async refreshReport(): Promise<void> {
+    if (!this.#isReporting) this.reports.share(await this.#ownReport(), this.gateways);
   }
 
   /** Safe twice. Call it after ingestion has stopped and before the agreement does. */
@@ -125,6 +151,7 @@ export class Engine {
     while (!this.signal.aborted && this.#writer.unsent > 0 && clock.monotonicMs() < deadlineMs)
       await delay(clock, INTERVAL_MS.flush);
     this.#stopped.abort();
+    this.#wake();
     this.#tenure?.abort();
     for (const stop of this.#stops.splice(0)) stop();
     await Promise.all([...this.#running, this.#dispatcher.idle()]);
@@ -143,9 +170,37 @@ export class Engine {
     };
   }
 
-  async #every(intervalMs: number, work: () => Promise<void>): Promise<void> {
+  /** False once the last rule is gone and everything that followed from it is done. */
+  #isInUse(): boolean {
+    const { revision, rules, states, inbox, queue } = this.mirror;
+    const records = rules.size + states.size + inbox.size + queue.size;
+    return revision === 0 || records > 0 || this.watcher.isHolding || this.quorum.isLost;
+  }
+
+  #onMirrored(): void {
+    this.#writer.forgetApplied();
+    // The watcher needs the time before the first rule meets a reading.
+    if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
+    this.#rulesVersion = this.mirror.rulesVersion;
+    this.#wake();
+  }
+
+  #tick(): void {
+    this.watcher.tick(this.#options.clock.wallMs(), this.#isCaughtUp);
+  }
+
+  #wake(): void {
+    for (const resume of this.#sleepers.splice(0)) resume();
+  }
+
+  /** Has no timer while `isNeeded` is false; `#wake` checks it again. */
+  async #every(intervalMs: number, isNeeded: () => boolean, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options;
     while (!this.signal.aborted) {
+      if (!isNeeded()) {
+        await new Promise<void>((resolve) => this.#sleepers.push(resolve));
+        continue;
+      }
       await work().catch((error: unknown) => {
         const isPassing = PASSING.includes(codeOf(error)) || (error as Error).name === 'AbortError';
         log[isPassing ? 'debug' : 'error'](
@@ -158,11 +213,19 @@ export class Engine {
   }
 
   async #report(): Promise<void> {
+    try {
+      this.reports.share(await this.#ownReport(), this.gateways);
+    } finally {
+      this.#isReporting = true;
+      this.#wake();
+    }
+  }
+
+  async #ownReport(): Promise<Report> {
     const own = await this.#options.report();
     this.#isCaughtUp = own.currentShards.length > 0;
     const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
-    const report = { ...own, currentShards, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
-    this.reports.share(report, this.gateways);
+    return { ...own, currentShards, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
   }
 
   async #lead(): Promise<void> {

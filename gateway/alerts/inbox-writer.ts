@@ -27,6 +27,8 @@ export interface InboxWriterOptions {
   gateway: string;
   /** Differs between runs of this gateway. */
   bootId: string;
+  /** There is something to flush. */
+  onQueued: () => void;
 }
 
 /** Passes this gateway's observations to the leader through the KV store, and remembers them until the leader has applied them. */
@@ -62,6 +64,7 @@ export class InboxWriter {
     const queued = { rule, observation };
     this.#queue.push(queued);
     getOrCreate(this.inFlight, observation.device, () => new Map()).set(rule.name, queued);
+    if (this.#queue.length === 1) this.#options.onQueued();
   }
 
   /** Rejects as the KV store does; the next call repeats the same batch. */

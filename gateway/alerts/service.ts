@@ -59,6 +59,7 @@ export class AlertService {
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
     const record = await this.#book.add(request, by);
+    await this.engine.refreshReport();
     const nowMs = this.#options.clock.wallMs();
     const sources = this.#sources();
     const rule = this.engine.mirror.rules.get(record.name);

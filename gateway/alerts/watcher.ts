@@ -1,6 +1,8 @@
 import { oneLine } from '../../core/command/output.ts';
-import { isProbe, type MetricValue, type StampedReading, shardOfReading } from '../../core/protocol/index.ts';
+import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
+import { liveValue } from '../devices/registry/index.ts';
+import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   ALERTS_PER_RULE_MAX,
   type DeviceRules,
@@ -67,12 +69,27 @@ export class Watcher {
     this.#options = options;
   }
 
-  /** `receivedMs`: when the broker got it; undefined for backfill and replayed dead letters. */
-  note(reading: StampedReading, receivedMs: number | undefined): void {
+  get hasAnomalyRules(): boolean {
+    return this.#index.hasAnomalies;
+  }
+
+  /** Whether readings wait for a tick. */
+  get isHolding(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Call with each reading that is its device's newest. */
+  note(batch: ReadingBatch, index: number): void {
     const { site, mirror } = this.#options;
     const isLoaded = mirror.revision > 0;
-    if ((isLoaded && this.#currentIndex().isEmpty) || reading.site !== site) return;
-    const { device, tsMs, metrics } = reading;
+    if (isLoaded && this.#currentIndex().isEmpty) return;
+    const row = (batch.shapes[index] as Shape).device;
+    if (row.site !== site) return;
+    const { device } = row;
+    const tsMs = batch.tsMs[index] as number;
+    // A backfill or a replayed dead letter has no receive time that counts.
+    const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
+    const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
     const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
     if (ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live)) {
       if (receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
@@ -85,14 +102,16 @@ export class Watcher {
     if (takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs) return;
     watched.newestMs = takenMs;
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
-    const merged = held === undefined ? metrics : { ...held.metrics, ...metrics };
     const lagMs = atMs - takenMs;
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
-    if (!isLoaded || receivedMs === undefined || isLate) {
+    const mustWait = !isLoaded || receivedMs === undefined || isLate;
+    if (!mustWait && held === undefined && this.#isQuiet(device, watched, batch, index)) return;
+    const merged = { ...held?.metrics, ...metricsOf(batch, index) };
+    if (mustWait) {
       if (this.#held.size >= DEVICES_MAX) this.#held.clear();
       // A device that is sending its buffer gains on the present, which extends the wait. A slow clock does not.
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
-      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: shardOfReading(reading) });
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
       return;
     }
     if (held !== undefined) this.#held.delete(device);
@@ -106,9 +125,17 @@ export class Watcher {
     this.#check(rule, device, this.#watched(device), metrics, seenMs, false);
   }
 
-  /** Call after the anomaly detector has seen the reading. */
-  noteDetected({ site, device, tsMs }: StampedReading): void {
-    if (!this.#index.hasAnomalies || site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
+  /** Passes the readings to the anomaly detector one at a time, so that the rules see an anomaly that ends within the batch. */
+  noteAnomalies(batch: ReadingBatch, from: number, to: number, detector: Pick<Detector, 'noteBatch'>): void {
+    for (let index = from; index < to; index++) {
+      if (batch.has(index, FLAGS.known)) continue;
+      detector.noteBatch(batch, index, index + 1);
+      this.#noteDetected((batch.shapes[index] as Shape).device, batch.tsMs[index] as number);
+    }
+  }
+
+  #noteDetected({ site, device }: DeviceRow, tsMs: number): void {
+    if (site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
     const watched = this.#watched(device);
     for (const rule of watched.rules.anomalies) {
       const metric = 'metric' in rule.condition ? rule.condition.metric : undefined;
@@ -139,6 +166,20 @@ export class Watcher {
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
     this.lagging.clear();
+  }
+
+  /** Whether the device has no alert and the reading breaches no rule, which spares most readings the evaluation. */
+  #isQuiet(device: string, watched: Watched, batch: ReadingBatch, index: number): boolean {
+    const { mirror, writer } = this.#options;
+    const { series, metricCount } = batch.shapes[index] as Shape;
+    for (const { metric, low, high } of watched.rules.thresholds) {
+      for (let field = 0; field < metricCount; field++) {
+        if (series[field]?.name !== metric) continue;
+        const value = batch.value(index, field);
+        if (!(typeof value === 'number' && value > low && value < high)) return false;
+      }
+    }
+    return !mirror.open.has(device) && !writer.inFlight.has(device);
   }
 
   #evaluate(device: string, watched: Watched, metrics: Metrics, atMs: number, isLate: boolean): void {
@@ -210,4 +251,12 @@ export class Watcher {
     this.#devices.set(device, watched);
     return watched;
   }
+}
+
+function metricsOf(batch: ReadingBatch, index: number): Metrics {
+  const { series, metricCount } = batch.shapes[index] as Shape;
+  const metrics: Metrics = {};
+  for (let field = 0; field < metricCount; field++)
+    metrics[series[field]?.name as string] = liveValue(batch, index, field);
+  return metrics;
 }

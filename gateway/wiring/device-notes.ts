@@ -4,7 +4,6 @@ import {
   type DeviceMeta,
   deviceMetaSchema,
   type NormalReading,
-  type StampedReading,
   valuesOf,
 } from '../../core/protocol/index.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
@@ -12,11 +11,10 @@ import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
-import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 
-export interface DeviceNotes extends Pick<FleetState, 'noteReading' | 'noteAvailability' | 'noteMeta' | 'remove'> {
+export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
-  readonly state?: Pick<FleetState, 'admit' | 'noteFields' | 'noteInput' | 'devices'> | undefined;
+  readonly state?: Pick<FleetState, 'admit' | 'noteValues' | 'noteFields' | 'noteInput' | 'devices'> | undefined;
 }
 
 interface Parts {
@@ -24,8 +22,6 @@ interface Parts {
   discovery: Discovery;
   decoded: DecodedPublisher;
   devices: DeviceNotes;
-  /** `receivedMs` is undefined for a backfill or a replayed dead letter. */
-  onNewest?: (reading: StampedReading, receivedMs: number | undefined) => void;
 }
 
 export function decodeOptionsOf({
@@ -52,8 +48,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
   };
   const sink: IntakeOptions['registry'] = {
     remove: (site, device) => {
-      const entry = registry.get(site, device);
-      if (entry !== undefined && entry.input === undefined) discovery.noteRemoved(entry);
+      const known = registry.find(site, device);
+      if (known !== undefined && known.input === undefined) discovery.noteRemoved(known);
       registry.remove(site, device);
       devices.remove(site, device);
     },
@@ -64,7 +60,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       }
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);
-      if (meta !== undefined || availability !== undefined) decoded.note(site, device);
+      const described = (meta ?? availability) && registry.find(site, device);
+      if (described !== undefined) decoded.note(described);
       if (reading === undefined) return;
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
@@ -73,21 +70,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if (reading.issues ?? reading.units ?? reading.labels)
         devices.state?.noteFields(site, device, reading, receivedMs);
     },
-    noteBatch: (batch, from, to) => {
-      for (let at = from; at < to; at++) {
-        if (batch.has(at, FLAGS.removed)) continue;
-        const { reading, seenMs, unavailable, units } = liveReading(batch, at);
-        const { site, device, metrics } = reading;
-        const isHistory = batch.has(at, FLAGS.history);
-        discovery.noteReading(reading, unavailable);
-        if (!registry.noteReading(reading, seenMs, unavailable, { isLive: batch.has(at, FLAGS.live) })) continue;
-        devices.noteReading(site, device, valuesOf({ metrics, unavailable }), seenMs);
-        parts.onNewest?.(reading, !isHistory && batch.has(at, FLAGS.live | FLAGS.fed) ? seenMs : undefined);
-        if (isHistory || !batch.has(at, FLAGS.decoded)) continue;
-        const tsMs = batch.has(at, FLAGS.receiveTimed) && reading.timeQuality === 'none' ? undefined : reading.tsMs;
-        decoded.note(site, device, { tsMs, metrics, unavailable, units } as NormalReading);
-      }
-    },
+    noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),
     noteAvailability: (site, device, availability) => {
       registry.noteAvailability(site, device, availability);
       devices.noteAvailability(site, device, availability);
@@ -98,26 +81,6 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     },
   };
   return sink;
-}
-
-/** One reading of a batch, as live state sees it. */
-export function liveReading(
-  batch: ReadingBatch,
-  at: number,
-): Pick<Shape, 'unavailable' | 'units'> & { reading: StampedReading; seenMs: number } {
-  const { series, metricCount, unavailable, units } = batch.shapes[at] as Shape;
-  const reading = batch.reading(at);
-  const stored = reading.metrics;
-  if (metricCount < series.length) {
-    reading.metrics = {};
-    for (const { name } of series.slice(0, metricCount)) {
-      // Live state keeps the word: `off` may be one of several modes.
-      const word = typeof stored[name] === 'boolean' ? stored[`"${name}`] : undefined;
-      reading.metrics[name] = word ?? (stored[name] as number);
-    }
-  }
-  const seenMs = batch.has(at, FLAGS.history) ? reading.tsMs : (batch.receivedMs[at] as number);
-  return { reading, seenMs, unavailable, units };
 }
 
 function dropFields(reading: NormalReading, reasons: ReadonlyMap<string, string> | undefined): void {

@@ -6,7 +6,6 @@ import {
   parseShardTopic,
   type StateStatus,
   shardOf,
-  type Values,
 } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { type Answer, answerQuery, parseQuery } from '../analytics/queries/index.ts';
@@ -15,7 +14,7 @@ import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FleetState, SiteLink } from '../devices/live-state/index.ts';
-import { type DeviceEntry, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
+import { CHANGE, type DeviceEntry, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
 import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import type { GatewayDeps } from './deps.ts';
@@ -109,12 +108,12 @@ export class FleetParts implements DeviceNotes {
   }
 
   /** Keeps the last-seen times of this gateway's own devices right when mesh time steps. */
-  followClockSteps(registry: Pick<DeviceRegistry, 'entries'>): void {
+  followClockSteps(registry: Pick<DeviceRegistry, 'devices'>): void {
     shiftLastSeenOnSteps({
       trust: this.#options.site.timeTrust,
       clock: this.#options.deps.clock,
-      entries: () => registry.entries(),
-      onShifted: ({ site, device }, seenMs) => this.noteReading(site, device, {}, seenMs),
+      entries: () => registry.devices(),
+      onShifted: (device) => this.#state?.noteValues(device, CHANGE.state),
       signal: this.#stopped.signal,
     });
   }
@@ -139,10 +138,6 @@ export class FleetParts implements DeviceNotes {
     if (parsed?.kind !== 'sync') return undefined;
     this.#siteLink.deliver(parsed.device, payload);
     return Promise.resolve();
-  }
-
-  noteReading(site: string, device: string, values: Values, seenMs: number): void {
-    this.#state?.noteReading(site, device, values, seenMs);
   }
 
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {

@@ -49,7 +49,7 @@ import {
 } from '../pipeline/replication/index.ts';
 import type { Amendment, Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
-import { FLAGS, SeriesTable } from '../series/index.ts';
+import { SeriesTable } from '../series/index.ts';
 import { BufferCare } from './buffer-care.ts';
 import type { GatewayDeps } from './deps.ts';
 import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
@@ -66,7 +66,6 @@ const PACES = {
   low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
-const DECODED_INTERVAL_MS = 500;
 const BEHIND_INTERVAL_MS = 5_000;
 
 export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, 'progress.json');
@@ -143,7 +142,16 @@ export class Readings {
       bufferFault: () => (this.fault ? { code: codeOf(this.fault), detail: messageOf(this.fault) } : undefined),
     });
     this.#unstored = new Unstored({ ...options, notices, watch: this.watch });
-    this.registry = new DeviceRegistry((entry) => this.discovery.noteChanged(entry));
+    this.registry = new DeviceRegistry(this.table, {
+      onDescribed: (device) => this.discovery.noteDescribed(device),
+      beforeToggle: (device) => this.discovery.noteToggle(device),
+      onNewest: (device, change, batch, index) => {
+        this.discovery.noteValues(device, change);
+        this.#decoded.noteReading(device, batch, index);
+        devices.state?.noteValues(device, change);
+        this.watcher?.note(batch, index);
+      },
+    });
     this.discovery = new Discovery({
       ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
       publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
@@ -161,6 +169,7 @@ export class Readings {
       publish: (topic, payload) => publish(topic, payload, false),
     });
     this.#decoded = new DecodedPublisher({
+      clock,
       deviceOf: (site, device) => devices.state?.devices.get(site, device),
       // A live view catches up with the device's next reading.
       publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
@@ -175,7 +184,6 @@ export class Readings {
           discovery: this.discovery,
           decoded: this.#decoded,
           devices,
-          onNewest: (reading, receivedMs) => this.watcher?.note(reading, receivedMs),
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         assertRoom: () => this.#care.bounds.assertRoom(),
@@ -184,10 +192,8 @@ export class Readings {
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
           devices.gatherer?.noteBatch(batch, from, to);
-          for (let at = from; at < to; at++) {
-            this.alerts.noteBatch(batch, at, at + 1);
-            if (!batch.has(at, FLAGS.known)) this.watcher?.noteDetected(batch.reading(at));
-          }
+          if (this.watcher?.hasAnomalyRules) this.watcher.noteAnomalies(batch, from, to, this.alerts);
+          else this.alerts.noteBatch(batch, from, to);
         },
         onRepeated: (reading, verdict) => {
           if (verdict === 'duplicate') devices.gatherer?.add(reading.site, 'duplicates');
@@ -267,9 +273,7 @@ export class Readings {
     for (const store of this.#options.stores) this.#rewrites.look(store);
     this.#care.start();
     this.retimer.start();
-    this.discovery.start();
     this.#timers.push(
-      repeat(clock, DECODED_INTERVAL_MS, () => this.#decoded.flush()),
       repeat(clock, PROGRESS_CHECK_MS, () => this.#saveIfDue()),
       repeat(clock, LATENCY_PERIOD_MS, () => this.latency.rotate()),
     );
@@ -279,6 +283,7 @@ export class Readings {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.discovery.stop();
+    this.#decoded.stop();
     await this.retimer.stop();
     await this.#care.stop();
     await this.#rewrites.stop();

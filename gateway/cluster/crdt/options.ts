@@ -22,6 +22,8 @@ export interface SharedStateOptions {
   link: SyncLink;
   /** Part of the state on disk is lost; other replicas may have it. */
   onDamage?: () => Promise<void>;
+  /** Lets writers that defer their writes make them before a backup. */
+  beforeExport?: () => void;
   /** Between two writes to the disk, and so between two pushes, in ms. */
   flushIntervalMs: number;
   pullIntervalMs: number;

@@ -290,6 +290,7 @@ export class SharedState {
 
   /** The frames of a checkpoint file that needs no log, and starts a new replica at the named gateway. */
   async exportCheckpoint(name: string): Promise<Buffer[]> {
+    this.#options.beforeExport?.();
     for (;;) {
       await this.#until(() => this.isWhole, CHECKPOINT_TIMEOUT_MS);
       const version = this.version();

@@ -9,7 +9,9 @@ export const stateConfigSchema = z.strictObject({
     .min(50)
     .max(600_000)
     .default(1_000)
-    .describe('Interval for sharing changed last values; ten times as long with `buffer.wear: low`.'),
+    .describe(
+      "Interval for sharing changed last values; ten times as long with `buffer.wear: low`. A lone gateway saves a device's changing numbers once in 30 intervals.",
+    ),
   metricNamesMax: z
     .int()
     .min(100)

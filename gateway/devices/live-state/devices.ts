@@ -2,6 +2,7 @@ import { type DeviceMeta, deviceMetaSchema, isProbe, type MetricValue } from '..
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
 import { issuesOf } from './field-notes.ts';
+import type { LastValues } from './last-values.ts';
 import {
   AVAILABILITY_LEAF,
   DEVICES,
@@ -20,13 +21,16 @@ type Doc = ReturnType<SharedState['state']['doc']> & object;
 /** The devices of the whole fleet, as this gateway knows them by the shared state: its own, and those of all other gateways. */
 export class SharedDevices {
   readonly #state: SharedState['state'];
+  readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;
 
-  constructor(state: SharedState['state']) {
+  constructor(state: SharedState['state'], own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>) {
     this.#state = state;
+    this.#own = own;
   }
 
   /** In the order of their keys. */
   *entries(): Generator<DeviceEntry> {
+    this.#own.refresh();
     const docs = [...this.#state.docs(DEVICES)].sort((one, other) => (one.key < other.key ? -1 : 1));
     for (const doc of docs) {
       const entry = entryOf(doc);
@@ -36,6 +40,7 @@ export class SharedDevices {
 
   /** The newest value of a metric, of each device that has any; in no order that means anything. */
   *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
+    this.#own.refresh();
     for (const doc of this.#state.docs(DEVICES)) {
       const value = doc.leaf(metricLeaf(metric))?.value;
       const { site, device } = nameOf(doc);
@@ -45,12 +50,14 @@ export class SharedDevices {
 
   /** When each device of a site last sent a reading. */
   *lastSeen(site: string): Generator<[device: string, seenMs: number]> {
+    const unsaved = this.#own.unsavedSeenMs();
     for (const doc of this.#state.docs(DEVICES)) {
-      const [name, seenMs] = [nameOf(doc), seenMsOf(doc)];
+      const [name, seenMs] = [nameOf(doc), unsaved.get(doc.key) ?? seenMsOf(doc)];
       if (name.site === site && seenMs !== undefined && !isProbe(name.device)) yield [name.device, seenMs];
     }
   }
 
+  /** Its values and last-seen time may lag behind the registry's; see `complete`. */
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc);

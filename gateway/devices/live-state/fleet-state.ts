@@ -7,6 +7,7 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
 import type { Agreement } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
+import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
 import { type FieldNote, FieldNotes } from './field-notes.ts';
@@ -65,17 +66,22 @@ export class FleetState {
     this.#options = options;
     this.shared = shared;
     this.#link = link;
-    this.devices = new SharedDevices(shared.state);
     this.#budget = new MetricBudget(shared.state, options.clock, options.config.metricNamesMax);
     this.#lastValues = new LastValues({
       clock: options.clock,
       intervalMs: options.config.lastValueIntervalMs * (options.isLowWear ? LOW_WEAR_FACTOR : 1),
-      write: (place, value) => {
-        if (shared.state.leaf(place)?.value !== value) shared.write(place, value);
+      isAlone: () => options.otherSites.length === 0 && this.#members.every((member) => member === options.name),
+      write: (key, leaf, value) => {
+        if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
+      },
+      // Another gateway may have removed a decoded device that goes on reporting here.
+      onWritten: ({ row, input }) => {
+        if (input !== undefined) this.noteInput(row.site, row.device, input);
       },
       onFlushed: () => this.#fieldNotes.flush(),
       onRefused: (error) => this.#noteFull(error),
     });
+    this.devices = new SharedDevices(shared.state, this.#lastValues);
   }
 
   /** Rejects when the disk cannot be used at all. */
@@ -98,6 +104,9 @@ export class FleetState {
       ...(options.isAlone && {
         onDamage: () => recordDamage(dataDir, { code: 'STATE_DAMAGED', file: directory, lost: STATE_LOSS }),
       }),
+      beforeExport: () => {
+        if (opened !== undefined) opened.#lastValues.flush();
+      },
       hlc: transport?.hlc ?? new HlcClock(stamps),
       link: {
         send: (to, message) => {
@@ -125,7 +134,6 @@ export class FleetState {
     const { agreement } = this.#options;
     this.#link?.start();
     this.shared.start();
-    this.#lastValues.start();
     if (agreement === undefined) {
       this.shared.setPeers([], []);
       return;
@@ -154,8 +162,9 @@ export class FleetState {
     this.#link?.stop();
   }
 
-  noteReading(site: string, device: string, values: Values, seenMs: number): void {
-    this.#lastValues.note(deviceKey(site, device), values, seenMs);
+  /** The device's values or last-seen time have changed. `change` has the CHANGE bits. */
+  noteValues(device: LiveDevice, change: number): void {
+    this.#lastValues.note(device, change);
   }
 
   /** Records the first value of each new metric, which reserves its name. Returns the reasons for refused names. */
@@ -171,6 +180,7 @@ export class FleetState {
 
   noteFields(site: string, device: string, note: FieldNote, seenMs: number): void {
     this.#fieldNotes.note(deviceKey(site, device), note, seenMs);
+    this.#lastValues.flushSoon();
   }
 
   /** Fields that were not stored as they were sent, since startup. */

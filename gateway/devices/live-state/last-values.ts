@@ -1,76 +1,100 @@
-import type { MetricValue, Values } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import type { Place, StateValue } from '../../cluster/crdt/index.ts';
-import { DEVICES, metricLeaf, SEEN_LEAF } from './places.ts';
+import type { MetricValue } from '../../../core/protocol/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
+import { metricLeaf, SEEN_LEAF } from './places.ts';
 
-/** Devices whose newest values wait for the next write; beyond, the state is written at once. */
-const PENDING_MAX = 10_000;
+/** Above the registry's limit. At this many, all are written at once. */
+const PENDING_MAX = 25_000;
+/** Without a peer, a device whose numbers keep changing is written only once in this many intervals. */
+const ALONE_INTERVALS = 30;
 
 export interface LastValuesOptions {
   clock: Clock;
   intervalMs: number;
-  write: (place: Place, value: StateValue) => void;
+  /** Whether no other gateway or site reads the state. */
+  isAlone: () => boolean;
+  /** `key`: site/device. */
+  write: (key: string, leaf: string, value: MetricValue | null) => void;
+  onWritten?: (device: LiveDevice) => void;
   /** Called after each flush. */
   onFlushed?: () => void;
   /** The state did not take it. */
   onRefused: (error: unknown) => void;
 }
 
-interface Pending {
-  values: Record<string, MetricValue | null>;
-  seenMs: number;
-}
-
 /**
- * The newest values of devices on their way to the shared state: gathered for a while, since what a device says ten times a second need not
- * be told ten times a second to everybody.
+ * Copies the changed devices' latest values from the registry to the CRDT state, once per interval. On a lone gateway that copy
+ * only has to survive a restart, so a device that reports often is written less often, and a reader calls `refresh` first.
  */
 export class LastValues {
   readonly #options: LastValuesOptions;
-  #pending = new Map<string, Pending>();
-  #timer: Timer | undefined;
+  readonly #pending = new DeviceQueue('save');
+  readonly #timer: OnDemandTimer;
+  #completeMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LastValuesOptions) {
     this.#options = options;
+    this.#timer = new OnDemandTimer(options.clock, options.intervalMs, () => this.#flushDue());
   }
 
-  start(): void {
-    this.#timer ??= repeat(this.#options.clock, this.#options.intervalMs, () => this.flush());
-  }
-
-  /** Writes what waits. */
+  /** Writes what is pending. */
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer.cancel();
     this.flush();
   }
 
-  /** `key`: site/device. */
-  note(key: string, values: Values, seenMs: number): void {
-    const pending = this.#pending.get(key);
-    if (pending === undefined) this.#pending.set(key, { values: { ...values }, seenMs });
-    else {
-      Object.assign(pending.values, values);
-      pending.seenMs = seenMs;
-    }
+  /** `change` has the CHANGE bits. */
+  note(device: LiveDevice, change: number): void {
+    // A switch or a mode may not be reported again for days.
+    if (change & CHANGE.state) device.savedMs = Number.NEGATIVE_INFINITY;
+    this.#pending.add(device);
+    this.#timer.arm();
     if (this.#pending.size >= PENDING_MAX) this.flush();
   }
 
-  flush(): void {
-    const pending = this.#pending;
-    this.#pending = new Map();
-    for (const [key, { values, seenMs }] of pending) {
-      try {
-        for (const name in values) this.#write(key, metricLeaf(name), values[name] as MetricValue | null);
-        this.#write(key, SEEN_LEAF, Math.round(seenMs));
-      } catch (error) {
-        this.#options.onRefused(error);
-      }
-    }
-    this.#options.onFlushed?.();
+  /** Asks for a flush, for the sake of `onFlushed`. */
+  flushSoon(): void {
+    this.#timer.arm();
   }
 
-  #write(key: string, leaf: string, value: MetricValue | null): void {
-    this.#options.write({ collection: DEVICES, key, leaf }, value);
+  /** Afterwards the state lags by at most one interval. */
+  refresh(): void {
+    const { clock, intervalMs, isAlone } = this.#options;
+    if (isAlone() && clock.monotonicMs() - this.#completeMs >= intervalMs) this.flush();
+  }
+
+  /** By site/device: the last-seen times that the state may lack. */
+  unsavedSeenMs(): Map<string, number | undefined> {
+    const devices = this.#options.isAlone() ? this.#pending.waiting : [];
+    return new Map(devices.map(({ row, lastSeenMs }) => [row.key, lastSeenMs]));
+  }
+
+  flush(): void {
+    this.#completeMs = this.#options.clock.monotonicMs();
+    this.#write(this.#pending.take());
+  }
+
+  #flushDue(): void {
+    const { clock, intervalMs, isAlone } = this.#options;
+    const dueMs = isAlone() ? clock.monotonicMs() - ALONE_INTERVALS * intervalMs : Number.POSITIVE_INFINITY;
+    this.#write(this.#pending.takeIf(({ savedMs }) => savedMs <= dueMs));
+    if (this.#pending.size > 0) this.#timer.arm();
+  }
+
+  #write(devices: readonly LiveDevice[]): void {
+    const { clock, write, onWritten, onRefused, onFlushed } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const device of devices) {
+      const { key } = device.row;
+      device.savedMs = nowMs;
+      try {
+        device.takeUnsaved((name, value) => write(key, metricLeaf(name), value));
+        write(key, SEEN_LEAF, Math.round(device.lastSeenMs as number));
+        onWritten?.(device);
+      } catch (error) {
+        onRefused(error);
+      }
+    }
+    onFlushed?.();
   }
 }

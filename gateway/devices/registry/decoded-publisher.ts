@@ -1,46 +1,96 @@
-import { type Decoded, deviceKey, meshTopic, type NormalReading, valuesOf } from '../../../core/protocol/index.ts';
-import type { DeviceEntry } from './device-registry.ts';
+import { type Decoded, meshTopic, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
+import type { DeviceEntry, LiveDevice } from './live-device.ts';
 
+const FLUSH_MS = 500;
 /** Messages per flush. The other devices wait, so a busy fleet costs live views latency and not the pipeline throughput. */
 const FLUSH_MAX = 200;
 /** At the limit, further devices are skipped until their next reading. */
 const PENDING_MAX = 20_000;
+/** Per device; at the limit the oldest shape's metrics wait for their next reading. */
+const SHAPES_MAX = 256;
+const NO_TIME = TIME_QUALITIES.indexOf('none');
 
 export interface DecodedPublisherOptions {
+  clock: Clock;
   deviceOf: (site: string, device: string) => Pick<DeviceEntry, 'availability' | 'meta'> | undefined;
   /** QoS 0; never throws. */
   publish: (topic: string, payload: string) => void;
 }
 
+interface Pending {
+  readings: number;
+  /** NaN if the device sent no timestamp. */
+  tsMs: number;
+  /** Of the readings since the last message. Their values are the device's latest. */
+  shapes: readonly Shape[];
+}
+
 /** Publishes `decoded` for subscribers that cannot read a device's own messages. One message covers all since the last flush. */
 export class DecodedPublisher {
   readonly #options: DecodedPublisherOptions;
-  readonly #pending = new Map<string, { site: string; device: string; message: Decoded }>();
+  readonly #pending = new Map<LiveDevice, Pending>();
+  readonly #timer: OnDemandTimer;
 
   constructor(options: DecodedPublisherOptions) {
     this.#options = options;
+    this.#timer = new OnDemandTimer(options.clock, FLUSH_MS, () => this.#flush());
   }
 
-  note(site: string, device: string, reading?: NormalReading): void {
-    const key = deviceKey(site, device);
-    if (this.#pending.size >= PENDING_MAX && !this.#pending.has(key)) return;
-    const message: Decoded = this.#pending.get(key)?.message ?? { readings: 0, values: {} };
-    this.#pending.set(key, { site, device, message });
-    if (reading === undefined) return;
-    message.readings++;
-    message.ts = reading.tsMs;
-    Object.assign(message.values, valuesOf(reading));
-    if (reading.units !== undefined) message.units = Object.assign(message.units ?? {}, reading.units);
+  stop(): void {
+    this.#timer.cancel();
   }
 
-  flush(): void {
+  /** The device's availability or description has changed. */
+  note(device: LiveDevice): void {
+    this.#pendingOf(device);
+  }
+
+  /** Call with the device's newest reading. Skips canonical messages, which live views read themselves, and backfills. */
+  noteReading(device: LiveDevice, batch: ReadingBatch, index: number): void {
+    if (!batch.has(index, FLAGS.decoded) || batch.has(index, FLAGS.history)) return;
+    const pending = this.#pendingOf(device);
+    if (pending === undefined) return;
+    const shape = batch.shapes[index] as Shape;
+    const isUntimed = batch.has(index, FLAGS.receiveTimed) && batch.timeQuality[index] === NO_TIME;
+    pending.readings++;
+    pending.tsMs = isUntimed ? Number.NaN : (batch.tsMs[index] as number);
+    if (!pending.shapes.includes(shape)) pending.shapes = pending.shapes.slice(1 - SHAPES_MAX).concat(shape);
+  }
+
+  #pendingOf(device: LiveDevice): Pending | undefined {
+    const known = this.#pending.get(device);
+    if (known !== undefined || this.#pending.size >= PENDING_MAX) return known;
+    const pending = { readings: 0, tsMs: Number.NaN, shapes: [] };
+    this.#pending.set(device, pending);
+    this.#timer.arm();
+    return pending;
+  }
+
+  #flush(): void {
     const { deviceOf, publish } = this.#options;
-    for (const [key, { site, device, message }] of [...this.#pending].slice(0, FLUSH_MAX)) {
-      this.#pending.delete(key);
-      const entry = deviceOf(site, device);
+    let left = FLUSH_MAX;
+    for (const [device, pending] of this.#pending) {
+      if (left-- === 0) break;
+      this.#pending.delete(device);
+      const { site, device: name } = device.row;
+      const entry = deviceOf(site, name);
       if (entry === undefined) continue;
       const { availability, meta } = entry;
-      publish(meshTopic(site, device, 'decoded'), JSON.stringify({ ...message, availability, meta }));
+      publish(meshTopic(site, name, 'decoded'), JSON.stringify({ ...messageOf(device, pending), availability, meta }));
     }
+    if (this.#pending.size > 0) this.#timer.arm();
   }
+}
+
+function messageOf(device: LiveDevice, { readings, tsMs, shapes }: Pending): Decoded {
+  const message: Decoded = { readings, values: {} };
+  if (!Number.isNaN(tsMs)) message.ts = tsMs;
+  for (const { series, metricCount, unavailable = [], units } of shapes) {
+    const names = series.slice(0, metricCount).map(({ name }) => name);
+    for (const name of names.concat(unavailable)) message.values[name] = device.get(name) ?? null;
+    if (units !== undefined) message.units = Object.assign(message.units ?? {}, units);
+  }
+  return message;
 }

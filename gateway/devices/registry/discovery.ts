@@ -1,14 +1,9 @@
-import {
-  type DiscoveryForm,
-  discoveryMessages,
-  entityStateTopic,
-  isProbe,
-  type MetricValue,
-  type StampedReading,
-} from '../../../core/protocol/index.ts';
-import { repeat, type Timer } from '../../../core/time/index.ts';
-import type { DeviceEntry, DeviceRegistry } from './device-registry.ts';
+import { type DiscoveryForm, discoveryMessages, entityStateTopic } from '../../../core/protocol/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import { DeviceQueue } from './device-queue.ts';
+import type { DeviceRegistry } from './device-registry.ts';
 import { EntityStates, type EntityStatesOptions } from './entity-states.ts';
+import { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
 
 /** Metrics of a device mostly arrive together; waiting this long makes one message of them. */
 const GATHER_MS = 500;
@@ -29,54 +24,51 @@ export interface DiscoveryOptions extends EntityStatesOptions {
  */
 export class Discovery {
   readonly #options: DiscoveryOptions;
-  readonly #pending = new Set<DeviceEntry>();
-  /** A value of each metric that a device has, from which follows what kind of sensor it is: also while that is unavailable. */
-  readonly #samples = new WeakMap<DeviceEntry, Record<string, MetricValue>>();
-  readonly #removed = new WeakSet<DeviceEntry>();
+  readonly #pending = new DeviceQueue('announce');
+  /** Devices whose messages are to be cleared. */
+  readonly #removed: LiveDevice[] = [];
   readonly #states: EntityStates;
-  #timer: Timer | undefined;
+  readonly #timer: OnDemandTimer;
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
-    this.#states = new EntityStates(options);
-  }
-
-  start(): void {
-    this.#timer ??= repeat(this.#options.clock, GATHER_MS, () => this.#announce());
+    this.#timer = new OnDemandTimer(options.clock, GATHER_MS, () => this.#round());
+    this.#states = new EntityStates(options, () => this.#timer.arm());
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer.cancel();
+    this.#states.stop();
   }
 
-  noteChanged(entry: DeviceEntry): void {
-    if (!isAnnounced(entry)) return;
-    this.#sample(entry);
-    this.#pending.add(entry);
+  noteDescribed(device: LiveDevice): void {
+    if (!isAnnounced(device)) return;
+    this.#pending.add(device);
+    this.#timer.arm();
   }
 
-  /** Call before the registry merges the reading. */
-  noteReading({ site, device, metrics }: StampedReading, unavailable?: readonly string[]): void {
-    const entry = this.#options.registry.get(site, device);
-    if (entry === undefined || !isAnnounced(entry)) return;
-    // A restored metric that was unavailable has no entity until its type is known.
-    const samples = this.#samples.get(entry) ?? {};
-    for (const name in metrics) if (!Object.hasOwn(samples, name)) this.#pending.add(entry);
-    this.#states.noteReading(entry, metrics, unavailable !== undefined);
+  /** Call before a reading changes one of the device's booleans. */
+  noteToggle(device: LiveDevice): void {
+    this.#states.keepTransition(device);
+  }
+
+  /** `change` has the CHANGE bits. */
+  noteValues(device: LiveDevice, change: number): void {
+    if (change === 0 || !isAnnounced(device)) return;
+    this.#states.schedule(device, (change & CHANGE.toggle) !== 0);
   }
 
   /** Clears the device's discovery messages in the next round. */
-  noteRemoved(entry: DeviceEntry): void {
-    this.#removed.add(entry);
-    this.#pending.add(entry);
+  noteRemoved(device: LiveDevice): void {
+    this.#removed.push(device);
+    this.#timer.arm();
   }
 
   /** Home Assistant has started: everything is new to it. */
   announceAll(): void {
     const { registry, shared } = this.#options;
-    for (const entry of shared?.owned() ?? []) if (isAnnounced(entry)) registry.restore(entry);
-    for (const entry of registry.entries()) this.noteChanged(entry);
+    for (const entry of shared?.owned() ?? []) if (entry.input === undefined) registry.restore(entry);
+    for (const device of registry.devices()) this.noteDescribed(device);
   }
 
   /** Home Assistant has stopped. When it returns, the retained values must not be older than those it has seen. */
@@ -84,57 +76,56 @@ export class Discovery {
     this.#states.retainAll();
   }
 
-  #sample(entry: DeviceEntry): Record<string, MetricValue> {
-    const samples = this.#samples.get(entry) ?? {};
-    for (const [name, value] of Object.entries(entry.metrics)) if (value !== null) samples[name] = value;
-    this.#samples.set(entry, samples);
-    return samples;
+  /** What changes meanwhile, or could not be published, is left for the next round. */
+  async #round(): Promise<void> {
+    const removed = this.#removed.splice(0, PER_ROUND_MAX);
+    const changed = this.#pending.take(PER_ROUND_MAX - removed.length);
+    if (this.#removed.length + this.#pending.size > 0) this.#timer.arm();
+    await Promise.all([
+      ...removed.map((device) => this.#clear(device).catch(() => this.noteRemoved(device))),
+      ...changed.map((device) => this.#announce(device).catch(() => this.noteDescribed(device))),
+    ]);
+    await this.#states.flush();
   }
 
-  #isCurrent(entry: DeviceEntry): boolean {
-    return this.#options.registry.get(entry.site, entry.device) === entry;
-  }
-
-  async #announce(): Promise<void> {
-    const round = [...this.#pending].slice(0, PER_ROUND_MAX);
+  async #announce(device: LiveDevice): Promise<void> {
+    const { publish, shared } = this.#options;
+    // A device without a metric has nothing to show yet.
+    if (device.row.isDeleted || Object.keys(device.samples()).length === 0) return;
+    const known = shared?.get(device.row.site, device.row.device);
+    if (known !== undefined) device.restore(known);
     await Promise.all(
-      round.map(async (entry) => {
-        // What changes while it is announced is announced in the next round.
-        this.#pending.delete(entry);
-        // A device without a metric has nothing to show yet.
-        if (Object.keys(this.#sample(entry)).length === 0) return;
-        // What could not be published is tried again there, too.
-        await this.#publish(entry).catch(() => this.#pending.add(entry));
-      }),
+      this.#messages(device, known).map(({ topic, payload }) => publish(topic, JSON.stringify(payload), true)),
     );
-    await this.#states.flush((entry) => this.#isCurrent(entry));
+    this.#states.schedule(device, true);
   }
 
-  async #publish(entry: DeviceEntry): Promise<void> {
-    const { publish, softwareVersion, form, registry, shared } = this.#options;
-    const known = this.#isCurrent(entry) ? shared?.get(entry.site, entry.device) : undefined;
-    if (known !== undefined) registry.restore(known);
-    const messages = discoveryMessages(
+  async #clear(device: LiveDevice): Promise<void> {
+    const { publish } = this.#options;
+    if (Object.keys(device.samples()).length === 0) return;
+    await Promise.all(this.#messages(device).map(({ topic }) => publish(topic, '', true)));
+    await publish(entityStateTopic(device.row.site, device.row.device), '', true);
+  }
+
+  #messages(device: LiveDevice, known?: DeviceEntry): ReturnType<typeof discoveryMessages> {
+    const { softwareVersion, form } = this.#options;
+    return discoveryMessages(
       {
-        ...entry,
-        metrics: this.#sample(entry),
+        site: device.row.site,
+        device: device.row.device,
+        meta: device.meta,
+        metrics: device.samples(),
         units: known?.units,
         labels: known?.labels,
-        hasAvailability: entry.availability !== undefined,
+        hasAvailability: device.availability !== undefined,
         softwareVersion,
       },
       form,
     );
-    const isRemoved = this.#removed.has(entry);
-    await Promise.all(
-      messages.map(({ topic, payload }) => publish(topic, isRemoved ? '' : JSON.stringify(payload), true)),
-    );
-    if (isRemoved) await publish(entityStateTopic(entry.site, entry.device), '', true);
-    else this.#states.schedule(entry, true);
   }
 }
 
 /** Third-party firmware announces itself. */
-function isAnnounced({ device, input }: DeviceEntry): boolean {
-  return input === undefined && !isProbe(device);
+function isAnnounced({ row, input }: LiveDevice): boolean {
+  return input === undefined && !row.isProbe;
 }

@@ -1,13 +1,12 @@
 import { entityStateTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import type { DeviceEntry } from './device-registry.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { DeviceQueue } from './device-queue.ts';
+import type { LiveDevice } from './live-device.ts';
 
 /** Devices per flush. A larger fleet is served in turn, each device with its latest values. */
 const PER_FLUSH_MAX = 250;
 /** Intermediate states per device and flush; beyond it only the latest is published. */
 const TRANSITIONS_MAX = 8;
-
-type Values = DeviceEntry['metrics'];
 
 export interface EntityStatesOptions {
   clock: Clock;
@@ -23,65 +22,69 @@ export interface EntityStatesOptions {
  */
 export class EntityStates {
   readonly #options: EntityStatesOptions;
-  /** Devices with new values, and the earlier states that must not be skipped, such as a door that was briefly open. */
-  readonly #pending = new Map<DeviceEntry, { transitions: string[]; retain: boolean }>();
-  /** Devices whose retained copy is outdated. */
-  readonly #stale = new Set<DeviceEntry>();
-  #retainedMs: number;
+  readonly #pending = new DeviceQueue('state');
+  /** Those of the pending whose message is to be retained. */
+  readonly #retained = new WeakSet<LiveDevice>();
+  /** Earlier states that must not be skipped, such as a door that was briefly open. */
+  readonly #transitions = new WeakMap<LiveDevice, string[]>();
+  /** Devices whose retained copy may be outdated. */
+  readonly #stale = new DeviceQueue('stale');
+  readonly #retainTimer: OnDemandTimer;
+  readonly #onPending: () => void;
 
-  constructor(options: EntityStatesOptions) {
+  /** `onPending` asks for a flush. */
+  constructor(options: EntityStatesOptions, onPending: () => void) {
     this.#options = options;
-    this.#retainedMs = options.clock.monotonicMs();
+    this.#onPending = onPending;
+    this.#retainTimer = new OnDemandTimer(options.clock, options.retainIntervalMs ?? 60_000, () => this.retainAll());
   }
 
-  /** Call before the reading is merged into the entry. */
-  noteReading(entry: DeviceEntry, values: Values, hasUnavailable: boolean): void {
-    let isChanged = hasUnavailable;
-    let isDiscrete = false;
-    for (const name in values) {
-      if (values[name] === entry.metrics[name]) continue;
-      isChanged = true;
-      isDiscrete ||= typeof values[name] === 'boolean';
-    }
-    if (!isChanged) return;
-    const pending = this.#pending.get(entry);
-    if (isDiscrete && pending !== undefined && pending.transitions.length < TRANSITIONS_MAX) {
-      pending.transitions.push(JSON.stringify(entry.metrics));
-    }
-    this.schedule(entry, isDiscrete);
+  stop(): void {
+    this.#retainTimer.cancel();
   }
 
-  schedule(entry: DeviceEntry, retain: boolean): void {
-    const pending = this.#pending.get(entry);
-    if (pending === undefined) this.#pending.set(entry, { transitions: [], retain });
-    else pending.retain ||= retain;
+  /** Call before a reading changes one of the device's booleans. */
+  keepTransition(device: LiveDevice): void {
+    if (!this.#pending.has(device)) return;
+    const transitions = this.#transitions.get(device) ?? [];
+    if (transitions.length < TRANSITIONS_MAX) transitions.push(JSON.stringify(device.values()));
+    this.#transitions.set(device, transitions);
+  }
+
+  schedule(device: LiveDevice, retain: boolean): void {
+    if (retain) this.#retained.add(device);
+    this.#pending.add(device);
+    this.#onPending();
   }
 
   /** Brings every retained copy up to date with the next flushes. */
   retainAll(): void {
-    this.#retainedMs = this.#options.clock.monotonicMs();
-    for (const entry of this.#stale) this.schedule(entry, true);
-    this.#stale.clear();
+    for (const device of this.#stale.take()) this.schedule(device, true);
   }
 
-  /** Skips the devices that were removed or have moved to another gateway. */
-  async flush(isCurrent: (entry: DeviceEntry) => boolean): Promise<void> {
-    const { clock, publish, retainIntervalMs = 60_000 } = this.#options;
-    if (clock.monotonicMs() - this.#retainedMs >= retainIntervalMs) this.retainAll();
-    const round = [...this.#pending].slice(0, PER_FLUSH_MAX);
-    await Promise.all(
-      round.map(async ([entry, { transitions, retain }]) => {
-        this.#pending.delete(entry);
-        this.#stale.delete(entry);
-        if (!retain) this.#stale.add(entry);
-        const topic = entityStateTopic(entry.site, entry.device);
-        try {
-          for (const payload of transitions) if (isCurrent(entry)) await publish(topic, payload, false);
-          if (isCurrent(entry)) await publish(topic, JSON.stringify(entry.metrics), retain);
-        } catch {
-          this.schedule(entry, retain);
-        }
-      }),
-    );
+  async flush(): Promise<void> {
+    const round = this.#pending.take(PER_FLUSH_MAX);
+    if (this.#pending.size > 0) this.#onPending();
+    await Promise.all(round.map((device) => this.#publish(device)));
+  }
+
+  /** Skips a device that was removed or has moved to another gateway. */
+  async #publish(device: LiveDevice): Promise<void> {
+    const { publish } = this.#options;
+    const { row } = device;
+    const topic = entityStateTopic(row.site, row.device);
+    const transitions = this.#transitions.get(device) ?? [];
+    const retain = this.#retained.delete(device);
+    this.#transitions.delete(device);
+    if (!retain) {
+      this.#stale.add(device);
+      this.#retainTimer.arm();
+    }
+    try {
+      for (const payload of transitions) if (!row.isDeleted) await publish(topic, payload, false);
+      if (!row.isDeleted) await publish(topic, JSON.stringify(device.values()), retain);
+    } catch {
+      this.schedule(device, retain);
+    }
   }
 }

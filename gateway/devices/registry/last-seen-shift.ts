@@ -1,28 +1,31 @@
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../../core/time/index.ts';
-import type { DeviceEntry } from './device-registry.ts';
 
 /** A smaller step is not worth a write for every device. */
 const STEP_MS_MIN = 60_000;
 /** Within this time of a gateway's step, the brokers and the other gateways have stepped too. */
 export const STEP_SPREAD_MS = 7_000;
 
-export interface LastSeenShiftOptions {
+interface Seen {
+  lastSeenMs: number | undefined;
+}
+
+export interface LastSeenShiftOptions<T extends Seen> {
   trust: Pick<TimeTrust, 'onStep'>;
   clock: Clock;
-  entries: () => Iterable<DeviceEntry>;
-  onShifted: (entry: DeviceEntry, lastSeenMs: number) => void;
+  entries: () => Iterable<T>;
+  onShifted: (entry: T) => void;
   signal: AbortSignal;
 }
 
 /** Moves the devices' last-seen times along with each step of mesh time, so that a device stays as long silent as it was. */
-export function shiftLastSeenOnSteps(options: LastSeenShiftOptions): void {
+export function shiftLastSeenOnSteps<T extends Seen>(options: LastSeenShiftOptions<T>): void {
   const stop = options.trust.onStep((step) => {
     if (step.cause !== 'suspend' && Math.abs(step.byMs) >= STEP_MS_MIN) void shift(step, options);
   });
   options.signal.addEventListener('abort', stop, { once: true });
 }
 
-async function shift({ byMs, toMs }: ClockStep, options: LastSeenShiftOptions): Promise<void> {
+async function shift<T extends Seen>({ byMs, toMs }: ClockStep, options: LastSeenShiftOptions<T>): Promise<void> {
   const { clock, entries, onShifted, signal } = options;
   const before = new Map([...entries()].map((entry) => [entry, entry.lastSeenMs]));
   await delay(clock, STEP_SPREAD_MS, signal);
@@ -34,6 +37,6 @@ async function shift({ byMs, toMs }: ClockStep, options: LastSeenShiftOptions): 
     const isByOldClock = isNear(toMs - byMs) || (lastSeenMs === before.get(entry) && !isNear(toMs));
     if (!isByOldClock) continue;
     entry.lastSeenMs = lastSeenMs + byMs;
-    onShifted(entry, entry.lastSeenMs);
+    onShifted(entry);
   }
 }

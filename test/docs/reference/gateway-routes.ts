@@ -39,7 +39,7 @@ import { transactionSchema } from '../../../gateway/cluster/coordination/state/c
 import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.ts';
 import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
 import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
-import type { DeviceEntry } from '../../../gateway/devices/registry/device-registry.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
 import type { RolloutView } from '../../../gateway/devices/rollouts/rollouts.ts';
 import { jobsViewSchema } from '../../../gateway/jobs/scheduler/view.ts';
 import type { ReplayResult } from '../../../gateway/pipeline/dead-letters/replay.ts';

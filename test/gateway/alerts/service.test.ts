@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { entryAt } from '../../../gateway/cluster/audit-log/index.ts';
 import { Site } from './site.ts';
 
@@ -409,4 +409,27 @@ describe('rules', () => {
     const entry = await site.settle(entryAt(site.group, 2));
     expect(entry).toMatchObject({ act: 'alert.add', details: { name: 'rule', by: 'ada' } });
   });
+});
+
+it('sets no timer on a lone gateway before its first rule and after its last', async () => {
+  await site.stop();
+  site = await Site.start(['gateway-1']);
+  const timersSet = async (): Promise<number> => {
+    const setTimer = vi.spyOn(site.clock, 'setTimer');
+    await report(-20, 10 * S);
+    // The in-memory KV store polls its leases every 10 ms.
+    const { length } = setTimer.mock.calls.filter(([delayMs]) => delayMs !== 10);
+    setTimer.mockRestore();
+    return length;
+  };
+  expect(await timersSet()).toBe(0);
+  site.report = { isStoreUp: false };
+  await site.add({ name: 'store', when: 'store unreachable', forMs: 0 });
+  await site.add({ when: WARM });
+  await report(-10);
+  expect(site.sent.map(({ rule, state }) => `${rule} ${state}`).sort()).toEqual(['rule firing', 'store firing']);
+  for (const name of ['rule', 'store']) await site.settle(site.service.remove(name, 'ada'));
+  await site.pass(10 * S);
+  expect(site.states.slice(2)).toEqual(['resolved', 'resolved']);
+  expect(await timersSet()).toBe(0);
 });

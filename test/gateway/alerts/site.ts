@@ -19,7 +19,9 @@ import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../gateway/devices/registry/index.ts';
+import { FLAGS, SeriesTable } from '../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
+import { batchOf } from '../series/batch-of.ts';
 
 const STEP_MS = 250;
 const NAMES = ['gateway-1', 'gateway-2'];
@@ -27,6 +29,7 @@ const NAMES = ['gateway-1', 'gateway-2'];
 interface Gateway {
   service: AlertService;
   detector: Detector;
+  table: SeriesTable;
   lead: (token: number | undefined) => void;
   onFrame?: Parameters<Transport['onFrame']>[1];
 }
@@ -52,9 +55,11 @@ export class Site {
     () => undefined,
   );
   #boots = 0;
+  #names = NAMES;
 
-  static async start(): Promise<Site> {
+  static async start(names = NAMES): Promise<Site> {
     const site = new Site();
+    site.#names = names;
     await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
     shiftLastSeenOnSteps({
       trust: site.#trust,
@@ -63,7 +68,7 @@ export class Site {
       onShifted: () => {},
       signal: new AbortController().signal,
     });
-    for (const name of NAMES) site.boot(name);
+    for (const name of names) site.boot(name);
     await site.pass(20_000);
     return site;
   }
@@ -107,10 +112,11 @@ export class Site {
     };
     const lastSeenMs = isBackfill ? tsMs : receivedMs;
     this.devices.set(device, { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs, metrics });
-    const { service, detector } = this.#first;
-    service.engine.watcher.note(reading, isBackfill ? undefined : receivedMs);
-    detector.note(reading);
-    service.engine.watcher.noteDetected(reading);
+    const { service, detector, table } = this.#first;
+    const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
+    batch.receivedMs[0] = receivedMs;
+    service.engine.watcher.note(batch, 0);
+    service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
   }
 
   stepClock(byMs: number): void {
@@ -150,7 +156,7 @@ export class Site {
 
   boot(name: string): void {
     const detector = new Detector({ by: name, metrics: { temperature: 0.2 }, devicesMax: 10, onAlert: () => {} });
-    const gateway = { detector } as Gateway;
+    const gateway = { detector, table: new SeriesTable() } as Gateway;
     const { group } = this;
     const unavailable = (): Promise<never> =>
       Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
@@ -177,7 +183,7 @@ export class Site {
       agreement: {
         coordinator,
         onLeadership: listen((listener) => Object.assign(gateway, { lead: listener })),
-        onMembers: listen((listener) => listener(NAMES)),
+        onMembers: listen((listener) => listener(this.#names)),
         transport: {
           isUp: (peer) => this.#gateways.has(peer),
           onFrame: (_, listener) => listen(() => Object.assign(gateway, { onFrame: listener }))(undefined),

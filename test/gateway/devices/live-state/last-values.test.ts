@@ -1,21 +1,64 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { LastValues } from '../../../../gateway/devices/live-state/last-values.ts';
+import { liveRegistry } from '../registry/live-registry.ts';
 
-it('gathers the newest values, and lets none stand whose sensor is unavailable', () => {
+function setUp(isAlone: boolean) {
   const clock = new VirtualClock();
-  const written: Record<string, unknown> = {};
+  const site = { isAlone };
+  let written: Record<string, unknown> = {};
   const values = new LastValues({
-    ...{ clock, intervalMs: 1_000 },
-    write: ({ key, leaf }, value) => {
+    clock,
+    intervalMs: 1_000,
+    isAlone: () => site.isAlone,
+    write: (key, leaf, value) => {
       written[`${key} ${leaf}`] = value;
     },
     onRefused: (error) => expect.unreachable(String(error)),
   });
-  values.start();
-  values.note('home/d1', { temperature: 20, humidity: 40 }, 1);
-  values.note('home/d1', { temperature: null }, 2);
-  clock.advance(1_000);
-  expect(written).toEqual({ 'home/d1 =m.temperature': null, 'home/d1 =m.humidity': 40, 'home/d1 =seen': 2 });
+  const { note } = liveRegistry({ onNewest: (device, change) => values.note(device, change) });
+  const writtenAfter = (seconds: number): Record<string, unknown> => {
+    for (let second = 0; second < seconds; second++) clock.advance(1_000);
+    const since = written;
+    written = {};
+    return since;
+  };
+  return { site, values, note, writtenAfter };
+}
+
+it('gathers the newest values, and clears those whose sensor is unavailable', () => {
+  const { note, writtenAfter } = setUp(false);
+  note({ temperature: 20, humidity: 40 });
+  note({}, { atMs: 2, unavailable: ['temperature'] });
+  expect(writtenAfter(1)).toEqual({ 'home/d1 =m.temperature': null, 'home/d1 =m.humidity': 40, 'home/d1 =seen': 2 });
+  note({ humidity: 41 }, { atMs: 3 });
+  expect(writtenAfter(1)).toEqual({ 'home/d1 =m.humidity': 41, 'home/d1 =seen': 3 });
+  expect(writtenAfter(5)).toEqual({});
+});
+
+it('defers the numbers of a device on a lone gateway, but not its first values or a change of state', () => {
+  const { note, writtenAfter } = setUp(true);
+  note({ n: 1, door: false });
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 1 });
+  note({ n: 2, door: false });
+  expect(writtenAfter(29)).toEqual({});
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 2 });
+  note({ door: true });
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.door': true });
+});
+
+it('writes deferred values for a reader, for a new peer, and when it stops', () => {
+  const { site, values, note, writtenAfter } = setUp(true);
+  note({ n: 1 });
+  writtenAfter(1);
+  note({ n: 2 }, { atMs: 2 });
+  expect(values.unsavedSeenMs()).toEqual(new Map([['home/d1', 2]]));
+  values.refresh();
+  expect(writtenAfter(0)).toMatchObject({ 'home/d1 =m.n': 2 });
+  note({ n: 3 }, { atMs: 3 });
+  site.isAlone = false;
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 3 });
+  note({ n: 4 }, { atMs: 4 });
   values.stop();
+  expect(writtenAfter(0)).toMatchObject({ 'home/d1 =m.n': 4 });
 });

@@ -1,16 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { DeviceRegistry, Discovery } from '../../../../gateway/devices/registry/index.ts';
-
-const reading = {
-  site: 'home',
-  device: 'd1',
-  boot: undefined,
-  seq: undefined,
-  tsMs: 0,
-  timeQuality: 'sync' as const,
-  metrics: { temperature: 20 },
-};
+import { Discovery } from '../../../../gateway/devices/registry/index.ts';
+import { liveRegistry } from './live-registry.ts';
 
 const STATE = 'homeassistant/lattice/lattice_home_d1/state';
 
@@ -19,8 +10,12 @@ function setUp() {
   const published: { topic: string; payload: Record<string, unknown> }[] = [];
   const states: [values: unknown, retain: boolean][] = [];
   let failures = 0;
-  const registry: DeviceRegistry = new DeviceRegistry((entry) => discovery.noteChanged(entry));
-  const discovery = new Discovery({
+  const { registry, note } = liveRegistry({
+    onDescribed: (device) => discovery.noteDescribed(device),
+    beforeToggle: (device) => discovery.noteToggle(device),
+    onNewest: (device, change) => discovery.noteValues(device, change),
+  });
+  const discovery: Discovery = new Discovery({
     clock,
     registry,
     softwareVersion: '1.2.3',
@@ -31,7 +26,6 @@ function setUp() {
       else published.push({ topic, payload: JSON.parse(payload) });
     },
   });
-  discovery.start();
   stop = () => discovery.stop();
   const round = async (): Promise<void> => {
     clock.advance(500);
@@ -40,7 +34,7 @@ function setUp() {
   const failNext = (times: number): void => {
     failures = times;
   };
-  return { clock, states, registry, discovery, published, round, failNext };
+  return { note, clock, states, registry, discovery, published, round, failNext };
 }
 
 let stop = (): void => {};
@@ -48,33 +42,33 @@ afterEach(() => stop());
 
 describe('Discovery', () => {
   it('announces a device once for all metrics that come together, and again when there is a new one', async () => {
-    const { registry, published, round } = setUp();
-    registry.noteReading(reading, 1);
-    registry.noteReading({ ...reading, metrics: { humidity: 40 } }, 2);
+    const { note, published, round } = setUp();
+    note({ temperature: 20 });
+    note({ humidity: 40 });
     await round();
     expect(published.map(({ topic }) => topic)).toEqual(['homeassistant/device/lattice_home_d1/config']);
     expect(Object.keys(published[0]?.payload['cmps'] as object)).toEqual(['humidity', 'temperature']);
-    registry.noteReading(reading, 3);
+    note({ temperature: 20 });
     await round();
     expect(published).toHaveLength(1);
-    registry.noteReading({ ...reading, metrics: { co2: 400 } }, 4);
+    note({ co2: 400 });
     await round();
     expect(published).toHaveLength(2);
   });
 
   it('announces also what has come while the device was announced', async () => {
-    const { registry, published, round } = setUp();
-    registry.noteReading(reading, 1);
+    const { note, published, round } = setUp();
+    note({ temperature: 20 });
     const announced = round();
-    registry.noteReading({ ...reading, metrics: { humidity: 40 } }, 2);
+    note({ humidity: 40 });
     await announced;
     await round();
     expect(Object.keys(published.at(-1)?.payload['cmps'] as object)).toEqual(['humidity', 'temperature']);
   });
 
   it('names an availability topic only for a device that has one', async () => {
-    const { registry, published, round } = setUp();
-    registry.noteReading(reading, 1);
+    const { note, registry, published, round } = setUp();
+    note({ temperature: 20 });
     await round();
     const topicsOf = (index: number) => {
       const components = published[index]?.payload['cmps'] as { temperature: { avty: { t: string }[] } } | undefined;
@@ -87,21 +81,18 @@ describe('Discovery', () => {
   });
 
   it('keeps a sensor what it is while it is unavailable', async () => {
-    const { registry, published, round } = setUp();
-    registry.noteReading({ ...reading, metrics: { temperature: 20, door: true } }, 1);
-    registry.noteReading({ ...reading, metrics: { humidity: 40 } }, 2, ['door', 'never seen']);
+    const { note, registry, published, round } = setUp();
+    note({ temperature: 20, door: true });
+    note({ humidity: 40 }, { unavailable: ['door', 'never seen'] });
     expect(registry.get('home', 'd1')?.metrics).toEqual({ temperature: 20, humidity: 40, door: null });
     await round();
     expect(published[0]?.payload['cmps']).toMatchObject({ door: { p: 'binary_sensor' } });
   });
 
   it('merges numbers and retains them once a minute, but skips no change of a binary sensor', async () => {
-    const { clock, states, registry, discovery, round } = setUp();
+    const { clock, states, note, round } = setUp();
     const send = async (...all: Record<string, number | boolean>[]): Promise<unknown> => {
-      for (const metrics of all) {
-        discovery.noteReading({ ...reading, metrics });
-        registry.noteReading({ ...reading, metrics }, 1);
-      }
+      for (const metrics of all) note(metrics);
       await round();
       return states.splice(0);
     };
@@ -117,9 +108,9 @@ describe('Discovery', () => {
   });
 
   it('tries again what could not be published', async () => {
-    const { registry, published, round, failNext } = setUp();
+    const { note, published, round, failNext } = setUp();
     failNext(1);
-    registry.noteReading(reading, 1);
+    note({ temperature: 20 });
     await round();
     expect(published).toHaveLength(0);
     await round();
@@ -127,9 +118,9 @@ describe('Discovery', () => {
   });
 
   it('announces everything again when Home Assistant starts, and never a probe', async () => {
-    const { registry, discovery, published, round } = setUp();
-    registry.noteReading(reading, 1);
-    registry.noteReading({ ...reading, device: 'lattice-doctor-broker-1-1' }, 1);
+    const { note, discovery, published, round } = setUp();
+    note({ temperature: 20 });
+    note({ temperature: 20 }, { device: 'lattice-doctor-broker-1-1' });
     await round();
     discovery.announceAll();
     await round();

@@ -128,7 +128,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     ...{ owns: () => true, beforeCommit: ignore, publish: async () => {} },
     recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
-    devices: { noteReading: ignore, noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
+    devices: { noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
   });
   options.prepare?.(readings);
   await readings.retimer.open();

@@ -5,13 +5,13 @@ import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
-import { registrySink } from './registry-sink.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
 it('shows the newest values of a device also when the clock was ahead and has been set back', async () => {
   const clock = new VirtualClock(NOW_MS + 3_600_000);
-  const registry = new DeviceRegistry(() => {});
+  const table = new SeriesTable();
+  const registry = new DeviceRegistry(table);
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
   const intake = new Intake(
@@ -20,8 +20,8 @@ it('shows the newest values of a device also when the clock was ahead and has be
       log: new MemoryLog(),
       dedupIndex: new DedupIndex(),
       tally,
-      table: new SeriesTable(),
-      registry: registrySink(registry),
+      table,
+      registry,
       onRefused: () => {},
     },
     0,

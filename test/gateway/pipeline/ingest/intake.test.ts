@@ -7,7 +7,6 @@ import { decodeRecord, type Readable, recordPoint } from '../../../../gateway/pi
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
-import { registrySink } from './registry-sink.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const TOPIC = '$shard/7/mesh/v1/home/d1/state';
@@ -15,7 +14,8 @@ const TOPIC = '$shard/7/mesh/v1/home/d1/state';
 function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => true } = {}) {
   const log = new MemoryLog();
   const dedupIndex = new DedupIndex();
-  const registry = new DeviceRegistry(() => {});
+  const table = new SeriesTable();
+  const registry = new DeviceRegistry(table);
   const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
   const tally = new Tally({ written: { stored: 0, rejected: 0 }, unnumbered });
   const refused: { topic: string; code: string }[] = [];
@@ -25,8 +25,8 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
       log,
       dedupIndex,
       tally,
-      table: new SeriesTable(),
-      registry: registrySink(registry),
+      table,
+      registry,
       onRefused: ({ topic, error }) => refused.push({ topic, code: error.code }),
     },
     0,

@@ -1,0 +1,50 @@
+import type { LiveDevice } from './live-device.ts';
+
+/** Each queue's bit in `LiveDevice.queues`. */
+const BITS = { announce: 1, state: 2, stale: 4, save: 8 } as const;
+/** Twice the registry's limit. At this length, devices that have left the registry are dropped. */
+const LENGTH_MAX = 40_000;
+
+/** Changed devices, first in, first out, each at most once. Adding one that already waits costs a bit test. */
+export class DeviceQueue {
+  readonly #bit: number;
+  #devices: LiveDevice[] = [];
+
+  constructor(name: keyof typeof BITS) {
+    this.#bit = BITS[name];
+  }
+
+  get size(): number {
+    return this.#devices.length;
+  }
+
+  get waiting(): readonly LiveDevice[] {
+    return this.#devices;
+  }
+
+  has(device: LiveDevice): boolean {
+    return (device.queues & this.#bit) !== 0;
+  }
+
+  add(device: LiveDevice): void {
+    if (this.has(device)) return;
+    if (this.#devices.length >= LENGTH_MAX) this.takeIf(({ row }) => row.isDeleted);
+    device.queues |= this.#bit;
+    this.#devices.push(device);
+  }
+
+  take(countMax = this.size): LiveDevice[] {
+    return this.#release(this.#devices.splice(0, countMax));
+  }
+
+  takeIf(isDue: (device: LiveDevice) => boolean): LiveDevice[] {
+    const due = this.#release(this.#devices.filter(isDue));
+    if (due.length > 0) this.#devices = this.#devices.filter((device) => this.has(device));
+    return due;
+  }
+
+  #release(devices: LiveDevice[]): LiveDevice[] {
+    for (const device of devices) device.queues &= ~this.#bit;
+    return devices;
+  }
+}

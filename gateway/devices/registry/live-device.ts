@@ -1,0 +1,240 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { CountedIssue, DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
+import { Column, type DeviceRow, type ReadingBatch, Shape } from '../../series/index.ts';
+
+/** A snapshot of what is known of a device. */
+export interface DeviceEntry {
+  site: string;
+  device: string;
+  /** undefined for a device that publishes no `availability`. */
+  availability: 'online' | 'offline' | undefined;
+  meta: DeviceMeta | undefined;
+  /** Wall ms of the last reading's receipt. */
+  lastSeenMs: number | undefined;
+  /** The newest value of every metric seen; null while its sensor is unavailable. */
+  metrics: Record<string, MetricValue | null>;
+  /** The input decoder of a device that publishes outside its Lattice topics. */
+  input?: string;
+  /** Of metrics outside the metric table. */
+  units?: Record<string, string>;
+  /** The original names of renamed metrics. */
+  labels?: Record<string, string>;
+  /** Fields that were not stored as they were sent, the latest first. */
+  issues?: CountedIssue[];
+}
+
+/** Bits for what a reading changed. `state` is a boolean, a string, or whether a sensor is available; `toggle` is a boolean. */
+export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
+
+/** Limits memory while the CRDT state, on which the lower limits of MetricBudget depend, is not writable. */
+const METRICS_MAX = 1_024;
+
+// The bits of a slot. An unavailable metric keeps its last value, from which discovery takes its type.
+const NUMBER = 1;
+const OTHER = 2;
+const HAS_VALUE = NUMBER | OTHER;
+const UNAVAILABLE = 4;
+const LISTED = 8;
+const UNSAVED = 16;
+const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
+
+/** The slot of each of a shape's metrics. */
+const SLOTS = new Column<Shape, readonly number[]>(Shape);
+
+/** A device's cell in the series table: its latest values, a slot for each metric. A reading overwrites them in place. */
+export class LiveDevice {
+  readonly row: DeviceRow;
+  availability: DeviceEntry['availability'];
+  meta: DeviceMeta | undefined;
+  input: string | undefined;
+  /** Where its messages arrive; for a decoded device the topic decides that. */
+  shard: number;
+  /** A bit for each DeviceQueue that it is in. */
+  queues = 0;
+  /** When its values were last written to the CRDT state, by the monotonic clock. */
+  savedMs = Number.NEGATIVE_INFINITY;
+  // A field that is always a number is updated without an allocation.
+  #seenMs = Number.NEGATIVE_INFINITY;
+  // These grow by `concat`, since `push` would reserve 16 more elements in each device.
+  #names: readonly string[] = [];
+  #bits: number[] = [];
+  #numbers: number[] = [];
+  #others: (string | boolean)[] | undefined;
+
+  constructor(row: DeviceRow) {
+    this.row = row;
+    this.shard = row.shard;
+  }
+
+  get lastSeenMs(): number | undefined {
+    return this.#seenMs === Number.NEGATIVE_INFINITY ? undefined : this.#seenMs;
+  }
+
+  set lastSeenMs(seenMs: number | undefined) {
+    this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  wasSeenAfter(atMs: number): boolean {
+    return this.#seenMs > atMs;
+  }
+
+  /** Takes the device's newest reading, and returns the CHANGE bits. Throws READING_SCHEMA at the limit of names. */
+  update(batch: ReadingBatch, index: number, seenMs: number): number {
+    const shape = batch.shapes[index] as Shape;
+    const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
+    const bits = this.#bits;
+    const numbers = this.#numbers;
+    const at = batch.valueAt[index] as number;
+    let change = 0;
+    this.#seenMs = seenMs;
+    for (let field = 0; field < slots.length; field++) {
+      const slot = slots[field] as number;
+      if (shape.kinds[field] !== 'number' || ((bits[slot] as number) | UNSAVED) !== NEW_NUMBER) {
+        change |= this.#set(slot, liveValue(batch, index, field), UNSAVED);
+        continue;
+      }
+      const value = batch.values[at + field] as number;
+      if (numbers[slot] !== value) change |= CHANGE.number;
+      numbers[slot] = value;
+      bits[slot] = NEW_NUMBER;
+    }
+    if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
+    return change;
+  }
+
+  /** Takes from an older reading only the metrics that are new. Returns and throws as `update` does. */
+  fill(batch: ReadingBatch, index: number): number {
+    const shape = batch.shapes[index] as Shape;
+    let change = 0;
+    for (const [field, slot] of (SLOTS.get(shape) ?? this.#addSlots(shape)).entries()) {
+      change |= this.#fill(slot, liveValue(batch, index, field));
+    }
+    return change;
+  }
+
+  /** Fills in what was known of the device before this process owned it. */
+  restore({ metrics, meta, availability }: DeviceEntry): void {
+    for (const [name, value] of Object.entries(metrics)) this.#fill(this.#slotOf(name), value);
+    this.meta ??= meta;
+    this.availability ??= availability;
+  }
+
+  /** Whether `update` would change a boolean. */
+  isToggledBy(batch: ReadingBatch, index: number): boolean {
+    const { kinds, series, metricCount } = batch.shapes[index] as Shape;
+    for (let field = 0; field < metricCount; field++) {
+      const value = kinds[field] === 'boolean' ? liveValue(batch, index, field) : undefined;
+      if (typeof value === 'boolean' && value !== this.get(series[field]?.name as string)) return true;
+    }
+    return false;
+  }
+
+  /** Null while its sensor is unavailable. */
+  get(name: string): MetricValue | null | undefined {
+    const slot = this.#names.indexOf(name);
+    return slot >= 0 && (this.#bits[slot] as number) & LISTED ? this.#valueAt(slot) : undefined;
+  }
+
+  values(): Values {
+    return this.#collect(LISTED, (slot) => this.#valueAt(slot));
+  }
+
+  /** The last value that each metric had, also of those that are unavailable. */
+  samples(): Record<string, MetricValue> {
+    return this.#collect(HAS_VALUE, (slot) => this.#sampleAt(slot));
+  }
+
+  /** Visits the values that readings have set since the last call. */
+  takeUnsaved(visit: (name: string, value: MetricValue | null) => void): void {
+    for (let slot = 0; slot < this.#bits.length; slot++) {
+      const bits = this.#bits[slot] as number;
+      this.#bits[slot] = bits & ~UNSAVED;
+      if (bits & UNSAVED) visit(this.#names[slot] as string, this.#valueAt(slot));
+    }
+  }
+
+  entry(): DeviceEntry {
+    const { row, availability, meta, lastSeenMs, input } = this;
+    const entry = { site: row.site, device: row.device, availability, meta, lastSeenMs, metrics: this.values() };
+    return input === undefined ? entry : { ...entry, input };
+  }
+
+  #collect<T>(mask: number, read: (slot: number) => T): Record<string, T> {
+    const found: Record<string, T> = {};
+    for (const [slot, name] of this.#names.entries()) if ((this.#bits[slot] as number) & mask) found[name] = read(slot);
+    return found;
+  }
+
+  #valueAt(slot: number): MetricValue | null {
+    return (this.#bits[slot] as number) & UNAVAILABLE ? null : this.#sampleAt(slot);
+  }
+
+  #sampleAt(slot: number): MetricValue {
+    return ((this.#bits[slot] as number) & NUMBER ? this.#numbers[slot] : this.#others?.[slot]) as MetricValue;
+  }
+
+  #set(slot: number, value: MetricValue, moreBits: number): number {
+    const hadValue = ((this.#bits[slot] as number) & HAS_VALUE) !== 0;
+    const isSame = hadValue && this.#valueAt(slot) === value;
+    this.#bits[slot] = (typeof value === 'number' ? NUMBER : OTHER) | LISTED | moreBits;
+    if (typeof value === 'number') this.#numbers[slot] = value;
+    else {
+      this.#others ??= new Array(this.#names.length);
+      this.#others[slot] = value;
+    }
+    if (isSame) return 0;
+    return CHANGE.state | (typeof value === 'boolean' ? CHANGE.toggle : 0) | (hadValue ? 0 : CHANGE.names);
+  }
+
+  #fill(slot: number, value: MetricValue | null): number {
+    const bits = this.#bits[slot] as number;
+    if (bits & HAS_VALUE) return 0;
+    if (value !== null) return this.#set(slot, value, bits);
+    this.#bits[slot] = bits | UNAVAILABLE | LISTED;
+    return 0;
+  }
+
+  /** A metric that has had no value here stays unlisted, but the CRDT state may hold one to clear. */
+  #setUnavailable(name: string): number {
+    if (this.#names.length >= METRICS_MAX && !this.#names.includes(name)) return 0;
+    const slot = this.#slotOf(name);
+    const bits = this.#bits[slot] as number;
+    this.#bits[slot] = bits | UNAVAILABLE | UNSAVED;
+    return bits & UNAVAILABLE ? 0 : CHANGE.state;
+  }
+
+  #addSlots(shape: Shape): readonly number[] {
+    const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
+    const added = names.filter((name) => !this.#names.includes(name));
+    if (added.length > 0 && this.#names.length + added.length > METRICS_MAX) {
+      throw new LatticeError('READING_SCHEMA', `${this.row.device} uses more than ${METRICS_MAX} metric names.`);
+    }
+    this.#add(added);
+    const slots = names.map((name) => this.#names.indexOf(name));
+    return SLOTS.set(shape, slots);
+  }
+
+  #slotOf(name: string): number {
+    if (!this.#names.includes(name)) this.#add([name]);
+    return this.#names.indexOf(name);
+  }
+
+  #add(names: readonly string[]): void {
+    this.#names = this.#names.concat(names);
+    this.#bits = this.#bits.concat(names.map(() => 0));
+    this.#numbers = this.#numbers.concat(names.map(() => Number.NaN));
+  }
+}
+
+/** A metric as live state shows it. A boolean that was sent as a word keeps the word: `off` may be one of several modes. */
+export function liveValue(batch: ReadingBatch, index: number, field: number): MetricValue {
+  const { series, kinds, metricCount, unavailable } = batch.shapes[index] as Shape;
+  const metric = series[field]?.name as string;
+  const textsEnd = kinds[field] === 'boolean' ? series.length - (unavailable === undefined ? 0 : 1) : 0;
+  for (let text = metricCount; text < textsEnd; text++) {
+    // An original string has its metric's name behind a one-character mark.
+    const name = series[text]?.name as string;
+    if (name.length === metric.length + 1 && name.endsWith(metric)) return batch.value(index, text);
+  }
+  return batch.value(index, field);
+}
