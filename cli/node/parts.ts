@@ -6,6 +6,13 @@ import type { Logger } from 'pino';
 import type { Broker } from '../../broker/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { merged } from '../../core/local-mesh/index.ts';
+import { hostPort, isWildcard } from '../../core/net/index.ts';
+import {
+  type AcceptInProcess,
+  type BrokerChannel,
+  openBrokerChannel,
+  routeInProcess,
+} from '../../core/net/mqtt/index.ts';
 import type { ChildMessage } from '../../core/process/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { LocalStore } from '../../core/store-client/index.ts';
@@ -27,12 +34,20 @@ interface Part {
   agreement?: Agreement | undefined;
 }
 
+interface StoreThreadSettings {
+  config: unknown;
+  level: string;
+  broker: BrokerChannel | undefined;
+}
+
 /** The broker, gateway, store and console of this process. The code of each is loaded when it first starts. */
 export class Parts {
   readonly #log: Logger;
   readonly #onFatal: (error: unknown) => void;
   readonly #running = new Map<Role, Part>();
+  readonly #accept: AcceptInProcess = (stream) => this.#running.get('broker')?.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
+  #unroute: (() => void) | undefined;
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -49,6 +64,9 @@ export class Parts {
     const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
     await this.stop((role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])));
     this.#configs = configs;
+    const address = brokerAddressOf(configs);
+    this.#unroute?.();
+    this.#unroute = address === undefined ? undefined : routeInProcess(address, this.#accept);
     const started = Promise.withResolvers<void>();
     for (const stage of STAGES) {
       await allFinished(
@@ -79,8 +97,11 @@ export class Parts {
     const config = this.#configs[role];
     const log = this.#log.child({ part: role });
     switch (role) {
-      case 'store':
-        return startStoreThread({ config, level: log.level }, this.#onFatal);
+      case 'store': {
+        const address = brokerAddressOf(this.#configs);
+        const broker = address === undefined ? undefined : openBrokerChannel(address, this.#accept);
+        return startStoreThread({ config, level: log.level, broker }, this.#onFatal);
+      }
       case 'gateway':
         return startNodeGateway(config, roster, log);
       case 'broker': {
@@ -93,6 +114,12 @@ export class Parts {
       }
     }
   }
+}
+
+/** The host:port by which the other parts know this node's broker. */
+function brokerAddressOf({ broker }: PartConfigs): string | undefined {
+  const listen = broker?.['listen'] as { host: string; port: number } | undefined;
+  return listen && hostPort(isWildcard(listen.host) ? '127.0.0.1' : listen.host, listen.port);
 }
 
 /** Like Promise.all, but it rejects only once nothing is pending. */
@@ -121,9 +148,10 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
   return startGateway(config, { clock, random: systemRandom(), log });
 }
 
-async function startStoreThread(settings: object, onFatal: (error: unknown) => void): Promise<Part> {
+async function startStoreThread(settings: StoreThreadSettings, onFatal: (error: unknown) => void): Promise<Part> {
   const { port1, port2: localPort } = new MessageChannel();
-  const options = { name: 'store', workerData: { ...settings, localPort }, transferList: [localPort] };
+  const transferList = settings.broker ? [localPort, settings.broker.port] : [localPort];
+  const options = { name: 'store', workerData: { ...settings, localPort }, transferList };
   const worker = new Worker(new URL('store-thread.ts', import.meta.url), options);
   const exited = new Promise((resolve) => worker.once('exit', resolve));
   const [message] = (await once(worker, 'message')) as [ChildMessage];

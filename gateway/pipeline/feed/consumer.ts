@@ -5,7 +5,7 @@ import type { Stretch } from '../accounting/index.ts';
 import type { FeedClient } from './client.ts';
 import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
-export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited'> {
+export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited' | 'onBatch'> {
   client: FeedClient;
   /** No other gateway commits cursors or waits for sequence numbers. */
   isOnlyGateway: boolean;
@@ -119,7 +119,7 @@ export class FeedConsumer {
       this.takeovers.readings += messages;
       this.takeovers.lastMs = Math.round(this.#options.clock.monotonicMs() - this.#gainedMs);
     };
-    const reader = new OriginReader(origin, { ...this.#options, onInherited });
+    const reader = new OriginReader(origin, { ...this.#options, onInherited, onBatch: () => this.#wake() });
     this.#readers.set(origin, reader);
     this.#running.push(reader.run(this.#stopped.signal));
   }

@@ -1,19 +1,20 @@
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
-import { deviceKey, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { deviceKey, FEED_WAIT_MS_MAX, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
+import { FetchPacer } from './pacer.ts';
 
 type Batch = Extract<FeedResult, { type: 'batch' }>;
 
 export interface OriginReaderOptions {
   site: string;
   gateway: string;
-  client: Pick<FeedClient, 'request' | 'send'>;
+  client: Pick<FeedClient, 'request' | 'send' | 'localOrigin'>;
   /** Its wall time is mesh time. */
   clock: Clock;
   log: Logger;
@@ -27,14 +28,15 @@ export interface OriginReaderOptions {
   save: () => Promise<void>;
   /** Called with the messages that waited in shards taken over from another gateway. */
   onInherited: (messages: number) => void;
+  /** Called when a batch has arrived. */
+  onBatch: () => void;
 }
 
+/** Short, since a request or its response may be lost on the way. */
 const WAIT_MS = 5_000;
 /** Doubles with each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
-/** A round this large has paid for its syncs, so the next follows sooner. Long pauses would turn a steady load into bursts. */
-const BUSY = { messages: 200, speedUp: 8 };
 /** A message older than this comes from a backlog. */
 const LIVE_MS = 1_000;
 
@@ -126,27 +128,26 @@ export class OriginReader {
     const { client, clock, owns, intervalMs } = this.#options;
     const owned = journal.partitions.filter(({ shard }) => owns(shard));
     for (const partition of owned) this.#attach(partition);
-    let fetched = 0;
+    const pacer = new FetchPacer(clock, intervalMs);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
-      const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs: WAIT_MS } as const;
+      const waitMs = client.localOrigin === this.#origin ? FEED_WAIT_MS_MAX : WAIT_MS;
+      const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs } as const;
       const requestedMs = Math.round(clock.wallMs());
-      const batch = await client.request(request, WAIT_MS + this.#timeoutMs, signal);
+      const batch = await client.request(request, waitMs + this.#timeoutMs, signal);
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted) return;
       // The journal also trims what another owner has committed, which is no loss.
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
+      this.#options.onBatch();
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;
-      fetched += batch.messages.length;
+      pacer.note(batch.messages);
       if (batch.hasMore) continue;
       journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
-      const pauseMs = fetched < BUSY.messages ? intervalMs : intervalMs / BUSY.speedUp;
-      fetched = 0;
-      // All readers of all gateways wake together, so that their batches share syncs.
-      await delay(clock, pauseMs - (clock.wallMs() % pauseMs), signal);
+      await delay(clock, pacer.pauseMs(), signal);
     }
   }
 

@@ -1,0 +1,38 @@
+import type { FeedMessages } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+
+/** A round this large has paid for its syncs, and still fits the broker's backlog window, so no publisher is throttled. */
+const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
+const HALVINGS_MAX = 4;
+
+/** Chooses the pause of a reader that has caught up: `intervalMs`, halved until a round at the present rate fits ROUND. */
+export class FetchPacer {
+  readonly #clock: Clock;
+  readonly #intervalMs: number;
+  #sinceMs: number;
+  /** Fetched since then, in rounds. */
+  #load = 0;
+
+  constructor(clock: Clock, intervalMs: number) {
+    this.#clock = clock;
+    this.#intervalMs = intervalMs;
+    this.#sinceMs = clock.monotonicMs();
+  }
+
+  note({ length, bytes }: Pick<FeedMessages, 'length' | 'bytes'>): void {
+    this.#load += Math.max(length / ROUND.messages, bytes.length / ROUND.bytes);
+  }
+
+  /** Ends a round. */
+  pauseMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    // A burst after a long silence is no low rate.
+    const roundsPerInterval = this.#load * Math.max(1, this.#intervalMs / Math.max(1, nowMs - this.#sinceMs));
+    const halvings = Math.min(HALVINGS_MAX, Math.ceil(Math.log2(Math.max(1, roundsPerInterval))));
+    const periodMs = this.#intervalMs / 2 ** halvings;
+    this.#sinceMs = nowMs;
+    this.#load = 0;
+    // All readers of all gateways wake together, so that their batches share syncs.
+    return periodMs - (this.#clock.wallMs() % periodMs);
+  }
+}
