@@ -19,8 +19,6 @@ import { type FieldSource, SLOTS, type Template } from './template.ts';
  */
 
 const PAYLOAD_BYTES_MAX = 2_048;
-/** `mesh/v1/{site}/{device}/state` */
-const STATE_TOPIC = /^(?:[^/]+\/){4}state$/;
 
 /** A message that gave one reading and nothing else. */
 export interface Example {
@@ -36,7 +34,7 @@ export interface Example {
 export function compile(
   example: Example,
   decode: (message: InputMessage) => DeviceUpdate[],
-): { key: string; create: () => Template } | undefined {
+): { key: string; template: Template } | undefined {
   const { message, update, reading, hasTieBreak, rules } = example;
   if (message.payload.length > PAYLOAD_BYTES_MAX) return undefined;
   const text = Buffer.from(message.payload).toString('latin1');
@@ -77,28 +75,31 @@ export function compile(
   const flags = !reading.isCanonical || update.input ? FLAGS.decoded : 0;
   const kinds = slots.map(({ kind }) => kind);
   const sources = [Object.keys(results[0] ?? {}), fields, reading.convertedFrom];
+  let end = 0;
   return {
     key: JSON.stringify([update.input, parts, kinds, sources, header, timeQuality, hasTieBreak, flags]),
-    create: () => {
-      let end = 0;
-      return {
-        constants: new DataView(Uint8Array.from(Buffer.from(parts.join(''), 'latin1')).buffer),
-        partEnds: Uint16Array.from(parts, ({ length }) => (end += length)),
-        slots: Uint8Array.from(kinds),
-        fields,
-        ...header,
-        timeOf: rules?.time?.resolve,
-        timeQuality,
-        hasTieBreak,
-        flags,
-      };
+    template: {
+      constants: new DataView(Uint8Array.from(Buffer.from(parts.join(''), 'latin1')).buffer),
+      partEnds: Uint16Array.from(parts, ({ length }) => (end += length)),
+      slots: Uint8Array.from(kinds),
+      fields,
+      ...header,
+      timeOf: rules?.time?.resolve,
+      timeQuality,
+      hasTieBreak,
+      flags,
     },
   };
 }
 
+/** `mesh/v1/{site}/{device}/state`, as opposed to a metric's topic. */
+export function isStateTopic(topic: string): boolean {
+  return /^mesh\/(?:[^/]+\/){3}state$/.test(topic);
+}
+
 /** An object on `state`, or a bare value. One that is named like a timestamp becomes the timestamp if it is large enough. */
 function isSimple({ message, reading }: Example, text: string): boolean {
-  return text.includes('{') ? STATE_TOPIC.test(message.topic) : !Object.keys(reading.metrics).some(isHeaderKey);
+  return text.includes('{') ? isStateTopic(message.topic) : !Object.keys(reading.metrics).some(isHeaderKey);
 }
 
 /** Other values for the slots, such that no two slots change alike: the nth boolean flips by the bits of n. */

@@ -1,9 +1,6 @@
 import {
   type DecodeOptions,
-  type DeviceUpdate,
-  decodeMessage,
   type FeedMessages,
-  type InputMessage,
   isSeq,
   isUnixMs,
   type NormalReading,
@@ -13,8 +10,9 @@ import {
 } from '../../../../core/protocol/index.ts';
 import { PAYLOAD_RULES } from '../../../inputs/index.ts';
 import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../../series/index.ts';
-import { compile, type Example } from './compile.ts';
+import type { Example } from './compile.ts';
 import type { FieldSource, Scanner, Template } from './template.ts';
+import { Templates } from './templates.ts';
 
 /** A template, bound to a topic's device. */
 interface Plan {
@@ -40,6 +38,12 @@ interface Topic {
   credit: number;
 }
 
+interface ReadTime extends Pick<NormalReading, 'tsMs' | 'issues'> {
+  text: string;
+  receivedMs: number;
+  timeOf: Template['timeOf'];
+}
+
 export const PLAN_LIMITS = {
   topicsMax: 40_000,
   templatesMax: 1_000,
@@ -48,7 +52,7 @@ export const PLAN_LIMITS = {
   ageMsMax: 5 * 60_000,
 } as const;
 /** In messages. It limits what a topic whose payloads keep changing shape pays for plans that it never uses. */
-const COMPILE_COST = 64;
+const COMPILE_COST = 256;
 const CREDIT_MAX = PLAN_LIMITS.plansPerTopicMax * COMPILE_COST;
 const ESTIMATED = TIME_QUALITIES.indexOf('est');
 const UNTIMED = TIME_QUALITIES.indexOf('none');
@@ -58,14 +62,17 @@ const UNTIMED = TIME_QUALITIES.indexOf('none');
  * device's row: settings are fixed for the process, decoders that read declarations get no plans, and names once admitted stay so.
  */
 export class Plans {
-  readonly #decoding: DecodeOptions;
+  readonly #timeZone: string;
   /** By hash. Of two topics with one hash, the second has no plans. */
   readonly #topics = new Map<number, Topic>();
-  readonly #templates = new Map<string, Template>();
+  readonly #templates: Templates;
   #clearedMs = 0;
+  /** Devices with a synchronized clock send the same text for a second. */
+  #lastTime: ReadTime | undefined;
 
   constructor(decoding: DecodeOptions) {
-    this.#decoding = decoding;
+    this.#timeZone = decoding.timeZone;
+    this.#templates = new Templates(decoding, PLAN_LIMITS.templatesMax);
   }
 
   clear(): void {
@@ -88,9 +95,7 @@ export class Plans {
       // An earlier message may be from before the device's removal.
       if (receivedMs < checkedMs || receivedMs - checkedMs > PLAN_LIMITS.ageMsMax) return false;
       if (shape.device.isDeleted || shape.units !== plan.units) return false;
-      const { bootSlot } = template;
-      if (boot && !scanner.equals(boot, scanner.values[bootSlot] as number, scanner.textEnds[bootSlot] as number))
-        return false;
+      if (boot !== undefined && !scanner.hasText(template.bootSlot, boot)) return false;
       const index = batch.add(shape);
       batch.receivedMs[index] = receivedMs;
       batch.shard[index] = plan.shard;
@@ -121,34 +126,22 @@ export class Plans {
     if (reading.issues ?? update.meta ?? update.availability) return;
     const topic = this.#topicOf(scanner, messages, at) ?? this.#addTopic(messages, at);
     if (topic === undefined) return;
-    const others: Plan[] = [];
-    let template: Template | undefined;
-    for (let plan = topic.plans; plan !== undefined; plan = plan.next) {
-      if (!fits(plan, scanner, messages, at)) others.push(plan);
-      else if (plan.shape === shape) template = plan.template;
+    let plan = topic.plans;
+    while (plan !== undefined && !fits(plan, scanner, messages, at)) plan = plan.next;
+    let template = plan?.shape === shape ? plan.template : undefined;
+    if (template === undefined) {
+      if (topic.credit < COMPILE_COST) return;
+      topic.credit -= COMPILE_COST;
+      const example = { message, update, reading, rules, hasTieBreak: batch.tieBreak[index] !== NONE };
+      const [start, end] = [messages.payloadStart[at] as number, messages.payloadEnd[at] as number];
+      const found = this.#templates.of(example, shape, (each) => scanner.matches(each, start, end));
+      template = found === 'full' ? this.#noteFull(message.receivedMs) : found;
+      if (template === undefined) return;
     }
-    template ??= this.#templateOf(topic, {
-      message,
-      update,
-      reading,
-      rules,
-      hasTieBreak: batch.tieBreak[index] !== NONE,
-    });
-    if (template === undefined) return;
     const { account, receivedMs: checkedMs } = message;
     const shard = batch.shard[index] as number;
-    topic.plans = {
-      template,
-      shape,
-      units: shape.units,
-      account,
-      shard,
-      boot: reading.boot,
-      checkedMs,
-      next: others[0],
-    };
-    for (const [nth, other] of others.entries())
-      other.next = nth + 2 < PLAN_LIMITS.plansPerTopicMax ? others[nth + 1] : undefined;
+    const next = without(topic.plans, plan, PLAN_LIMITS.plansPerTopicMax - 1);
+    topic.plans = { template, shape, units: shape.units, account, shard, boot: reading.boot, checkedMs, next };
   }
 
   #topicOf(scanner: Scanner, messages: FeedMessages, at: number): Topic | undefined {
@@ -169,32 +162,11 @@ export class Plans {
     return topic;
   }
 
-  #templateOf(topic: Topic, example: Example): Template | undefined {
-    if (topic.credit < COMPILE_COST) return undefined;
-    topic.credit -= COMPILE_COST;
-    const compiled = compile(example, (message) => this.#tryDecode(message));
-    if (compiled === undefined) return undefined;
-    const known = this.#templates.get(compiled.key);
-    if (known !== undefined) return known;
-    if (this.#templates.size >= PLAN_LIMITS.templatesMax) return this.#noteFull(example.message.receivedMs);
-    const template = compiled.create();
-    this.#templates.set(compiled.key, template);
-    return template;
-  }
-
   /** Starts over, but rarely: with more topics than fit, most keep their plans and the rest take the general decoder. */
   #noteFull(receivedMs: number): undefined {
     if (Math.abs(receivedMs - this.#clearedMs) < PLAN_LIMITS.ageMsMax) return;
     this.#clearedMs = receivedMs;
     this.clear();
-  }
-
-  #tryDecode(message: InputMessage): DeviceUpdate[] {
-    try {
-      return decodeMessage(message, this.#decoding);
-    } catch {
-      return [];
-    }
   }
 
   #readHeader(template: Template, scanner: Scanner, batch: ReadingBatch, index: number, nowMs: number): boolean {
@@ -206,8 +178,7 @@ export class Plans {
       tsMs = scanner.values[tsSlot] as number;
       if (!isUnixMs(tsMs) || tsMs > Math.max(receivedMs, nowMs) + READING_LIMITS.futureMsMax) return false;
     } else if (timeSlot !== NONE) {
-      const raw = template.timeOf?.(scanner.text(timeSlot), receivedMs);
-      const time = sampleTime(raw, { timeZone: this.#decoding.timeZone, receivedMs, nowMs });
+      const time = this.#readTime(template, scanner, receivedMs);
       if (time.issues !== undefined) return false;
       tsMs = time.tsMs ?? receivedMs;
       timeQuality = time.tsMs === undefined ? UNTIMED : ESTIMATED;
@@ -222,6 +193,24 @@ export class Plans {
     batch.flags[index] = flags;
     return true;
   }
+
+  #readTime({ timeSlot, timeOf }: Template, scanner: Scanner, receivedMs: number): ReadTime {
+    const last = this.#lastTime;
+    const text = last !== undefined && scanner.hasText(timeSlot, last.text) ? last.text : scanner.text(timeSlot);
+    if (text === last?.text && receivedMs === last.receivedMs && timeOf === last.timeOf) return last;
+    const context = { timeZone: this.#timeZone, receivedMs, nowMs: receivedMs };
+    const { tsMs, issues } = sampleTime(timeOf?.(text, receivedMs), context);
+    this.#lastTime = { text, receivedMs, timeOf, tsMs, issues };
+    return this.#lastTime;
+  }
+}
+
+/** The first `count` plans of a list, other than `replaced`. */
+function without(plan: Plan | undefined, replaced: Plan | undefined, count: number): Plan | undefined {
+  if (plan === undefined || count === 0) return undefined;
+  if (plan === replaced) return without(plan.next, replaced, count);
+  plan.next = without(plan.next, replaced, count - 1);
+  return plan;
 }
 
 /** Leaves the payload's values in the scanner. */

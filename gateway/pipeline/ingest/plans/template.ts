@@ -90,6 +90,10 @@ export class Scanner {
     return this.bytes.toString('latin1', this.values[slot], this.textEnds[slot]);
   }
 
+  hasText(slot: number, text: string): boolean {
+    return this.equals(text, this.values[slot] as number, this.textEnds[slot] as number);
+  }
+
   /** Whether the bytes are those of a Latin-1 string. */
   equals(text: string, start: number, end: number): boolean {
     if (end - start !== text.length) return false;

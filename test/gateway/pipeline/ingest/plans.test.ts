@@ -167,7 +167,7 @@ function generator(seed: number, oddRate: number) {
   const seqs = new Map<string, number>();
   let nowMs = NOW_MS;
   const message = ([topic, form]: [string, string]): Message => {
-    nowMs += below(40);
+    nowMs += below(2) * below(80);
     const seq = isOdd() ? 1 + below(5) : (seqs.get(topic) ?? 0) + 1;
     seqs.set(topic, Math.max(seq, seqs.get(topic) ?? 0));
     const values: Record<string, () => unknown> = {
@@ -198,7 +198,10 @@ describe('plans', () => {
     const { message, pick, below } = generator(seed, 0.04);
     const [planned, general] = [gateway(), gateway({ isTracing: true })];
     for (let round = 0; round < 120; round++) {
-      const forms = [pick(PLANNED), pick(PLANNED), pick(PLANNED), pick(TRICKY), pick(CORPUS)];
+      const forms: typeof PLANNED = [pick(PLANNED), pick(PLANNED), pick(PLANNED), pick(TRICKY), pick(CORPUS)];
+      // Another device or kind of topic with the same payload may adopt a template, or must not.
+      const [[topic], [, form]] = [pick([...PLANNED, ...TRICKY]), pick(forms)];
+      forms.push([topic.replace(/\b[dtz](?=\d)/, `$&${below(9)}`), form]);
       const messages = Array.from({ length: 1 + below(60) }, () => message(pick(forms)));
       if (below(5) === 0) messages.push(...messages.slice(-3));
       expect(planned.decode(messages)).toEqual(general.decode(messages));
@@ -237,7 +240,17 @@ describe('plans', () => {
   it('are rarely compiled for a topic whose shape changes each time', () => {
     const { decode, calls } = gateway();
     decode(Array.from({ length: 640 }, (_, nth) => ({ topic: 'tele/t/SENSOR', payload: `{"S":{"f${nth}":1}}` })));
-    expect(calls.inputs).toBeLessThanOrEqual(640 + 14);
+    expect(calls.inputs).toBeLessThanOrEqual(640 + 6);
+  });
+
+  it('are compiled once for devices that send the same shape', () => {
+    const { decode, calls } = gateway();
+    const fleet = Array.from({ length: 50 }, (_, nth) => ({
+      topic: `tele/t${nth}/SENSOR`,
+      payload: `{"S":{"a":${nth}}}`,
+    }));
+    decode([...fleet, ...fleet]);
+    expect(calls).toEqual({ general: 50, inputs: 50 + 1 });
   });
 
   it('share a template between devices, and keep those in use at the limit', () => {

@@ -1,0 +1,53 @@
+import {
+  type DecodeOptions,
+  type DeviceUpdate,
+  decodeMessage,
+  type InputMessage,
+} from '../../../../core/protocol/index.ts';
+import type { Shape } from '../../../series/index.ts';
+import { compile, type Example, isStateTopic } from './compile.ts';
+import type { Template } from './template.ts';
+
+/** The templates that plans share. */
+export class Templates {
+  readonly #decoding: DecodeOptions;
+  readonly #countMax: number;
+  readonly #byKey = new Map<string, Template>();
+  /** The latest for each kind of topic and list of fields, which spares a fleet's other devices the compilation. */
+  readonly #byForm = new Map<string, Template>();
+
+  constructor(decoding: DecodeOptions, countMax: number) {
+    this.#decoding = decoding;
+    this.#countMax = countMax;
+  }
+
+  clear(): void {
+    this.#byKey.clear();
+    this.#byForm.clear();
+  }
+
+  /** Undefined if the example can have none. */
+  of(example: Example, shape: Shape, matches: (template: Template) => boolean): Template | 'full' | undefined {
+    const { topic } = example.message;
+    const kind = [example.update.input, isStateTopic(topic), topic.slice(topic.lastIndexOf('/'))];
+    const form = [...kind, ...shape.series.map(({ name }) => name)].join('\n');
+    const latest = this.#byForm.get(form);
+    if (latest !== undefined && matches(latest)) return latest;
+    const compiled = compile(example, (message) => this.#tryDecode(message));
+    if (compiled === undefined) return undefined;
+    if (!this.#byKey.has(compiled.key) && this.#byKey.size >= this.#countMax) return 'full';
+    const template = this.#byKey.get(compiled.key) ?? compiled.template;
+    this.#byKey.set(compiled.key, template);
+    if (this.#byForm.size >= this.#countMax) this.#byForm.clear();
+    this.#byForm.set(form, template);
+    return template;
+  }
+
+  #tryDecode(message: InputMessage): DeviceUpdate[] {
+    try {
+      return decodeMessage(message, this.#decoding);
+    } catch {
+      return [];
+    }
+  }
+}
