@@ -11,8 +11,8 @@ import packageJson from '../package.json' with { type: 'json' };
  * a thousand modules in each process. Data files stay beside their sources and are listed under "files" in package.json.
  */
 const NOT_SOURCE = ['node_modules', 'dist', 'test', 'docs'];
-/** Dependencies that read their own files or load native code. The others are bundled. */
-const EXTERNAL = ['etcd3', 'js-fatfs', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
+/** Dependencies that read their own files, load native code, or are required on first use. The others are bundled. */
+const EXTERNAL = ['etcd3', 'js-fatfs', 'light-my-request', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
 /** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks. */
 const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron)\//;
 
@@ -30,7 +30,7 @@ const { output } = await build({
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
   platform: 'node',
   external: EXTERNAL,
-  plugins: [sourceUrls(), lazyHttp(), checkRelocatable()],
+  plugins: [sourceUrls(), lazyHttp(), withoutJsonSchemas(), oneByteSource(), checkRelocatable()],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
   },
@@ -84,6 +84,36 @@ function lazyHttp(): Plugin {
     name: 'lazy-http',
     resolveId: { filter: { id: /^node:http$/ }, handler: () => '\0lazy-http.cjs' },
     load: { filter: { id: /lazy-http\.cjs$/ }, handler: () => "module.exports = process.getBuiltinModule('http');" },
+  };
+}
+
+/** Routes validate with zod. Fastify would still load its JSON Schema compilers, which are three quarters of its code. */
+function withoutJsonSchemas(): Plugin {
+  const stub =
+    "module.exports = () => () => { throw new Error('The build omits JSON Schema; see scripts/build.ts.'); };";
+  return {
+    name: 'without-json-schemas',
+    resolveId: {
+      filter: { id: /^@fastify\/(ajv|fast-json-stringify)-compiler$/ },
+      handler: () => '\0no-json-schema.cjs',
+    },
+    load: { filter: { id: /no-json-schema\.cjs$/ }, handler: () => stub },
+  };
+}
+
+/** V8 keeps each file's source in memory, at two bytes a character if any is beyond Latin-1. */
+function oneByteSource(): Plugin {
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return {
+    name: 'one-byte-source',
+    generateBundle(_options, files) {
+      for (const file of Object.values(files)) {
+        if (file.type !== 'chunk') continue;
+        if (/(\\|String\.raw`[^`]*)[\u0100-\uffff]/.test(file.code))
+          this.error(`An escape would change the meaning of ${file.fileName}.`);
+        file.code = file.code.replace(/[\u0100-\uffff]/g, escaped);
+      }
+    },
   };
 }
 

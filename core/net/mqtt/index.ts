@@ -1,3 +1,5 @@
+import './no-number-cache.ts';
+
 export { acknowledgeWhenDurable, type DurableAckOptions } from './durable-acks.ts';
 export {
   type AcceptInProcess,
