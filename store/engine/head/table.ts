@@ -8,6 +8,11 @@ export interface HeadMemory {
 }
 
 const ROWS_MIN = 256;
+/** Room for rows is prepared and counted in steps of at most so many. */
+const STEP_ROWS = 4_096;
+/** From here on an array has pages of its own, which take no memory until they are written. So it can grow by much, and seldom. */
+const MAPPED_ROWS = 16_384;
+const MAPPED_GROWTH = 8;
 const SERIES_MIN = 64;
 /** Stamp and the row before, without the fields. */
 const ROW_BYTES = 12;
@@ -15,6 +20,14 @@ const ROW_BYTES = 12;
 const TEXT_BYTES = 64;
 /** Rows of sorted runs that are kept for the next reader: those of a full head, since a query merges all series page by page. */
 const RUN_ROWS_MAX = 1_048_576;
+/** A shorter run is made again in microseconds, and keeping it would take kilobytes for each series. */
+const RUN_ROWS_MIN = 256;
+
+/** Runs as they were read, each with the newest row that it was made of. */
+interface KeptRuns {
+  rows: number;
+  bySeries: Map<number, { newest: number; run: Run }>;
+}
 
 /** One field of a table that grows. */
 export class HeadColumn implements Column {
@@ -24,8 +37,8 @@ export class HeadColumn implements Column {
   readonly #places: Map<string, number> | undefined;
   readonly #memory: HeadMemory;
 
-  constructor(type: FieldType, capacity: number, memory: HeadMemory) {
-    this.values = sharedDoubles(capacity);
+  constructor(type: FieldType, capacity: number, memory: HeadMemory, allocated: number) {
+    this.values = sharedDoubles(allocated).fill(Number.NaN, 0, capacity);
     this.#memory = memory;
     memory.bytes += capacity * 8;
     if (type !== 'string') return;
@@ -58,6 +71,7 @@ export class HeadColumn implements Column {
 export class HeadTable implements HeadRows {
   readonly era: number;
   rows = 0;
+  /** Rows that are prepared; the arrays may be longer. */
   capacity = ROWS_MIN;
   timesNs = new Float64Array(new SharedArrayBuffer(ROWS_MIN * 8));
   previous = new Uint32Array(new SharedArrayBuffer(ROWS_MIN * 4));
@@ -67,9 +81,8 @@ export class HeadTable implements HeadRows {
   firstNs = Number.POSITIVE_INFINITY;
   lastNs = Number.NEGATIVE_INFINITY;
 
-  /** Runs as they were read, each with the newest row that it was made of. */
-  readonly #runs = new Map<number, { newest: number; run: Run }>();
-  #runRows = 0;
+  /** Weak, since it is a second copy of the points. */
+  #runs: WeakRef<KeptRuns> | undefined;
 
   /** Rows before this stamp are told of. */
   #watchedNs = Number.NEGATIVE_INFINITY;
@@ -108,44 +121,41 @@ export class HeadTable implements HeadRows {
   /** The points of a series in order of time; a query that reads page by page sorts them once. */
   run(series: number): Run | undefined {
     const newest = this.last[series] ?? 0;
-    const known = this.#runs.get(series);
+    let kept = this.#runs?.deref();
+    const known = kept?.bySeries.get(series);
     if (known?.newest === newest) return known.run;
     const run = headRun(this, series);
-    if (run === undefined) return undefined;
-    this.#runRows += run.to - (known?.run.to ?? 0);
-    if (this.#runRows > RUN_ROWS_MAX) {
-      this.#runs.clear();
-      this.#runRows = run.to;
+    if (run === undefined || run.to < RUN_ROWS_MIN) return run;
+    if (kept === undefined || kept.rows > RUN_ROWS_MAX) {
+      kept = { rows: 0, bySeries: new Map() };
+      this.#runs = new WeakRef(kept);
     }
-    this.#runs.set(series, { newest, run });
+    kept.rows += run.to - (kept.bySeries.get(series)?.run.to ?? 0);
+    kept.bySeries.set(series, { newest, run });
     return run;
   }
 
   column(place: number, type: FieldType): HeadColumn {
     let column = this.columns[place];
     if (column === undefined) {
-      column = new HeadColumn(type, this.capacity, this.#memory);
+      column = new HeadColumn(type, this.capacity, this.#memory, this.timesNs.length);
       this.columns[place] = column;
     }
     return column;
   }
 
   #grow(): void {
-    const columns = this.columns.filter((column) => column !== undefined).length;
-    this.#memory.bytes += this.capacity * (ROW_BYTES + columns * 8);
-    this.capacity *= 2;
-    const timesNs = new Float64Array(new SharedArrayBuffer(this.capacity * 8));
-    timesNs.set(this.timesNs);
-    this.timesNs = timesNs;
-    const previous = new Uint32Array(new SharedArrayBuffer(this.capacity * 4));
-    previous.set(this.previous);
-    this.previous = previous;
-    for (const column of this.columns) {
-      if (column === undefined) continue;
-      const values = sharedDoubles(this.capacity);
-      values.set(column.values);
-      column.values = values;
+    const from = this.capacity;
+    const columns = this.columns.filter((column) => column !== undefined);
+    if (from === this.timesNs.length) {
+      const length = from * (from < MAPPED_ROWS ? 2 : MAPPED_GROWTH);
+      this.timesNs = copied(this.timesNs, sharedDoubles(length));
+      this.previous = copied(this.previous, new Uint32Array(new SharedArrayBuffer(length * 4)));
+      for (const column of columns) column.values = copied(column.values, sharedDoubles(length));
     }
+    this.capacity += Math.min(from, STEP_ROWS);
+    this.#memory.bytes += (this.capacity - from) * (ROW_BYTES + columns.length * 8);
+    for (const { values } of columns) values.fill(Number.NaN, from, this.capacity);
   }
 
   #growSeries(series: number): void {
@@ -156,6 +166,11 @@ export class HeadTable implements HeadRows {
   }
 }
 
-function sharedDoubles(count: number): Float64Array {
-  return new Float64Array(new SharedArrayBuffer(count * 8)).fill(Number.NaN);
+function sharedDoubles(count: number): Float64Array<SharedArrayBuffer> {
+  return new Float64Array(new SharedArrayBuffer(count * 8));
+}
+
+function copied<T extends Float64Array | Uint32Array>(from: ArrayLike<number>, into: T): T {
+  into.set(from);
+  return into;
 }
