@@ -52,8 +52,13 @@ export class ColumnBuilder implements Column {
 
   /** Takes the values of rows `from` up to `to` of a column into the rows from `at` on. */
   copy(at: number, source: Column, from: number, to: number): void {
-    if (source.texts === undefined) this.values.set(source.values.subarray(from, to), at);
-    else for (let row = from; row < to; row++) this.set(at + row - from, source, row);
+    const { values, texts } = source;
+    for (let row = from, into = at; row < to; row++, into++) {
+      // A text mostly repeats, and then needs no lookup.
+      if (texts === undefined) this.values[into] = values[row] as number;
+      else if (row > from && values[row] === values[row - 1]) this.values[into] = this.values[into - 1] as number;
+      else this.set(into, source, row);
+    }
     if (source.wide === undefined) return;
     for (const [row, exact] of source.wide) if (row >= from && row < to) this.#setWide(at + row - from, exact);
   }

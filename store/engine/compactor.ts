@@ -4,6 +4,7 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
 import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
+import { collectDroppedTables } from './head/index.ts';
 import { chunkPath, type FileDamage, type Helper, type JobResult, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
@@ -215,6 +216,7 @@ export class Compactor {
       return;
     }
     await onSealed(this.#position);
+    collectDroppedTables(batch.memory.bytes);
   }
 
   /** Changes the catalogue's file. Only the sealer ever does, one change after the other. */

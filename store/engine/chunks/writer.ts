@@ -137,7 +137,7 @@ export class ChunkFileWriter {
 
   #take(series: number, run: Run, from: number, to: number): void {
     const at = this.#rowsHere;
-    this.#timesNs.set(run.timesNs.subarray(from, to), at);
+    for (let row = from; row < to; row++) this.#timesNs[at + row - from] = run.timesNs[row] as number;
     for (let place = 0; place < this.#places; place++) {
       const source = run.column(place);
       if (source === undefined) continue;

@@ -1,2 +1,3 @@
+export { collectDroppedTables } from './collect.ts';
 export { type HeadRows, headRun } from './rows.ts';
 export { type HeadMemory, HeadTable } from './table.ts';

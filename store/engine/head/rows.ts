@@ -17,85 +17,113 @@ export interface HeadRows {
   readonly columns: readonly (Column | undefined)[];
 }
 
+/** Short runs share arrays of so many rows: an array for each run and field would cost more than filling it. */
+const SLAB_ROWS = 512;
+
+/** Room for runs, one after the other. */
+interface Slab {
+  used: number;
+  /** The table's rows, in the order of each run. */
+  readonly rows: Uint32Array;
+  readonly timesNs: Float64Array;
+  readonly columns: (SlabColumn | undefined)[];
+}
+
+interface SlabColumn extends Column {
+  wide: Map<number, bigint> | undefined;
+  /** 1 at the start of each run whose values are there. */
+  readonly isGathered: Uint8Array;
+}
+
+const slabs = new WeakMap<HeadRows, Slab>();
+
 /** The rows of one series in order of time; of rows with the same stamp each field's last value counts. */
 export function headRun(head: HeadRows, series: number): Run | undefined {
-  const rows = rowsOf(head, series);
-  if (rows === undefined) return undefined;
-  const { timesNs: stamps } = head;
+  const { timesNs: stamps, previous } = head;
+  const newest = head.last[series] ?? 0;
+  if (newest === 0) return undefined;
+  let count = 0;
+  for (let at = newest; at !== 0; at = previous[at - 1] as number) count++;
+  const slab = slabFor(head, count);
+  const { rows, timesNs } = slab;
+  const from = slab.used;
+  const end = from + count;
+  slab.used = end;
   let isOrdered = true;
-  for (let at = 1; at < rows.length; at++) {
-    if ((stamps[rows[at - 1] as number] as number) < (stamps[rows[at] as number] as number)) continue;
-    isOrdered = false;
-    break;
+  for (let at = end - 1, row = newest - 1; at >= from; at--, row = (previous[row] as number) - 1) {
+    rows[at] = row;
+    timesNs[at] = stamps[row] as number;
+    if (at < end - 1 && (timesNs[at] as number) >= (timesNs[at + 1] as number)) isOrdered = false;
   }
-  // Rows of one stamp stay in the order in which they came, since later ones have greater numbers.
-  if (!isOrdered) rows.sort((a, b) => (stamps[a] as number) - (stamps[b] as number) || a - b);
-  const starts = isOrdered ? undefined : distinctStarts(rows, stamps);
-  const count = starts === undefined ? rows.length : starts.length - 1;
-  const timesNs = new Float64Array(count);
-  for (let at = 0; at < count; at++) {
-    timesNs[at] = stamps[rows[starts === undefined ? at : (starts[at] as number)] as number] as number;
+  let to = end;
+  if (!isOrdered) {
+    // Rows of one stamp stay in the order in which they came, since later ones have greater numbers.
+    rows.subarray(from, end).sort((a, b) => (stamps[a] as number) - (stamps[b] as number) || a - b);
+    to = from;
+    for (let at = from; at < end; at++) {
+      const stamp = stamps[rows[at] as number] as number;
+      if (to === from || stamp !== timesNs[to - 1]) timesNs[to++] = stamp;
+    }
   }
-  const columns = new Map<number, Column>();
   return {
     era: head.era,
     timesNs,
-    from: 0,
-    to: count,
+    from,
+    to,
     column(place) {
-      const known = columns.get(place);
+      const known = slab.columns[place];
+      if (known?.isGathered[from] === 1) return known;
       const source = head.columns[place];
       // A measurement has the fields of all its devices; those of the others must not cost a column each.
-      if (known !== undefined || source === undefined || !hasAny(source, rows)) return known;
-      const column = gather(source, rows, starts, count);
-      columns.set(place, column);
+      if (source === undefined || !hasAny(source, rows, from, end)) return undefined;
+      const column = known ?? newColumn(rows.length, source);
+      slab.columns[place] = column;
+      gather(source, column, rows, from, end, to < end ? stamps : undefined);
       return column;
     },
   };
 }
 
-function rowsOf({ last, previous }: HeadRows, series: number): Uint32Array | undefined {
-  const newest = last[series] ?? 0;
-  if (newest === 0) return undefined;
-  let count = 0;
-  for (let at = newest; at !== 0; at = previous[at - 1] as number) count++;
-  const rows = new Uint32Array(count);
-  for (let at = newest; at !== 0; at = previous[at - 1] as number) rows[--count] = at - 1;
-  return rows;
+function slabFor(head: HeadRows, count: number): Slab {
+  const known = slabs.get(head);
+  if (known !== undefined && known.used + count <= known.rows.length) return known;
+  const length = Math.max(count, Math.min(SLAB_ROWS, head.rows));
+  const slab = { used: 0, rows: new Uint32Array(length), timesNs: new Float64Array(length), columns: [] };
+  if (count < length) slabs.set(head, slab);
+  return slab;
 }
 
-/** Where each stamp's rows begin among the sorted ones, and the end; undefined when every stamp has one row. */
-function distinctStarts(rows: Uint32Array, stamps: Float64Array): Uint32Array | undefined {
-  const starts = new Uint32Array(rows.length + 1);
-  let count = 0;
-  for (let at = 0; at < rows.length; at++) {
-    if (at === 0 || stamps[rows[at] as number] !== stamps[rows[at - 1] as number]) starts[count++] = at;
-  }
-  if (count === rows.length) return undefined;
-  starts[count] = rows.length;
-  return starts.subarray(0, count + 1);
+function newColumn(length: number, { texts }: Column): SlabColumn {
+  return { values: new Float64Array(length), texts, wide: undefined, isGathered: new Uint8Array(length) };
 }
 
-function hasAny({ values }: Column, rows: Uint32Array): boolean {
-  for (let at = 0; at < rows.length; at++) if (!Number.isNaN(values[rows[at] as number])) return true;
+function hasAny({ values }: Column, rows: Uint32Array, from: number, end: number): boolean {
+  for (let at = from; at < end; at++) if (!Number.isNaN(values[rows[at] as number])) return true;
   return false;
 }
 
-function gather(source: Column, rows: Uint32Array, starts: Uint32Array | undefined, count: number): Column {
-  const values = new Float64Array(count);
-  const wide = source.wide === undefined ? undefined : new Map<number, bigint>();
-  for (let at = 0; at < count; at++) {
-    let index = starts === undefined ? at : (starts[at + 1] as number) - 1;
-    const first = starts === undefined ? at : (starts[at] as number);
-    let row = rows[index] as number;
-    let value = source.values[row] as number;
-    while (Number.isNaN(value) && index > first) {
-      row = rows[--index] as number;
-      value = source.values[row] as number;
-    }
-    values[at] = value;
-    const exact = source.wide?.get(row);
-    if (exact !== undefined) wide?.set(at, exact);
+/** `stamps` is given if some rows have the same one, and so become one point. */
+function gather(
+  source: Column,
+  into: SlabColumn,
+  rows: Uint32Array,
+  from: number,
+  end: number,
+  stamps: Float64Array | undefined,
+): void {
+  const { values, wide } = source;
+  for (let at = from, point = from - 1; at < end; at++) {
+    const row = rows[at] as number;
+    const value = values[row] as number;
+    const isRepeated = stamps !== undefined && at > from && stamps[row] === stamps[rows[at - 1] as number];
+    if (!isRepeated) point++;
+    else if (Number.isNaN(value)) continue;
+    into.values[point] = value;
+    if (wide === undefined) continue;
+    into.wide ??= new Map();
+    const exact = wide.get(row);
+    if (exact === undefined) into.wide.delete(point);
+    else into.wide.set(point, exact);
   }
-  return { values, texts: source.texts, wide };
+  into.isGathered[from] = 1;
 }

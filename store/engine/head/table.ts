@@ -125,12 +125,12 @@ export class HeadTable implements HeadRows {
     const known = kept?.bySeries.get(series);
     if (known?.newest === newest) return known.run;
     const run = headRun(this, series);
-    if (run === undefined || run.to < RUN_ROWS_MIN) return run;
+    if (run === undefined || rowsIn(run) < RUN_ROWS_MIN) return run;
     if (kept === undefined || kept.rows > RUN_ROWS_MAX) {
       kept = { rows: 0, bySeries: new Map() };
       this.#runs = new WeakRef(kept);
     }
-    kept.rows += run.to - (kept.bySeries.get(series)?.run.to ?? 0);
+    kept.rows += rowsIn(run) - rowsIn(kept.bySeries.get(series)?.run);
     kept.bySeries.set(series, { newest, run });
     return run;
   }
@@ -165,6 +165,8 @@ export class HeadTable implements HeadRows {
     this.last = last;
   }
 }
+
+const rowsIn = (run: Run | undefined): number => (run === undefined ? 0 : run.to - run.from);
 
 function sharedDoubles(count: number): Float64Array<SharedArrayBuffer> {
   return new Float64Array(new SharedArrayBuffer(count * 8));

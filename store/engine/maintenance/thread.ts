@@ -1,6 +1,7 @@
 import { parentPort } from 'node:worker_threads';
 import { errnoOf, messageOf } from '../../../core/errors/index.ts';
-import type { Job, JobResult } from './jobs.ts';
+import { collectDroppedTables } from '../head/index.ts';
+import type { Job, JobResult, SealJob } from './jobs.ts';
 import { perform } from './perform.ts';
 
 /** Errors lose what they carry on their way between threads, so they go as what matters of them. */
@@ -8,11 +9,18 @@ export type Answer = { result: JobResult } | { failure: { errno: string | undefi
 
 /** Does the jobs that the engine sends, one after the other. */
 parentPort?.on('message', (job: Job) => {
+  // A seal is synchronous, so it has ended before the collection starts.
+  if (job.type === 'seal') collectDroppedTables(bytesOf(job));
   perform(job).then(
     (result) => answer({ result }),
     (error: unknown) => answer({ failure: { errno: errnoOf(error), message: messageOf(error) } }),
   );
 });
+
+function bytesOf({ files }: SealJob): number {
+  const tables = files.flatMap(({ measurements }) => measurements).flatMap((measurement) => measurement.tables);
+  return tables.reduce((sum, { rows, columns }) => sum + 8 * rows * (1 + columns.length), 0);
+}
 
 function answer(message: Answer): void {
   parentPort?.postMessage(message);
