@@ -117,7 +117,7 @@ class RowReader {
         );
       return isValue;
     });
-    if (long === undefined) for (const at of this.#valueColumns) this.#column(at, '');
+    if (long === undefined) for (const at of this.#valueColumns) this.#addColumn(at, '');
   }
 
   survey(record: CsvRecord): void {
@@ -200,18 +200,18 @@ class RowReader {
 
   #eachValue(cells: readonly string[], use: (column: ValueColumn, cell: string, unit: string) => void): void {
     const { long } = this.#columns;
+    const series = cellAt(cells, long?.metric);
+    const columns = this.#bySeries.get(series);
     for (const at of this.#valueColumns) {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
       const unit = at === long?.value ? cellAt(cells, long.unit).normalize('NFKC') : cellAt(this.#layout.units, at);
-      use(this.#column(at, cellAt(cells, long?.metric)), cell, unit);
+      use(columns?.[at] ?? this.#addColumn(at, series), cell, unit);
     }
   }
 
-  #column(at: number, series: string): ValueColumn {
+  #addColumn(at: number, series: string): ValueColumn {
     const columns = this.#bySeries.get(series) ?? [];
-    const known = columns[at];
-    if (known !== undefined) return known;
     if (this.#values.length >= METRICS_MAX)
       throw this.#report.error(`the table exceeds the limit of ${METRICS_MAX} metrics`);
     const heading = at === this.#columns.long?.value ? '' : cellAt(this.#layout.headings, at);
@@ -240,7 +240,7 @@ class RowReader {
 }
 
 function cellAt(cells: readonly string[], column: number | undefined): string {
-  return column === undefined ? '' : (cells[column] ?? '');
+  return column === undefined || column >= cells.length ? '' : (cells[column] as string);
 }
 
 /** Lets the placeholder -200 match -200,0. */
