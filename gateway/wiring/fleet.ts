@@ -100,6 +100,7 @@ export class FleetParts implements DeviceNotes {
       owns,
       position: takenPosition,
       isAlone: config.members.length === 1,
+      isUnobserved: config.members.length === 1 && otherSitesOf(config).length === 0,
     });
     await countLeftOver(buffer, this.#gatherer);
     this.#gatherer.start();
@@ -173,6 +174,7 @@ export class FleetParts implements DeviceNotes {
   /** Answers a question about the whole fleet. Throws QUERY_INVALID. */
   query(text: string): Answer {
     const query = parseQuery(text);
+    this.#gatherer?.refresh();
     const { shared, devices } = this.#state as FleetState;
     return answerQuery(query, { statistics: new Statistics(shared), devices }, this.#options.site.meshClock.wallMs());
   }

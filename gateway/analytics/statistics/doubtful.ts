@@ -46,6 +46,10 @@ export class DoubtfulReadings {
     this.#options = options;
   }
 
+  get size(): number {
+    return this.#waiting.length;
+  }
+
   add(reading: HeldReading, doubt: Doubt, nowMs: number): void {
     this.#waiting.push({ reading, doubt, untilMs: nowMs + this.#options.waitMs });
     if (this.#waiting.length > DOUBTFUL_MAX) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));

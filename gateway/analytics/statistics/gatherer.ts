@@ -31,6 +31,8 @@ export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
 /** A mark this far ahead of a receive time dates from before mesh time was set back. */
 const SET_BACK_MS = 3_600_000;
+/** Keeps the saved position of an idle gateway from expiring. */
+const IDLE_FLUSH_MS = 3_600_000;
 const LATE_MS = 60_000;
 /** Metrics of all sites together; above the default `state.metricNamesMax`, so that no device can crowd out another's. */
 const SERIES_MAX = 5_000;
@@ -50,6 +52,8 @@ export interface GathererOptions {
   position: () => number;
   /** The site has no other gateway, so a stall costs it no shard. */
   isAlone?: boolean;
+  /** No gateway of any site takes this one's silence for an outage, so it need not write while idle. */
+  isUnobserved?: boolean;
 }
 
 /**
@@ -70,6 +74,9 @@ export class Gatherer {
   readonly #timers: Timer[] = [];
   #othersMs: readonly number[] = [];
   #isRefusing = false;
+  #flushedMs = Number.NEGATIVE_INFINITY;
+  /** The saved position has to move past a known reading too, or a restart would count it. */
+  #hasSkipped = false;
   #window: Window | undefined;
 
   constructor(options: GathererOptions) {
@@ -106,7 +113,7 @@ export class Gatherer {
     const { clock, isAlone } = this.#options;
     if (!isAlone) this.#stallDetector.start();
     this.#timers.push(
-      repeat(clock, FLUSH_INTERVAL_MS, () => this.flush()),
+      repeat(clock, FLUSH_INTERVAL_MS, () => (this.#mayRest() ? undefined : this.flush())),
       repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
     );
   }
@@ -130,14 +137,17 @@ export class Gatherer {
     let site = '';
     let readings = 0;
     for (let index = from; index < to; index++) {
-      if ((flags[index] as number) & FLAGS.known) continue;
+      const shape = shapes[index] as Shape;
+      if ((flags[index] as number) & FLAGS.known) {
+        this.#hasSkipped ||= !shape.device.isProbe;
+        continue;
+      }
       const shard = batch.shard[index] as number;
       const waitedMs = (flags[index] as number) & FLAGS.inherited ? batch.receivedMs[index] : stalledMs;
       if (waitedMs !== undefined || !owns(shard)) {
         this.#doubt(batch, index, { receivedMs: waitedMs ?? nowMs });
         continue;
       }
-      const shape = shapes[index] as Shape;
       if (shape.device.site !== site) {
         if (readings > 0) this.add(site, 'readings', readings);
         site = shape.device.site;
@@ -177,6 +187,8 @@ export class Gatherer {
   flush(): void {
     const { shared, clock, position } = this.#options;
     if (!shared.isWhole) return;
+    this.#flushedMs = clock.monotonicMs();
+    this.#hasSkipped = false;
     this.#othersMs = this.#throughOfOthers();
     this.#doubtful.settle(clock.monotonicMs());
     this.#numbers.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
@@ -189,6 +201,17 @@ export class Gatherer {
     }
     this.#counted.position = position();
     this.#write(() => countedCells(shared).set(NEWEST, encodeCounted(this.#counted)));
+  }
+
+  /** Call before a query, which would report a resting gateway as offline. */
+  refresh(): void {
+    if (this.#options.clock.monotonicMs() - this.#flushedMs > 2 * FLUSH_INTERVAL_MS) this.flush();
+  }
+
+  #mayRest(): boolean {
+    const { clock, isUnobserved = false } = this.#options;
+    const isIdle = this.#totals.size === 0 && this.#doubtful.size === 0 && !this.#hasSkipped;
+    return isUnobserved && isIdle && clock.monotonicMs() - this.#flushedMs < IDLE_FLUSH_MS;
   }
 
   /** To be called once a minute. */

@@ -10,6 +10,8 @@ const MAGNITUDE_MIN = 1e-6;
 const MAGNITUDE_MAX = 1e12;
 const EXPONENT_BELOW = Math.ceil(Math.log(MAGNITUDE_MIN) / LOG_GAMMA) - 1;
 const BIN_MAX = Math.ceil(Math.log(MAGNITUDE_MAX) / LOG_GAMMA) - EXPONENT_BELOW;
+/** From so many values on, bins near the latest are counted in an array: a factor of 2.8 to either side, in 2 KiB. */
+const NEAR = { afterValues: 256, bins: 512 };
 
 /**
  * Quantiles of many numbers in few bytes: bins whose bounds grow by a factor, each with a count. Masson, Rim, Lee 2019, "DDSketch: a fast and
@@ -19,6 +21,9 @@ const BIN_MAX = Math.ceil(Math.log(MAGNITUDE_MAX) / LOG_GAMMA) - EXPONENT_BELOW;
  */
 export class DdSketch {
   readonly #bins = new Map<number, number>();
+  /** Counts that are not in `#bins` yet, from bin `#nearFrom` on. */
+  #near: Uint32Array | undefined;
+  #nearFrom = 0;
   #count = 0;
 
   get count(): number {
@@ -26,11 +31,21 @@ export class DdSketch {
   }
 
   add(value: number): void {
-    this.#addTo(binOf(value), 1);
+    const bin = binOf(value);
+    if (this.#near === undefined && this.#count >= NEAR.afterValues) {
+      this.#near = new Uint32Array(NEAR.bins);
+      this.#nearFrom = bin - NEAR.bins / 2;
+    }
+    const at = bin - this.#nearFrom;
+    if (this.#near === undefined || at < 0 || at >= NEAR.bins) this.#addTo(bin, 1);
+    else {
+      (this.#near[at] as number)++;
+      this.#count++;
+    }
   }
 
   merge(other: DdSketch): void {
-    for (const [bin, count] of other.#bins) this.#addTo(bin, count);
+    for (const [bin, count] of other.#allBins()) this.#addTo(bin, count);
   }
 
   /** The value that this part of all lies below, 0 to 1; undefined without any. */
@@ -72,15 +87,24 @@ export class DdSketch {
     this.#count += count;
   }
 
+  #allBins(): ReadonlyMap<number, number> {
+    for (const [at, count] of this.#near?.entries() ?? []) {
+      const bin = this.#nearFrom + at;
+      if (count > 0) this.#bins.set(bin, (this.#bins.get(bin) ?? 0) + count);
+    }
+    this.#near = undefined;
+    return this.#bins;
+  }
+
   #inOrder(): [bin: number, count: number][] {
-    return [...this.#bins].sort(([one], [other]) => one - other);
+    return [...this.#allBins()].sort(([one], [other]) => one - other);
   }
 }
 
 function binOf(value: number): number {
   const magnitude = Math.min(Math.abs(value), MAGNITUDE_MAX);
   if (magnitude < MAGNITUDE_MIN) return 0;
-  const bin = Math.ceil(Math.log(magnitude) / LOG_GAMMA) - EXPONENT_BELOW;
+  const bin = (Math.ceil(Math.log(magnitude) / LOG_GAMMA) - EXPONENT_BELOW) | 0;
   return value < 0 ? -bin : bin;
 }
 

@@ -52,9 +52,9 @@ export class CountingGateway {
   }
 
   /** As after SIGKILL: what was flushed is there, and what is in the buffer. */
-  async restart(): Promise<void> {
+  async restart(options: { isUnobserved?: boolean } = {}): Promise<void> {
     this.table = new SeriesTable();
-    this.gatherer = this.#newGatherer();
+    this.gatherer = this.#newGatherer(options);
     await countLeftOver(this.buffer, this.gatherer);
   }
 
@@ -63,8 +63,9 @@ export class CountingGateway {
     other.state.join(this.state.since(other.state.vector()));
   }
 
-  #newGatherer(): Gatherer {
+  #newGatherer(options = {}): Gatherer {
     return new Gatherer({
+      ...options,
       ...{ clock: this.#clock, shared: this.shared, log: pino({ level: 'silent' }) },
       owns: (shard) => this.shards.has(shard),
       position: () => this.buffer.nextPosition,

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
@@ -31,6 +32,14 @@ const ask = (at: CountingGateway, question: string) =>
 
 function countAt(gateway: CountingGateway): number {
   return Number(ask(gateway, 'count(readings) last 24h').rows[0]?.value ?? 0);
+}
+
+/** Lets the timers run. */
+async function runFor(durationMs: number): Promise<void> {
+  for (let ms = 0; ms < durationMs; ms += 1_000) {
+    clock.advance(1_000);
+    await setImmediate();
+  }
 }
 
 function settle(...gateways: CountingGateway[]): void {
@@ -171,6 +180,24 @@ describe('a gateway that counts', () => {
       ['one', 20, 21],
     ]);
   });
+
+  it.each([true, false])(
+    'writes while idle only if another gateway may read it (unobserved: %s)',
+    async (isUnobserved) => {
+      await a.restart({ isUnobserved });
+      a.owns(nextReading());
+      a.gatherer.start();
+      await runFor(MINUTE_MS);
+      const silentMs = clock.wallMs() - (a.statistics.sources()[0]?.writtenMs ?? 0);
+      expect(silentMs > 50_000).toBe(isUnobserved);
+      a.gatherer.refresh();
+      expect(ask(a, 'count(readings) last 1h').sources).toMatchObject([{ isAway: false }]);
+      await a.take(nextReading());
+      await runFor(5_000);
+      expect(countAt(a)).toBe(1);
+      a.gatherer.stop();
+    },
+  );
 
   it('keeps minutes for an hour and ten minutes for a day, and then nothing', async () => {
     a.owns(nextReading());

@@ -109,3 +109,10 @@ it('takes nothing that is none for a summary', () => {
     expect([Numbers.decode(bytes), Devices.decode(bytes)]).toEqual([undefined, undefined]);
   }
 });
+
+it('gives the same quantiles whether many values are added or merged in one by one', () => {
+  const given = Array.from({ length: 1_000 }, (_, n) => (n % 7 === 0 ? -n : 20 * Math.exp(2 * Math.sin(n))));
+  const oneByOne = merged(new Numbers(), ...given.map((value) => numbersOf([value])));
+  expect(numbersOf(given).encode()).toEqual(oneByOne.encode());
+  expect(merged(new Numbers(), numbersOf(given)).encode()).toEqual(oneByOne.encode());
+});
