@@ -88,8 +88,8 @@ export const gatewayConfigSchema = z.strictObject({
       batchBytesMax: z
         .int()
         .min(1024)
-        .default(128 * 1024)
-        .describe('Buffered bytes per write request.'),
+        .default(512 * 1024)
+        .describe('Buffered bytes per write request; at most 128 KiB for a backlog.'),
       lingerMs: z.int().min(0).max(10_000).default(50).describe('Batching delay before a write.'),
       backoffMsMin: z.int().min(1).default(250).describe('Initial retry backoff.'),
       backoffMsMax: z.int().min(1).default(10_000).describe('Longest retry backoff.'),

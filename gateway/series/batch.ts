@@ -99,6 +99,25 @@ export class ReadingBatch {
     return index;
   }
 
+  /** Appends the readings of another batch from index `from` on, below `to`. */
+  appendRange(source: ReadingBatch, from: number, to: number): void {
+    for (let at = from; at < to; at++) {
+      const shape = source.shapes[at] as Shape;
+      const index = this.add(shape);
+      const boot = source.boot[at] as number;
+      this.boot[index] = boot === NONE ? NONE : this.strings.push(source.strings[boot] as string) - 1;
+      let read = source.valueAt[at] as number;
+      let written = this.valueAt[index] as number;
+      for (const kind of shape.kinds) {
+        const value = source.values[read++] as number;
+        this.values[written++] = kind === 'string' ? this.strings.push(source.strings[value] as string) - 1 : value;
+      }
+    }
+    for (const column of ['tsMs', 'receivedMs', 'seq', 'tieBreak', 'shard', 'timeQuality', 'flags'] as const) {
+      this[column].set(source[column].subarray(from, to), this.count - (to - from));
+    }
+  }
+
   has(index: number, flag: number): boolean {
     return ((this.flags[index] as number) & flag) !== 0;
   }

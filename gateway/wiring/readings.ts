@@ -19,14 +19,8 @@ import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
-import { wholeAccount } from '../pipeline/accounting/index.ts';
-import {
-  type BufferRecord,
-  isCounted,
-  type Readable,
-  RecentRecords,
-  segmentBytesOf,
-} from '../pipeline/buffer/index.ts';
+import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
+import { isCounted, type Readable, RecordBuffer, type Slice, segmentBytesOf } from '../pipeline/buffer/index.ts';
 import { type GatewayProgress, ProgressSaver, type Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type Choice,
@@ -62,8 +56,8 @@ const PROGRESS_CHECK_MS = 1_000;
  * it frees a segment or has accounting that the brokers lack.
  */
 const PACES = {
-  normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
-  low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
+  normal: { fetchMs: 500, syncMs: 2_000, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
+  low: { fetchMs: 2_000, syncMs: 10_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
 const BEHIND_INTERVAL_MS = 5_000;
@@ -104,6 +98,7 @@ export class Readings {
   readonly registry: DeviceRegistry;
   readonly discovery: Discovery;
   readonly watch: PipelineWatch;
+  readonly buffer: RecordBuffer;
   readonly intake: Intake;
   readonly feed: FeedConsumer;
   readonly replicator: Replicator;
@@ -122,11 +117,18 @@ export class Readings {
   #checkpoint = { atMs: 0, version: 0 };
 
   constructor(options: ReadingsOptions) {
-    const { config, deps, meshClock, knowsTime, buffer, recovered, stores, asked = 1, publish, devices } = options;
+    const { config, deps, meshClock, knowsTime, recovered, stores, asked = 1, publish, devices } = options;
     const { group } = config.store;
     const { clock, random, log } = deps;
     const { dedupIndex, tally, delivery } = recovered;
-    const recent = new RecentRecords();
+    const buffer = new RecordBuffer({
+      log: options.buffer,
+      clock,
+      syncMs: PACES[config.buffer.wear].syncMs,
+      groupBytesMax: segmentBytesOf(config.buffer) / 4,
+      onSync: () => this.retimer.flush(),
+    });
+    this.buffer = buffer;
     this.#options = options;
     this.#rewrites = new RewriteProbes(clock);
     const notices = new DeadLetters({
@@ -178,7 +180,7 @@ export class Readings {
       {
         observer: this.watch,
         table: this.table,
-        ...{ clock: meshClock, knowsTime, log: buffer, recent, dedupIndex, tally },
+        ...{ clock: meshClock, knowsTime, buffer, dedupIndex, tally },
         registry: liveStateSink({
           registry: this.registry,
           discovery: this.discovery,
@@ -187,7 +189,9 @@ export class Readings {
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         assertRoom: () => this.#care.bounds.assertRoom(),
-        chunkBytes: segmentBytesOf(config.buffer) / 4,
+        // In an outage the broker may reach its limit first, and a buffer near its own may refuse a later write.
+        mustSync: () => !this.replicator.isStoreUp || buffer.log.bytes > config.buffer.bytesMax / 2,
+        waitForOutputs: (signal) => this.replicator.waitForRoom(signal),
         onRefused: (refusal) => this.#unstored.invalid(refusal),
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
@@ -204,16 +208,19 @@ export class Readings {
     );
     const owners = group && placedOwners(new Placement(group), asked, stores.length);
     this.replicator = new Replicator({
-      ...{ log: buffer, recent, stores, clock: meshClock, random, latency: this.latency },
+      ...{ buffer, stores, clock: meshClock, random, latency: this.latency },
       start: recovered.replication,
       owners,
       handOffBytesMax: config.buffer.bytesMax / 2,
       ...config.replication,
-      onSettled: (record, fate, position) => this.#settle(record, fate, position),
-      onCopied: (store, records) => {
-        this.watch.copied(store.name, records);
+      onSettled: (batch, index, fate, position) => {
+        settleReading(recovered, batch, index, fate);
+        if (fate === 'rejected') this.#unstored.recount(batch.reading(index), position, fate);
+      },
+      onCopied: (store, slice, indexes) => {
+        this.watch.copied(store.name, slice.span);
         // Rollups are computed where questions are asked.
-        if (stores.indexOf(store) < asked) for (const { record } of records) this.#noteTouched(record);
+        if (stores.indexOf(store) < asked) this.#noteTouched(slice, indexes);
       },
       keepRejected: (rejected, store) => this.#unstored.rejectedByStore(rejected, store.name),
       onUnreadable: (bytes) => notices.unreadable(bytes),
@@ -228,15 +235,16 @@ export class Readings {
       current: () => this.#currentProgress(),
     });
     this.#care = new BufferCare({
-      ...{ config, log: buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
+      ...{ config, log: buffer.log, buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
       ...{ intake: this.intake, replicator: this.replicator, save: () => this.#progress.save() },
       onDropped: (reading) => this.#unstored.dropped(reading),
       onMoved: (below) => {
-        for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.durablePosition);
+        for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.end);
       },
     });
     this.retimer = createRetimer({
       ...options,
+      buffer,
       owners,
       lacking: (below) => this.replicator.lacking(below),
       replayLetters: (ids, amend) => this.replayLetters(ids, amend),
@@ -252,7 +260,13 @@ export class Readings {
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,
-      settledPosition: () => this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
+      // After a crash, the account and the outputs that lag have only the buffer's copy of what is committed.
+      settledPosition: () =>
+        Math.min(
+          this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
+          buffer.log.durablePosition,
+          this.retimer.syncedPosition,
+        ),
       save: () => this.#progress.save(),
     });
   }
@@ -267,7 +281,7 @@ export class Readings {
     const { clock } = deps;
     this.replicator.start();
     if (group !== undefined) {
-      const notices = new BehindNotices({ replicator: this.replicator, log: this.buffer, group, members });
+      const notices = new BehindNotices({ replicator: this.replicator, log: this.buffer.log, group, members });
       this.#timers.push(repeat(clock, BEHIND_INTERVAL_MS, () => notices.look()));
     }
     for (const store of this.#options.stores) this.#rewrites.look(store);
@@ -288,12 +302,15 @@ export class Readings {
     await this.#care.stop();
     await this.#rewrites.stop();
     await this.replicator.stop();
+    await this.buffer.close();
     await this.#progress.save();
     await this.#options.letters.close();
   }
 
   /** The shards have other owners. */
   forget(shards: ReadonlySet<number>): void {
+    // The sooner their cursors are committed, the less the next owner reads again.
+    void this.buffer.sync();
     this.intake.forget(shards);
     this.registry.forget(shards);
     this.alerts.forget(shards);
@@ -341,10 +358,6 @@ export class Readings {
     return acknowledged;
   }
 
-  get buffer(): DurableLog {
-    return this.#options.buffer;
-  }
-
   get recovered(): Recovered {
     return this.#options.recovered;
   }
@@ -361,7 +374,7 @@ export class Readings {
   /** The buffer has nothing more to give: what should still be in it was damaged. To be called before the account is told. */
   noteDrained(): void {
     const { dedupIndex, tally } = this.recovered;
-    if (this.replicator.position < this.buffer.nextPosition) return;
+    if (this.replicator.position < this.buffer.end) return;
     dedupIndex.noteDrained();
     tally.noteDrained();
   }
@@ -376,7 +389,7 @@ export class Readings {
     const { letters, stores, recovered } = this.#options;
     const onStored = (record: Readable): void => {
       if (!isCounted(record)) return;
-      this.#noteTouched(record);
+      recovered.touched.note(record.reading.tsMs);
       const key = keyOf(record.reading);
       recovered.delivery.noteReplayed('store', { ...record.reading, code: 'STORE_REJECTED' });
       recovered.tally.storeRejected(key !== undefined);
@@ -399,29 +412,19 @@ export class Readings {
     return sumAccounts([wholeAccount(dedupIndex, tally, this.intake.counters), ...plain]);
   }
 
-  #settle(record: Readable, fate: 'stored' | 'rejected', position: number): void {
-    if (!isCounted(record)) return;
-    const { dedupIndex, tally } = this.recovered;
-    const { reading } = record;
-    const key = keyOf(reading);
-    if (reading.isPlain) tally.written[fate]++;
-    else tally.settle(fate, key !== undefined);
-    if (key !== undefined) dedupIndex.settle(key, fate);
-    else if (reading.boot !== undefined) dedupIndex.touch(reading);
-    if (fate === 'rejected') this.#unstored.recount(reading, position, fate);
-  }
-
   async #saveIfDue(): Promise<void> {
     const { config, deps, buffer, recovered } = this.#options;
     const { promptMs, checkpointMs } = PACES[config.buffer.wear];
-    const freesSegment = buffer.segmentEnd(buffer.firstPosition) < this.replicator.position;
+    const freesSegment =
+      buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.replicator.position);
     const isPrompt = freesSegment || recovered.delivery.version !== this.#checkpoint.version;
     const ageMs = deps.clock.monotonicMs() - this.#checkpoint.atMs;
     if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#progress.saveNowAndThen();
   }
 
-  #noteTouched(record: BufferRecord): void {
-    if (isCounted(record)) this.recovered.touched.note(record.reading.tsMs);
+  #noteTouched({ batch }: Slice, indexes: readonly number[]): void {
+    const { touched } = this.recovered;
+    for (const index of indexes) if (!batch.shapes[index]?.device.isProbe) touched.note(batch.tsMs[index] as number);
   }
 
   #currentProgress(): GatewayProgress {

@@ -4,7 +4,9 @@ import type { Owners } from '../pipeline/replication/index.ts';
 import { ProvisionalLog, Retimer, type RetimerOptions, type RetimeTarget } from '../pipeline/retime/index.ts';
 import type { ReadingsOptions } from './readings.ts';
 
-export interface RetimingOptions extends ReadingsOptions, Pick<RetimerOptions, 'lacking' | 'replayLetters' | 'save'> {
+export interface RetimingOptions
+  extends Omit<ReadingsOptions, 'buffer'>,
+    Pick<RetimerOptions, 'buffer' | 'lacking' | 'replayLetters' | 'save'> {
   owners: Owners | undefined;
 }
 
@@ -24,7 +26,7 @@ export function createRetimer(options: RetimingOptions): Retimer {
     (store, at): RetimeTarget => ({
       store,
       deleter: deleters[at],
-      isOwner: (reading) => owners?.isOwner(at, { type: 'reading', reading }) ?? true,
+      isOwner: (reading) => owners?.of({ type: 'reading', reading }).includes(at) ?? true,
     }),
   );
   const bytesMax = Math.min(PROVISIONAL_BYTES_MAX, config.buffer.bytesMax / 4);

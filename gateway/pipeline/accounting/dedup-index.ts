@@ -110,6 +110,13 @@ export class DedupIndex {
     this.#touch(this.#devices.get(deviceKey(site, device)));
   }
 
+  /** As `touch`, by `deviceKey`. Returns the device's boots. */
+  touchAt({ key }: { key: string }): ReadonlyMap<string, BootDedupIndex> | undefined {
+    const device = this.#devices.get(key);
+    this.#touch(device);
+    return device?.boots;
+  }
+
   #touch(device: DeviceEntry | undefined): void {
     if (device !== undefined) device.version = ++(this.#shards[device.shard] as ShardEntry).version;
   }
@@ -212,12 +219,16 @@ export class DedupIndex {
 
   /** The life of a device, made when it is new; undefined when it is one whose numbers were given up. */
   bootOf(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
-    const name = deviceKey(key.site, key.device);
-    const device = this.#devices.get(name) ?? this.#addDevice(name);
-    const known = device.boots.get(key.boot);
-    if (known !== undefined || device.closed.has(key.boot)) return known;
+    return this.bootAt({ key: deviceKey(key.site, key.device) }, key.boot);
+  }
+
+  /** As `bootOf`, by `deviceKey`. */
+  bootAt({ key }: { key: string }, name: string): BootDedupIndex | undefined {
+    const device = this.#devices.get(key) ?? this.#addDevice(key);
+    const known = device.boots.get(name);
+    if (known !== undefined || device.closed.has(name)) return known;
     const boot = new BootDedupIndex();
-    device.boots.set(key.boot, boot);
+    device.boots.set(name, boot);
     if (device.boots.size > BOOTS_PER_DEVICE_MAX) this.#closeOldest(device);
     return boot;
   }

@@ -10,5 +10,6 @@ export { Delivery, deliverySnapshotSchema, lostJournalSchema } from './delivery.
 export { IntervalSet } from './interval-set.ts';
 export { type Journal, type Journals, journalId } from './journals.ts';
 export type { Outcomes, Partition, Stretch } from './partition.ts';
+export { settleReading, takeReading } from './readings.ts';
 export { fingerprintOf } from './sequence-run.ts';
 export { Tally } from './tally.ts';

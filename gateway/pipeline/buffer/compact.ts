@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /*
  * Readings and gaps in half the bytes of their JSON, and in less time. Numbers are varints; `text` is UTF-8 behind its length.
@@ -44,6 +45,7 @@ const DIGITS_MAX = 2 ** 49;
 const TEXT_BYTES_MAX = 64 * 1024;
 
 const writer = new ByteWriter();
+const ONE_NUMBER = new Float64Array(1);
 
 /** Undefined for one that has no such form: a stamp before 1970. */
 export function encodeReading(reading: StampedReading): Uint8Array | undefined {
@@ -68,12 +70,55 @@ export function encodeReading(reading: StampedReading): Uint8Array | undefined {
   const names = Object.keys(metrics);
   writer.varint(names.length);
   for (const name of names) {
-    const place = PLACES.get(name) ?? 0;
-    writer.varint(place);
-    if (place === 0) writer.text(name);
-    writeValue(metrics[name] as MetricValue);
+    writeName(name);
+    writeValue(writer, metrics[name] as MetricValue);
   }
   return writer.copy();
+}
+
+/** A shape's encoded site and device, then each of its names. They are Latin-1 strings, which take far less memory than buffers. */
+const TEMPLATES = new Column<Shape, string[]>(Shape);
+
+function templateOf({ device, series }: Shape): string[] {
+  writer.reset();
+  writer.text(device.site);
+  writer.text(device.device);
+  const source = writer.written().toString('latin1');
+  const names = series.map(({ name }) => {
+    writer.reset();
+    writeName(name);
+    return writer.written().toString('latin1');
+  });
+  return [source].concat(names);
+}
+
+/** Writes the bytes of `encodeReading` for a reading of a batch, whose timestamp must not be before 1970. */
+export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: number): void {
+  const shape = batch.shapes[index] as Shape;
+  const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));
+  const boot = batch.boot[index] as number;
+  const seq = batch.seq[index] as number;
+  const tieBreak = batch.tieBreak[index] as number;
+  const shard = batch.shard[index] as number;
+  const hasShard = shard !== shape.device.shard;
+  const has = (boot === NONE ? 0 : 1) + (seq === NONE ? 0 : 2) + (tieBreak === NONE ? 0 : 4);
+  const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0);
+  into.byte(READING_MARK);
+  into.byte(has + 8 * (batch.timeQuality[index] as number) + marks);
+  into.ascii(template[0] as string);
+  if (boot !== NONE) into.text(batch.strings[boot] as string);
+  if (seq !== NONE) into.varint(seq);
+  into.varint(batch.tsMs[index] as number);
+  if (tieBreak !== NONE) into.varint(tieBreak);
+  if (hasShard) into.byte(shard);
+  const { kinds } = shape;
+  const first = batch.valueAt[index] as number;
+  into.varint(kinds.length);
+  for (let field = 0; field < kinds.length; field++) {
+    into.ascii(template[field + 1] as string);
+    if (kinds[field] === 'number') writeNumber(into, batch.values, first + field);
+    else writeValue(into, batch.value(index, field));
+  }
 }
 
 /** Throws when the bytes are no reading. */
@@ -144,16 +189,23 @@ export function decodeGap(bytes: Buffer): DeclaredGap {
   return { site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(count > 0 && { count }) } };
 }
 
-function writeValue(value: MetricValue): void {
+function writeName(name: string): void {
+  const place = PLACES.get(name) ?? 0;
+  writer.varint(place);
+  if (place === 0) writer.text(name);
+}
+
+function writeValue(into: ByteWriter, value: MetricValue): void {
   if (typeof value === 'string') {
-    writer.byte(VALUE.text);
-    writer.text(value);
-    return;
-  }
-  if (typeof value === 'boolean') {
-    writer.byte(value ? VALUE.true : VALUE.false);
-    return;
-  }
+    into.byte(VALUE.text);
+    into.text(value);
+  } else if (typeof value === 'boolean') into.byte(value ? VALUE.true : VALUE.false);
+  else writeNumber(into, ONE_NUMBER.fill(value), 0);
+}
+
+/** Takes the number by its index, since V8 allocates a double that is passed to a function. */
+function writeNumber(into: ByteWriter, values: Float64Array, at: number): void {
+  const value = values[at] as number;
   // Sensors send few decimals: 21.5 is 215 tenths, in three bytes and not nine.
   const size = Math.abs(value);
   for (let decimals = 0; decimals <= DECIMALS_MAX; decimals++) {
@@ -161,12 +213,12 @@ function writeValue(value: MetricValue): void {
     const digits = Math.round(size * power);
     if (digits > DIGITS_MAX) break;
     if (digits / power !== size) continue;
-    writer.byte(VALUE.decimal + 2 * decimals + Number(value < 0));
-    writer.varint(digits);
+    into.byte(VALUE.decimal + 2 * decimals + Number(value < 0));
+    into.varint(digits);
     return;
   }
-  writer.byte(VALUE.double);
-  writer.finite(value);
+  into.byte(VALUE.double);
+  into.finite(value);
 }
 
 function readValue(reader: ByteReader): MetricValue {

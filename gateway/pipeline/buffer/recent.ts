@@ -1,67 +1,93 @@
-import type { BufferRecord, Readable } from './record.ts';
+import { type RecordRun, runBytes } from '../../../core/wal/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
+import type { Readable } from './record.ts';
+import { emptySlice, type Slice, type Span } from './slice.ts';
 
-export interface LocatedRecord {
-  position: number;
-  record: BufferRecord;
+/** Records that are appended together: the readings of `batch` from index `from` on, then `others`. */
+export interface Block {
+  run: RecordRun;
+  batch: ReadingBatch;
+  from: number;
+  others: readonly Readable[];
 }
 
-/** Of what is kept, as it stands on the disk; in memory it is some ten times as much. */
-const BYTES_MAX = 512 * 1024;
+interface Kept extends Omit<Block, 'run'> {
+  offsets: Uint32Array;
+  span: Span;
+  bytes: number;
+}
 
-/**
- * The newest records of the buffer as they were taken in. A store that keeps up is copied to from here, and the disk is read for one that does not. Of
- * records that are on the disk already; those that others have appended are a hole, behind which it begins anew.
- */
+/** Of encoded records; their columns take about twice as much. */
+const BYTES_MAX = 3 * 1024 * 1024;
+const BLOCKS_MAX = 512;
+
+/** The newest records of the buffer as they were appended, for the outputs that keep up. At a limit the oldest are forgotten. */
 export class RecentRecords {
-  #located: LocatedRecord[] = [];
-  #bytesOf: number[] = [];
-  /** What was dropped at the front, and not moved away yet. */
-  #head = 0;
+  readonly #blocks: Kept[] = [];
   #bytes = 0;
 
-  note(position: number, record: Readable, bytes: number): void {
-    const newest = this.#located.at(-1);
-    if (newest !== undefined && newest.position + 1 !== position) this.#clear();
-    this.#located.push({ position, record });
-    this.#bytesOf.push(bytes);
-    this.#bytes += bytes;
-    while (this.#bytes > BYTES_MAX) this.#dropOldest();
-    if (this.#head * 2 <= this.#located.length) return;
-    this.#located = this.#located.slice(this.#head);
-    this.#bytesOf = this.#bytesOf.slice(this.#head);
-    this.#head = 0;
+  note(position: number, { run, batch, from, others }: Block): void {
+    const { offsets } = run;
+    const span = { from: position, to: position + offsets.length - 1 };
+    this.#blocks.push({ batch, from, others, offsets, span, bytes: runBytes(run) });
+    this.#bytes += runBytes(run);
+    while (this.#bytes > BYTES_MAX || this.#blocks.length > BLOCKS_MAX) this.#dropOldest();
   }
 
-  /** Nobody reads what is below any more. */
+  /** Every output has what is below. */
   forgetBelow(position: number): void {
-    const newest = this.#located.at(-1);
-    if (newest === undefined) return;
-    if (newest.position < position) this.#clear();
-    else while ((this.#located[this.#head] as LocatedRecord).position < position) this.#dropOldest();
+    while (this.#blocks[0] !== undefined && this.#blocks[0].span.to <= position) this.#dropOldest();
   }
 
-  /** Records from a position on, at most so many bytes of them but at least one; undefined when the disk has to be asked. */
-  read(fromPosition: number, bytesMax: number): LocatedRecord[] | undefined {
-    const first = this.#located[this.#head];
-    if (first === undefined || fromPosition < first.position) return undefined;
-    const from = this.#head + fromPosition - first.position;
-    if (from >= this.#located.length) return undefined;
-    let to = from;
-    for (let bytes = 0; to < this.#located.length; to++) {
-      bytes += this.#bytesOf[to] as number;
-      if (bytes > bytesMax && to > from) break;
+  /** Of the blocks that begin at the position or later. */
+  bytesFrom(position: number): number {
+    return this.#blocks.reduce((sum, { span, bytes }) => (span.from >= position ? sum + bytes : sum), 0);
+  }
+
+  /** The start of a span, at most `bytesMax` of it but at least one record; undefined when it is only on disk. */
+  read({ from, to }: Span, bytesMax: number): Slice | undefined {
+    const first = this.#blocks.findIndex(({ span }) => span.from <= from && from < span.to);
+    if (first < 0) return undefined;
+    const blocks: Kept[] = [];
+    let end = from;
+    let bytes = 0;
+    for (const block of this.#blocks.slice(first)) {
+      const { span, offsets } = block;
+      if (span.from > end || end === to) break;
+      for (const limit = Math.min(to, span.to); end < limit; end++) {
+        bytes += (offsets[end - span.from + 1] as number) - (offsets[end - span.from] as number);
+        if (bytes > bytesMax && end > from) break;
+      }
+      if (end > span.from) blocks.push(block);
+      if (end < span.to) break;
     }
-    return this.#located.slice(from, to);
+    return sliceOf(blocks, { from, to: end });
   }
 
   #dropOldest(): void {
-    this.#bytes -= this.#bytesOf[this.#head++] as number;
+    this.#bytes -= this.#blocks.shift()?.bytes ?? 0;
   }
+}
 
-  #clear(): void {
-    this.#located = [];
-    this.#bytesOf = [];
-    this.#head = 0;
-    this.#bytes = 0;
+/** Copies the readings into a new batch, unless they are exactly one batch already. */
+function sliceOf(blocks: readonly Kept[], span: Span): Slice {
+  const parts = blocks.map(({ batch, from, others, span: own }) => {
+    const readingsEnd = own.to - others.length;
+    const positions = { from: Math.max(span.from, own.from), to: Math.min(span.to, readingsEnd) };
+    const located = others.map((record, at) => ({ position: readingsEnd + at, record }));
+    return { batch, shift: from - own.from, positions, located };
+  });
+  const filled = parts.filter(({ positions }) => positions.from < positions.to);
+  const [only] = filled;
+  const isWhole = filled.length === 1 && only?.batch.count === (only?.positions.to ?? 0) - (only?.positions.from ?? 0);
+  const slice: Slice = isWhole
+    ? { span, batch: only.batch, positions: [], others: [] }
+    : emptySlice(span, span.to - span.from);
+  for (const { batch, shift, positions } of filled) {
+    for (let position = positions.from; position < positions.to; position++) slice.positions.push(position);
+    if (!isWhole) slice.batch.appendRange(batch, positions.from + shift, positions.to + shift);
   }
+  const isInside = ({ position }: { position: number }): boolean => span.from <= position && position < span.to;
+  slice.others = parts.flatMap(({ located }) => located.filter(isInside));
+  return slice;
 }

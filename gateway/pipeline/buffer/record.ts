@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
+import { asBuffer, ByteWriter, tryParseJson } from '../../../core/bytes/index.ts';
 import { unknownJsonKind } from '../../../core/files/index.ts';
 import {
   type Gap,
@@ -12,7 +12,17 @@ import {
   type StampedReading,
   TIME_QUALITIES,
 } from '../../../core/protocol/index.ts';
-import { decodeGap, decodeReading, encodeGap, encodeReading, GAP_MARK, READING_MARK } from './compact.ts';
+import type { RecordRun } from '../../../core/wal/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
+import {
+  decodeGap,
+  decodeReading,
+  encodeGap,
+  encodeReading,
+  GAP_MARK,
+  READING_MARK,
+  writeReadingAt,
+} from './compact.ts';
 
 /** What a gateway keeps on disk until the store has it: readings, declared gaps, and the mesh's own health and gaps. */
 export type BufferRecord =
@@ -54,6 +64,24 @@ export function encodeRecord(record: Readable): Uint8Array {
   const compact =
     record.type === 'reading' ? encodeReading(record.reading) : record.type === 'gap' ? encodeGap(record) : undefined;
   return compact ?? Buffer.from(recordText(record));
+}
+
+const writer = new ByteWriter();
+
+/** The readings of a batch and then `others`, each as `encodeRecord` gives it. */
+export function encodeRecords(batch: ReadingBatch, others: readonly Readable[]): RecordRun {
+  const offsets = new Uint32Array(batch.count + others.length + 1);
+  writer.reset();
+  for (let index = 0; index < batch.count; index++) {
+    if ((batch.tsMs[index] as number) >= 0) writeReadingAt(writer, batch, index);
+    else writer.bytes(encodeRecord({ type: 'reading', reading: batch.reading(index) }));
+    offsets[index + 1] = writer.at;
+  }
+  for (const [at, record] of others.entries()) {
+    writer.bytes(encodeRecord(record));
+    offsets[batch.count + at + 1] = writer.at;
+  }
+  return { bytes: writer.copy(), offsets };
 }
 
 /** The record as JSON; decodeRecord reads that too. */

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
 import { Reserve } from './reserve.ts';
 
@@ -15,7 +15,7 @@ const COST_SHARE_MAX = 0.02;
 export class ProgressSaver {
   readonly #path: string;
   readonly #reserve: Reserve;
-  readonly #buffer: DurableLog;
+  readonly #buffer: RecordBuffer;
   readonly #current: () => GatewayProgress;
   readonly #log: Logger;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -27,7 +27,7 @@ export class ProgressSaver {
 
   constructor(options: {
     path: string;
-    buffer: DurableLog;
+    buffer: RecordBuffer;
     current: () => GatewayProgress;
     log: Logger;
     clock: Pick<Clock, 'monotonicMs'>;
@@ -64,12 +64,14 @@ export class ProgressSaver {
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {
+      // It is saved even if the sync fails, because only a checkpoint frees space. Recovery then fetches the missing records again.
+      await this.#buffer.sync();
       const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));
       this.#saved = state;
       const endMs = this.#clock.monotonicMs();
       this.#nextMs = endMs + (endMs - startMs) / COST_SHARE_MAX;
       const floors = Object.values(replication.targets).map(({ floor }) => floor);
-      await this.#buffer.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
+      await this.#buffer.log.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
       await this.#reserve.keep(bytes);
     } catch (error) {
       this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the checkpoint');

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { delay, waitAtMost } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Stretch } from '../accounting/index.ts';
+import type { RecordBuffer } from '../buffer/index.ts';
 import type { FeedClient } from './client.ts';
 import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
@@ -9,8 +9,8 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   client: FeedClient;
   /** No other gateway commits cursors or waits for sequence numbers. */
   isOnlyGateway: boolean;
-  buffer: Pick<DurableLog, 'durablePosition' | 'gaps'>;
-  /** Every buffer record below this position is settled in the store. */
+  buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
+  /** Every buffer record below this position is settled in the store, and durable in the buffer. */
   settledPosition: () => number;
   /** Sends the standby the sequence numbers that a commit covers, since it will not read their messages. */
   beforeCommit: () => void;
@@ -59,6 +59,7 @@ export class FeedConsumer {
     this.#stopped.abort();
     this.restart();
     await Promise.all(this.#running);
+    await this.#options.buffer.sync();
     this.#commit();
   }
 
@@ -76,7 +77,7 @@ export class FeedConsumer {
     const refreshed = this.#discover().then(() =>
       Promise.all([...this.#readers.values()].map((each) => each.refresh(signal))),
     );
-    await waitAtMost(this.#options.clock, REFRESH_WAIT_MS, refreshed);
+    await waitAtMost(this.#options.clock, REFRESH_WAIT_MS, Promise.all([refreshed, this.#options.buffer.sync()]));
     this.settle();
     this.#wake();
   }
@@ -84,7 +85,7 @@ export class FeedConsumer {
   /** Advances the cursors to the store's position. Records that the buffer lost are fetched again. */
   settle(): void {
     const { delivery, buffer, intake, settledPosition } = this.#options;
-    const { gaps } = buffer;
+    const { gaps } = buffer.log;
     const isDamaged = ({ from, to }: Stretch): boolean =>
       gaps.some((gap) => gap.toPosition >= from && gap.fromPosition < to);
     const rewound = new Set<number>();

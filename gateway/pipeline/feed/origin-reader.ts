@@ -2,9 +2,8 @@ import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
 import { deviceKey, FEED_WAIT_MS_MAX, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
-import type { Readable } from '../buffer/index.ts';
+import type { Readable, RecordBuffer } from '../buffer/index.ts';
 import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
 import { FetchPacer } from './pacer.ts';
@@ -20,8 +19,8 @@ export interface OriginReaderOptions {
   log: Logger;
   delivery: Delivery;
   intake: Pick<Intake, 'takeBatch' | 'forget'>;
-  buffer: Pick<DurableLog, 'durablePosition'>;
-  /** Between two fetches once the reader has caught up. Each batch costs a sync of the buffer and of the store. */
+  buffer: Pick<RecordBuffer, 'end'>;
+  /** Between two fetches once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
@@ -175,7 +174,7 @@ export class OriginReader {
     for (const { shard, next, lost } of batch.advances) {
       const partition = journal.partitions[shard] as Partition;
       const { replayEnd, inheritedEnd } = partition;
-      const stretch = partition.begin(next, buffer.durablePosition);
+      const stretch = partition.begin(next, buffer.end);
       stretch.counts.lost = lost;
       shards[shard] = {
         stretch,
@@ -194,7 +193,7 @@ export class OriginReader {
       intake.forget(new Set(batch.advances.map(({ shard }) => shard)));
       throw error;
     }
-    for (const { stretch } of Object.values(shards)) stretch.to = buffer.durablePosition;
+    for (const { stretch } of Object.values(shards)) stretch.to = buffer.end;
   }
 
   /** Returns the gap record for the store. The gap names the devices that are active in the affected shards. */

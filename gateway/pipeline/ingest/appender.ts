@@ -1,8 +1,15 @@
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { RecordRun } from '../../../core/wal/index.ts';
 import { FLAGS, type ReadingBatch } from '../../series/index.ts';
-import type { DedupIndex, Tally } from '../accounting/index.ts';
-import { type BufferRecord, encodeRecord, isCounted, type Readable, type RecentRecords } from '../buffer/index.ts';
+import { type DedupIndex, type Tally, takeReading } from '../accounting/index.ts';
+import {
+  type Block,
+  type BufferRecord,
+  encodeRecords,
+  isCounted,
+  type Readable,
+  type RecordBuffer,
+} from '../buffer/index.ts';
 import { keyOf } from './classifier.ts';
 
 const RETRY_MS = 250;
@@ -14,28 +21,24 @@ export interface Appendable {
   records: Readable[];
   /** While a trace runs: the records that the observer knows, by index in the batch. */
   traced?: Map<number, Readable> | undefined;
+  /** Set by the appender: the batch's readings as buffer records, then `records`. */
+  encoded?: RecordRun;
 }
 
 export interface AppenderOptions {
   clock: Clock;
-  /** The buffer. */
-  log: DurableLog;
-  recent?: Pick<RecentRecords, 'note'>;
+  buffer: RecordBuffer;
+  /** Whether a batch of the feed has to be synced before it is used. Default: never. */
+  mustSync?: () => boolean;
+  /** Resolves when the outputs can take another batch of the feed. Never rejects. */
+  waitForOutputs?: (signal: AbortSignal) => Promise<void>;
   /** Throws while the buffer is full. */
   assertRoom?: () => void;
-  /** Bytes of a batch that are appended between two checks for room. Default: all. */
-  chunkBytes?: number;
   dedupIndex: DedupIndex;
   tally: Tally;
   observer?: { buffered(record: Readable, position: number): void };
   /** Called once readings are in the buffer. Probes, and those that the account already had, have `FLAGS.known`. */
   onBuffered?: (batch: ReadingBatch, from: number, to: number) => void;
-}
-
-interface Pending {
-  record: Readable;
-  /** Of a reading. */
-  index?: number;
 }
 
 /** Appends batches to the buffer and feeds them to the account. */
@@ -57,7 +60,7 @@ export class Appender {
 
   /** The error that keeps a batch waiting, if any. */
   get fault(): unknown {
-    return this.#stalled.values().next().value;
+    return this.#stalled.values().next().value ?? this.#options.buffer.fault;
   }
 
   /** Notes a record that was appended elsewhere and that the dedup index already covers. */
@@ -65,21 +68,25 @@ export class Appender {
     this.#takenPosition = Math.max(this.#takenPosition, position + 1);
   }
 
-  /** For the feed. Retries until all is in the buffer; rejects when the signal aborts first. */
+  /**
+   * For the feed, whose broker keeps the messages until their cursor is committed: it does not wait for a sync. Retries until all is in
+   * the buffer; rejects when the signal aborts first.
+   */
   async append(taken: Appendable, signal: AbortSignal): Promise<void> {
-    const { clock, chunkBytes } = this.#options;
-    let left = pendingOf(taken);
+    const { clock, buffer, mustSync, waitForOutputs } = this.#options;
+    const blocks = blocksOf(taken, buffer.groupBytesMax);
+    await waitForOutputs?.(signal);
     try {
-      while (left.length > 0) {
-        const { rest, error } = await this.#append(taken.batch, left, chunkBytes);
-        left = rest;
-        if (error === undefined) {
+      while (blocks[0] !== undefined) {
+        try {
+          await this.#append(blocks[0], taken, !mustSync?.());
+          blocks.shift();
           this.#stalled.delete(taken);
-          continue;
+        } catch (error) {
+          this.#stalled.set(taken, error);
+          await delay(clock, RETRY_MS, signal);
+          signal.throwIfAborted();
         }
-        this.#stalled.set(taken, error);
-        await delay(clock, RETRY_MS, signal);
-        signal.throwIfAborted();
       }
     } finally {
       this.#stalled.delete(taken);
@@ -88,85 +95,55 @@ export class Appender {
 
   /** For a message outside the feed. One attempt, which resolves once all is durable. */
   async appendOnce(taken: Appendable): Promise<void> {
-    const { error } = await this.#append(taken.batch, pendingOf(taken));
-    if (error !== undefined) throw error;
+    for (const block of blocksOf(taken, Number.POSITIVE_INFINITY)) await this.#append(block, taken, false);
   }
 
-  /** Appends about `bytesMax` of the records, of which there is at least one. `rest`: those that are not in the buffer. */
-  async #append(
-    batch: ReadingBatch,
-    records: Pending[],
-    bytesMax = Number.POSITIVE_INFINITY,
-  ): Promise<{ rest: Pending[]; error: unknown }> {
-    const { log, assertRoom } = this.#options;
-    try {
-      assertRoom?.();
-    } catch (error) {
-      return { rest: records, error };
-    }
-    const done = Promise.withResolvers<void>();
-    const failed: Pending[] = [];
-    let error: unknown;
-    let waiting = 1;
-    const countDown = (): void => {
-      if (--waiting === 0) done.resolve();
-    };
-    let count = 0;
-    for (let total = 0; count < records.length && total < bytesMax; count++) {
-      const pending = records[count] as Pending;
-      const bytes = encodeRecord(pending.record);
-      total += bytes.length;
-      waiting++;
-      const durable = (position: number): void => {
-        countDown();
-        this.#appended(batch, pending, position, bytes.length);
-      };
-      const refused = (cause: unknown): void => {
-        failed.push(pending);
-        error = cause;
-        countDown();
-      };
-      log.appendFor({ durable, refused }, bytes);
-    }
-    countDown();
-    await done.promise;
-    return { rest: failed.concat(records.slice(count)), error };
-  }
-
-  #appended(batch: ReadingBatch, { record, index }: Pending, position: number, bytes: number): void {
-    this.#options.recent?.note(position, record, bytes);
-    this.#options.observer?.buffered(record, position);
-    const isNew = noteRecord(this.#options, record);
-    if (index !== undefined) {
-      if (!isNew) batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
-      this.#options.onBuffered?.(batch, index, index + 1);
-    }
-    this.noteKnown(position);
+  #append(block: Block, { traced }: Appendable, isLazy: boolean): Promise<void> {
+    const options = this.#options;
+    options.assertRoom?.();
+    return options.buffer.appendBlock(block, isLazy, (position) => {
+      const { batch, from, others, run } = block;
+      const count = run.offsets.length - 1;
+      const to = from + count - others.length;
+      for (let index = from; index < to; index++) {
+        if (!takeReading(options, batch, index)) batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
+      }
+      for (const record of others) noteRecord(options, record);
+      this.noteKnown(position + count - 1);
+      for (const [index, record] of traced ?? []) {
+        if (from <= index && index < to) options.observer?.buffered(record, position + index - from);
+      }
+      if (to > from) options.onBuffered?.(batch, from, to);
+    });
   }
 }
 
-function pendingOf({ batch, records, traced }: Appendable): Pending[] {
-  const readings = batch.shapes.map(
-    (_, index): Pending => ({
-      record: traced?.get(index) ?? { type: 'reading', reading: batch.reading(index) },
-      index,
-    }),
-  );
-  return readings.concat(records.map((record) => ({ record })));
+/** Encodes the records and splits them into blocks of about `bytesMax`, between which the room in the buffer is checked. */
+function blocksOf(taken: Appendable, bytesMax: number): Block[] {
+  const { batch, records } = taken;
+  taken.encoded = encodeRecords(batch, records);
+  const { bytes, offsets } = taken.encoded;
+  const blocks: Block[] = [];
+  for (let from = 0, to = 1; to < offsets.length; to++) {
+    if (to + 1 < offsets.length && (offsets[to] as number) - (offsets[from] as number) < bytesMax) continue;
+    const others = records.slice(Math.max(0, from - batch.count), Math.max(0, to - batch.count));
+    blocks.push({ run: { bytes, offsets: offsets.subarray(from, to + 1) }, batch, from, others });
+    from = to;
+  }
+  return blocks;
 }
 
-/** Feeds a buffer record to the account, also during recovery. Returns whether it is a reading that was not known. */
+/** Feeds a buffer record to the account, also during recovery. */
 export function noteRecord(
   { dedupIndex, tally }: { dedupIndex: DedupIndex; tally: Tally },
   record: BufferRecord,
-): boolean {
+): void {
   if (record.type === 'gap') {
     const { site, device, gap } = record;
     dedupIndex.declareDropped({ site, device, boot: gap.boot }, gap.fromSeq, gap.toSeq);
   }
-  if (!isCounted(record)) return false;
+  if (!isCounted(record)) return;
   const key = keyOf(record.reading);
-  if (key !== undefined) return dedupIndex.take(key) || !dedupIndex.has(key);
-  if (!record.reading.isPlain) tally.takeUnnumbered();
-  return true;
+  if (key !== undefined) dedupIndex.take(key);
+  else if (!record.reading.isPlain) tally.takeUnnumbered();
 }

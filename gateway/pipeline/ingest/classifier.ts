@@ -65,8 +65,7 @@ export class Classifier {
     const isKeyedByTime = batch.tieBreak[index] === NONE;
     const isRepeated = isKeyedByTime && noteStamp(batch, index);
     const name = isTracked(batch, index) ? (batch.strings[batch.boot[index] as number] as string) : undefined;
-    const boot =
-      name === undefined ? undefined : this.#dedupIndex.bootOf({ site: row.site, device: row.device, boot: name });
+    const boot = name === undefined ? undefined : this.#dedupIndex.bootAt(row, name);
     if (boot === undefined) return isRepeated ? 'overwrite' : 'new';
     const { run } = boot;
     const seq = batch.seq[index] as number;

@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog, LogRecord } from '../../../core/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
-import { type BufferRecord, decodeRecord, encodeRecord } from '../buffer/index.ts';
+import { type BufferRecord, decodeRecord, encodeRecord, type RecordBuffer } from '../buffer/index.ts';
 import type { Intake } from '../ingest/index.ts';
 import type { Replicator } from '../replication/index.ts';
 import { type DroppedReading, DroppedReadings } from './dropped-readings.ts';
@@ -35,6 +35,8 @@ export interface BufferLimitsOptions {
   gateway: string;
   bounds: Bounds;
   log: DurableLog;
+  /** Appends to `log`. */
+  buffer: Pick<RecordBuffer, 'append'>;
   /** Wall time is that of the mesh. */
   clock: Clock;
   /** Whether that wall time is known: until then nothing is too old. Left out: always. */
@@ -179,7 +181,7 @@ export class BufferLimits {
 
   /** Copies, and gaps of which the ledger is told otherwise. */
   async #append(payloads: readonly Uint8Array[]): Promise<void> {
-    const positions = await Promise.all(payloads.map((payload) => this.#options.log.append(payload)));
+    const positions = await Promise.all(payloads.map((payload) => this.#options.buffer.append(payload)));
     for (const position of positions) this.#options.intake.noteKnown(position);
   }
 

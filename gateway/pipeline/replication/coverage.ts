@@ -1,15 +1,10 @@
 import { IntervalSet } from '../accounting/index.ts';
+import type { Span } from '../buffer/index.ts';
 
 /** As it is saved: all below the floor, and ranges beyond it, both ends included. */
 export interface CoverageSnapshot {
   floor: number;
   ranges: [number, number][];
-}
-
-/** Positions from `from` on, below `to`. */
-export interface Span {
-  from: number;
-  to: number;
 }
 
 /**

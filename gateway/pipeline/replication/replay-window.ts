@@ -1,5 +1,5 @@
 import type { FlushState } from '../../outputs/index.ts';
-import type { Span } from './coverage.ts';
+import type { Span } from '../buffer/index.ts';
 
 /** Its records stay in the buffer, so only their positions are kept here. */
 interface Write {

@@ -1,5 +1,7 @@
+import { waitAtMost } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import { type BufferRecord, isCounted, type LocatedRecord, type Readable } from '../buffer/index.ts';
+import type { ReadingBatch, Shape } from '../../series/index.ts';
+import type { BufferRecord, Slice } from '../buffer/index.ts';
 import type { Fault } from './circuit.ts';
 import { Coverage } from './coverage.ts';
 import type { RecentLatency } from './latency.ts';
@@ -9,6 +11,8 @@ import { type Copied, type QueueOptions, type RejectedRecord, Target, type Targe
 
 /** How many of the stores have to have a reading for it to count as stored. */
 export type Consistency = 'one' | 'majority' | 'all';
+
+type Fate = 'stored' | 'rejected';
 
 export interface ReplicatorOptions extends QueueOptions {
   /** The first is the one that is asked. */
@@ -21,10 +25,10 @@ export interface ReplicatorOptions extends QueueOptions {
   start: ReplicationProgress;
   /** Bytes of the log beyond which nothing more is kept for a store that is away while enough others have it. */
   handOffBytesMax: number;
-  /** Told of each record that enough stores have, or have refused for good. All of a batch in the turn in which `position` moves on. */
-  onSettled: (record: Readable, fate: 'stored' | 'rejected', position: number) => void;
-  /** Told of what a store has got, in the turn in which its progress says so. */
-  onCopied?: (store: TimeSeriesStore, records: readonly LocatedRecord[]) => void;
+  /** Called for each reading, but a probe's, that enough stores have or have refused for good, in the turn in which `position` moves on. */
+  onSettled: (batch: ReadingBatch, index: number, fate: Fate, position: number) => void;
+  /** Called in the turn in which a store's progress covers the slice. `indexes`: of the readings that it is to have. */
+  onCopied?: (store: TimeSeriesStore, slice: Slice, indexes: readonly number[]) => void;
   /** Keeps what a store refused for good; the replicator moves on once it resolves. Never rejects. */
   keepRejected: (rejected: readonly RejectedRecord[], store: TimeSeriesStore) => Promise<void>;
   /** Told of bytes in the log that are no record of this version. */
@@ -78,20 +82,16 @@ export class Replicator {
     const names = stores.map(({ name }) => name);
     const starts = startOf(start, names, this.#storesNeeded);
     this.#targets = stores.map((store, at) => {
-      const isOwn = (record: BufferRecord): boolean => owners.isOwner(at, record);
       const events: TargetEvents = {
         keepRejected: (rejected) => options.keepRejected(rejected, store),
         onCopied: (copied) => {
-          options.onCopied?.(
-            store,
-            copied.records.filter(({ record }) => isOwn(record)),
-          );
+          options.onCopied?.(store, copied.slice, copied.indexes);
           this.#noteCopied(copied);
-          options.recent?.forgetBelow(Math.min(...this.#targets.map(({ coverage }) => coverage.floor)));
+          options.buffer.recent.forgetBelow(Math.min(...this.#targets.map(({ coverage }) => coverage.floor)));
         },
         onState: (isUp, error) => options.onStoreState(store, isUp, error),
       };
-      return new Target(store, starts[at] ?? { floor: 0, ranges: [] }, options, events, isOwn);
+      return new Target(store, starts[at] ?? { floor: 0, ranges: [] }, options, events, { owners, place: at });
     });
   }
 
@@ -108,7 +108,7 @@ export class Replicator {
 
   /** The names of the stores that are to have a record. */
   storesOf(record: BufferRecord): string[] {
-    return this.#options.stores.filter((_store, at) => this.#owners.isOwner(at, record)).map(({ name }) => name);
+    return this.#options.stores.filter((_store, at) => this.#owners.of(record).includes(at)).map(({ name }) => name);
   }
 
   isSettled(position: number): boolean {
@@ -118,6 +118,19 @@ export class Replicator {
   /** Whether of every record enough stores take writes. */
   get isStoreUp(): boolean {
     return this.#targets.filter(({ isUp }) => !isUp).length <= this.#owners.copies - this.#storesNeeded;
+  }
+
+  /**
+   * Resolves once enough stores have room for more, so that an overload waits in the brokers' journals instead of going through the
+   * buffer's disk. A store that is down or stalled holds nothing back.
+   */
+  async waitForRoom(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const congested = this.#targets.flatMap((target) => target.congestion() ?? []);
+      if (congested.length <= this.#owners.copies - this.#storesNeeded) return;
+      const waitMs = Math.min(...congested.map(({ leftMs }) => leftMs));
+      await waitAtMost(this.#options.clock, waitMs, Promise.race(congested.map(({ eased }) => eased)));
+    }
   }
 
   get counters(): { batches: number; retries: number } {
@@ -143,8 +156,8 @@ export class Replicator {
   }
 
   status(): TargetStatus[] {
-    const { log, replayRecordsMax: recordsMax } = this.#options;
-    const end = log.durablePosition;
+    const { buffer, replayRecordsMax: recordsMax } = this.#options;
+    const { end } = buffer;
     return this.#targets.map(({ store, coverage, counters, window, isUp, fault }) => ({
       ...{ name: store.name, isUp, behind: Math.max(0, coverage.missingBelow(end) - window.records) },
       ...{ rejected: counters.rejected, missed: counters.missed },
@@ -167,7 +180,8 @@ export class Replicator {
    * and then; `bytesMax`: what the log may have for it, when that is less than usual.
    */
   giveUpBeyondBound(bytesMax = this.#options.handOffBytesMax): void {
-    const { log, handOffBytesMax, onMissed } = this.#options;
+    const { buffer, handOffBytesMax, onMissed } = this.#options;
+    const { log } = buffer;
     const bound = Math.max(0, Math.min(bytesMax, handOffBytesMax));
     const records = log.nextPosition - log.firstPosition;
     if (log.bytes <= bound || records === 0) return;
@@ -189,25 +203,36 @@ export class Replicator {
   }
 
   /** Positions without a record are settled too: what was damaged is waited for by nobody. */
-  #noteCopied({ span, records, rejected, heldMs = 0 }: Copied): void {
-    let from = span.from;
-    for (const { position, record } of records) {
-      const reason = rejected.get(position);
-      if (this.#settled.has(position)) continue;
-      if (reason !== undefined) this.#noteRefusal(position);
-      if (!this.#isReached(position, record)) {
-        this.#settled.add({ from, to: position });
-        from = position + 1;
-      } else if (record.type === 'unreadable') this.#options.onUnreadable(record.bytes);
-      else this.#settle(record, this.#fateOf(position, record), position, heldMs);
+  #noteCopied({ slice, rejected, heldMs = 0 }: Copied): void {
+    const { clock, latency, onSettled, onUnreadable } = this.#options;
+    const { span, batch, positions, others } = slice;
+    const acknowledgedMs = clock.wallMs() - heldMs;
+    const waiting: number[] = [];
+    const decide = (position: number, owners: readonly number[]): Fate | undefined => {
+      if (this.#settled.has(position)) return undefined;
+      if (rejected.size > 0 && rejected.has(position)) this.#noteRefusal(position);
+      const fate = this.#fateOf(position, owners);
+      if (fate === undefined) waiting.push(position);
+      return fate;
+    };
+    for (let index = 0; index < batch.count; index++) {
+      const { device } = batch.shapes[index] as Shape;
+      const position = positions[index] as number;
+      const fate = decide(position, this.#owners.ofDevice(device));
+      if (fate === undefined || device.isProbe) continue;
+      onSettled(batch, index, fate, position);
+      if (fate === 'stored') latency.record(acknowledgedMs - (batch.tsMs[index] as number));
+    }
+    for (const { position, record } of others) {
+      if (decide(position, this.#owners.of(record)) && record.type === 'unreadable') onUnreadable(record.bytes);
+    }
+    if (others.length > 0) waiting.sort((one, other) => one - other);
+    let { from } = span;
+    for (const position of waiting) {
+      if (position > from) this.#settled.add({ from, to: position });
+      from = position + 1;
     }
     this.#settled.add({ from, to: span.to });
-  }
-
-  #isReached(position: number, record: BufferRecord): boolean {
-    let reached = 0;
-    for (const owner of this.#owners.of(record)) if (this.#targets[owner]?.coverage.has(position)) reached++;
-    return reached >= this.#storesNeeded;
   }
 
   #noteRefusal(position: number): void {
@@ -216,19 +241,15 @@ export class Replicator {
     this.#refusals.set(position, (this.#refusals.get(position) ?? 0) + 1);
   }
 
-  /** Rejected when every store that has decided refused it. */
-  #fateOf(position: number, record: BufferRecord): 'stored' | 'rejected' {
-    const refusals = this.#refusals.get(position);
+  /** Undefined until enough stores have decided; rejected when all of those refused it. */
+  #fateOf(position: number, owners: readonly number[]): Fate | undefined {
+    let decided = 0;
+    for (const owner of owners) if (this.#targets[owner]?.coverage.has(position)) decided++;
+    if (decided < this.#storesNeeded) return undefined;
+    const refusals = this.#refusals.size > 0 ? this.#refusals.get(position) : undefined;
     if (refusals === undefined) return 'stored';
     this.#refusals.delete(position);
-    const decided = this.#owners.of(record).filter((owner) => this.#targets[owner]?.coverage.has(position)).length;
     return refusals >= decided ? 'rejected' : 'stored';
-  }
-
-  #settle(record: Readable, fate: 'stored' | 'rejected', position: number, heldMs: number): void {
-    const { clock, latency, onSettled } = this.#options;
-    onSettled(record, fate, position);
-    if (fate === 'stored' && isCounted(record)) latency.record(clock.wallMs() - heldMs - record.reading.tsMs);
   }
 }
 

@@ -1,26 +1,18 @@
-import type { Point } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
 import type { TimeSeriesStore, Volatility } from '../../outputs/index.ts';
-import {
-  type BufferRecord,
-  decodeRecord,
-  type LocatedRecord,
-  type Readable,
-  type RecentRecords,
-  recordPoint,
-} from '../buffer/index.ts';
+import { SeriesTable, type Shape } from '../../series/index.ts';
+import { decodeSlice, type Readable, type RecordBuffer, recordsOf, type Slice, type Span } from '../buffer/index.ts';
 import { Circuit, type Fault } from './circuit.ts';
-import { Coverage, type CoverageSnapshot, type Span } from './coverage.ts';
+import { Coverage, type CoverageSnapshot } from './coverage.ts';
+import type { Owners } from './owners.ts';
 import { Pacer } from './pacer.ts';
 import { ReplayWindow } from './replay-window.ts';
+import { type Selection, type SliceResult, writeSlice } from './write-slice.ts';
 
 /** What holds for each store that the buffer is copied to. */
 export interface QueueOptions {
-  log: DurableLog;
-  /** What need not be read from it. */
-  recent?: RecentRecords | undefined;
+  buffer: RecordBuffer;
   clock: Clock;
   random: Random;
   batchBytesMax: number;
@@ -41,20 +33,17 @@ export interface QueueOptions {
 
 /** What one write brought to the store; all of it has an end there now. */
 export interface Copied {
-  span: Span;
-  records: readonly LocatedRecord[];
+  slice: Slice;
+  /** Of the readings that the store is to have. */
+  indexes: number[];
   /** What the store refused for good, and why, by position. */
   rejected: ReadonlyMap<number, string>;
   /** How long ago the store acknowledged it, if it then waited in the replay window. */
   heldMs?: number;
 }
 
-type Batch = Pick<Copied, 'span' | 'records'>;
-
 /** The store's response to a write; `generation` only if it may still lose it. */
-interface Acknowledged {
-  rejected: ReadonlyMap<number, string>;
-  textsOmitted?: number | undefined;
+interface Acknowledged extends SliceResult {
   generation?: number | undefined;
 }
 
@@ -72,6 +61,12 @@ export interface TargetEvents {
   onState: (isUp: boolean, error: unknown) => void;
 }
 
+/** The store is to have the records of which `place` is an owner; the others are skipped. */
+interface Share {
+  owners: Owners;
+  place: number;
+}
+
 const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
 /** Writes of the backlog that may be under way: one is decoded while the other is written. */
@@ -82,6 +77,12 @@ const BEHIND_BATCHES_MAX = 12;
 const HOLES_MAX = 64;
 /** How often a store with unflushed writes is checked for a restart. */
 const FLUSH_CHECK_MS = 2_000;
+/** Beyond this many bytes that wait for the live lane of a healthy store, the feed pauses. */
+const WAITING_BYTES_MAX = 1024 * 1024;
+/** Decoding more at once would block the event loop for too long. */
+const DISK_READ_BYTES_MAX = 128 * 1024;
+/** Devices in the table of a backlog, beyond which it starts empty again. */
+const DISK_DEVICES_MAX = 20_000;
 
 /**
  * Copies the buffer to one store, on two lanes. The live lane follows the end of the log. When it has fallen behind for too long it leaves out
@@ -97,7 +98,7 @@ export class Target {
   readonly window = new ReplayWindow();
   readonly #options: QueueOptions;
   readonly #events: TargetEvents;
-  readonly #wants: (record: BufferRecord) => boolean;
+  readonly #share: Share;
   readonly #circuit: Circuit;
   /** A disk that cannot be read says nothing of the store. */
   readonly #disk: Circuit;
@@ -109,22 +110,26 @@ export class Target {
   #livePosition: number;
   /** When the live lane last had all that there was; before it has, there may be any backlog. */
   #caughtUpMs = Number.NEGATIVE_INFINITY;
+  /** When the live lane last woke up or began a write. */
+  #activeMs = Number.NEGATIVE_INFINITY;
+  #eased: PromiseWithResolvers<void> | undefined;
+  /** For readings from disk, whose devices may be gone from the gateway's own table. */
+  #diskTable: SeriesTable | undefined;
   #holeOpened: (() => void) | undefined;
   #running: Promise<unknown> | undefined;
 
-  /** `wants`: which records the store is to have; the others are passed over. */
   constructor(
     store: TimeSeriesStore,
     start: CoverageSnapshot,
     options: QueueOptions,
     events: TargetEvents,
-    wants: (record: BufferRecord) => boolean,
+    share: Share,
   ) {
     const { clock, random, backoffMsMin, backoffMsMax, backfillLatencyMsMax } = options;
     this.store = store;
     this.#options = options;
     this.#events = events;
-    this.#wants = wants;
+    this.#share = share;
     this.coverage = new Coverage(start);
     this.#claimed = new Coverage(start);
     this.#livePosition = this.coverage.end;
@@ -148,6 +153,15 @@ export class Target {
 
   get retries(): number {
     return this.#circuit.retries;
+  }
+
+  /** Defined while too much waits for a store that is responding. `leftMs`: until it counts as stalled. */
+  congestion(): { eased: Promise<void>; leftMs: number } | undefined {
+    const { buffer, clock, liveLateMsMax } = this.#options;
+    const leftMs = this.#activeMs + liveLateMsMax / 2 - clock.monotonicMs();
+    if (!this.isUp || leftMs <= 0 || buffer.recent.bytesFrom(this.#livePosition) < WAITING_BYTES_MAX) return undefined;
+    this.#eased ??= Promise.withResolvers();
+    return { eased: this.#eased.promise, leftMs };
   }
 
   start(): void {
@@ -174,22 +188,27 @@ export class Target {
   }
 
   async #followLive(): Promise<void> {
-    const { log, clock, lingerMs } = this.#options;
+    const { buffer, clock, lingerMs, batchBytesMax } = this.#options;
     const { signal } = this.#stopping;
     let isMoreThere = false;
     while (!signal.aborted) {
-      await log.waitBeyond(this.#livePosition, signal);
-      if (!isMoreThere) await delay(clock, lingerMs, signal);
+      await buffer.waitBeyond(this.#livePosition, signal);
+      this.#activeMs = clock.monotonicMs();
+      const isFilled = isMoreThere || buffer.recent.bytesFrom(this.#livePosition) >= batchBytesMax / 2;
+      if (!isFilled) await delay(clock, lingerMs, signal);
       while (this.#isWindowFull) await delay(clock, FLUSH_CHECK_MS, signal);
       if (signal.aborted) return;
-      const end = log.durablePosition;
-      const batch = await this.#read({ from: this.#livePosition, to: end });
-      if (batch === undefined) return;
-      isMoreThere = batch.span.to < end;
-      if (this.#leavesOut(batch.span, end)) continue;
-      this.#livePosition = batch.span.to;
-      this.#claimed.add(batch.span);
-      await this.#write(batch);
+      const { end } = buffer;
+      const slice = await this.#read({ from: this.#livePosition, to: end });
+      if (slice === undefined) return;
+      isMoreThere = slice.span.to < end;
+      if (this.#leavesOut(slice.span, end)) continue;
+      this.#livePosition = slice.span.to;
+      this.#claimed.add(slice.span);
+      this.#activeMs = clock.monotonicMs();
+      this.#eased?.resolve();
+      this.#eased = undefined;
+      await this.#write(slice);
     }
   }
 
@@ -198,13 +217,13 @@ export class Target {
    * alone is a reason: what is left out waits for the whole backlog, and after a moment's standstill it is sooner there by itself.
    */
   #leavesOut(span: Span, end: number): boolean {
-    const { log, clock, liveLateMsMax } = this.#options;
+    const { buffer, clock, liveLateMsMax } = this.#options;
     const nowMs = clock.monotonicMs();
     if (span.to >= end) this.#caughtUpMs = nowMs;
     const isFarBehind = end - span.to > BEHIND_BATCHES_MAX * (span.to - span.from);
     const isLate = nowMs - this.#caughtUpMs > liveLateMsMax / 2;
     if (!isFarBehind || !isLate || this.coverage.holes >= HOLES_MAX) return false;
-    this.#livePosition = log.durablePosition;
+    this.#livePosition = buffer.end;
     this.#caughtUpMs = nowMs;
     this.#holeOpened?.();
     return true;
@@ -222,15 +241,19 @@ export class Target {
         await new Promise<void>((resolve) => (this.#holeOpened = resolve));
         continue;
       }
-      const batch = await this.#read(hole);
-      if (batch === undefined) break;
-      this.#claimed.add(batch.span);
-      await delay(clock, this.#pacer.take(batch.records.length, clock.monotonicMs()), signal);
+      const slice = await this.#read(hole, this.#diskReadBytes);
+      if (slice === undefined) break;
+      this.#claimed.add(slice.span);
+      await delay(clock, this.#pacer.take(slice.batch.count + slice.others.length, clock.monotonicMs()), signal);
       if (writes.size >= BACKFILL_WRITES_MAX) await Promise.race(writes);
-      const write = this.#writePaced(batch).finally(() => writes.delete(write));
+      const write = this.#writePaced(slice).finally(() => writes.delete(write));
       writes.add(write);
     }
     await Promise.all(writes);
+  }
+
+  get #diskReadBytes(): number {
+    return Math.min(this.#options.batchBytesMax, DISK_READ_BYTES_MAX);
   }
 
   get #isWindowFull(): boolean {
@@ -252,10 +275,10 @@ export class Target {
       const { flushed, lost } = this.window.take(state, checkedMs);
       for (const { span, rejected, acknowledgedMs } of flushed) {
         const heldMs = clock.monotonicMs() - acknowledgedMs;
-        for await (const batch of this.#reread(span, rejected)) await this.#cover({ ...batch, heldMs });
+        for await (const part of this.#reread(span, rejected)) await this.#cover({ ...part, heldMs });
       }
       for (const { span, rejected } of lost) {
-        for await (const batch of this.#reread(span, rejected)) await this.#write(batch, batch.rejected);
+        for await (const part of this.#reread(span, rejected)) await this.#write(part.slice, part.rejected);
       }
     }
   }
@@ -264,95 +287,111 @@ export class Target {
   async *#reread({ from, to }: Span, refusals: ReadonlyMap<number, string>): AsyncGenerator<Copied> {
     let position = from;
     while (Math.max(position, this.coverage.floor) < to && !this.#stopping.signal.aborted) {
-      const batch = await this.#read({ from: Math.max(position, this.coverage.floor), to });
-      if (batch === undefined) return;
-      const rejected = new Map<number, string>();
-      for (const { position: at } of batch.records) if (refusals.has(at)) rejected.set(at, refusals.get(at) as string);
-      yield { ...batch, rejected };
-      position = batch.span.to;
+      const slice = await this.#read({ from: Math.max(position, this.coverage.floor), to });
+      if (slice === undefined) return;
+      const rejected = new Map([...refusals].filter(([at]) => slice.span.from <= at && at < slice.span.to));
+      yield { slice, indexes: this.#ownOf(slice).indexes, rejected };
+      position = slice.span.to;
     }
   }
 
-  async #writePaced(batch: { span: Span; records: LocatedRecord[] }): Promise<void> {
-    const { clock, liveLateMsMax } = this.#options;
+  async #writePaced(slice: Slice): Promise<void> {
+    const { buffer, clock, liveLateMsMax } = this.#options;
     const startMs = clock.monotonicMs();
-    await this.#write(batch);
+    await this.#write(slice);
     const endMs = clock.monotonicMs();
     // When nothing comes, nothing is late.
-    const isLiveWaiting = this.#options.log.durablePosition > this.#livePosition;
+    const isLiveWaiting = buffer.end > this.#livePosition;
     this.#pacer.note(endMs - startMs, isLiveWaiting && endMs - this.#caughtUpMs > liveLateMsMax / 2);
   }
 
   /** The first records of a span; undefined when it was stopped before the disk gave them. */
-  async #read(span: Span): Promise<{ span: Span; records: LocatedRecord[] } | undefined> {
-    const { recent, batchBytesMax } = this.#options;
-    const found = recent?.read(span.from, batchBytesMax) ?? (await this.#readDisk(span.from));
-    if (found === undefined) return undefined;
-    const records = found.filter(({ position }) => position < span.to);
+  async #read(span: Span, bytesMax = this.#options.batchBytesMax): Promise<Slice | undefined> {
+    const { buffer } = this.#options;
+    return buffer.recent.read(span, bytesMax) ?? this.#disk.run(() => this.#readDisk(span), this.#stopping.signal);
+  }
+
+  async #readDisk({ from, to }: Span): Promise<Slice> {
+    const { buffer } = this.#options;
+    if (buffer.log.durablePosition <= from) await buffer.sync();
+    if (buffer.log.durablePosition <= from && buffer.fault !== undefined) throw buffer.fault;
+    const end = Math.min(to, buffer.log.durablePosition);
+    const found = await buffer.log.read(from, this.#diskReadBytes);
+    const records = found.filter(({ position }) => position < end);
     // Nothing readable up to the end means that all of it was damaged or dropped: there is nothing to wait for.
     const isAll = records.length < found.length || records.length === 0;
-    const to = isAll ? span.to : (records.at(-1)?.position ?? 0) + 1;
-    return { span: { from: span.from, to }, records };
+    if (this.#diskTable === undefined || this.#diskTable.size > DISK_DEVICES_MAX) this.#diskTable = new SeriesTable();
+    return decodeSlice({ from, to: isAll ? end : (records.at(-1)?.position ?? 0) + 1 }, records, this.#diskTable);
   }
 
-  async #readDisk(fromPosition: number): Promise<LocatedRecord[] | undefined> {
-    const { log, batchBytesMax } = this.#options;
-    const found = await this.#disk.run(() => log.read(fromPosition, batchBytesMax), this.#stopping.signal);
-    return found?.map(({ position, payload }) => ({ position, record: decodeRecord(payload) }));
+  #ownOf({ batch, others }: Slice): Selection {
+    const { owners, place } = this.#share;
+    const indexes: number[] = [];
+    for (let index = 0; index < batch.count; index++) {
+      if (owners.ofDevice((batch.shapes[index] as Shape).device).includes(place)) indexes.push(index);
+    }
+    const own = others.filter(({ record }) => record.type !== 'unreadable' && owners.of(record).includes(place));
+    return { indexes, others: own };
   }
 
-  /** One attempt, without what was given up since the one before; */
-  async #try(points: readonly { position: number; point: Point }[]): Promise<Acknowledged> {
-    const wanted = points.filter(({ position }) => !this.coverage.has(position));
-    if (wanted.length === 0) {
+  /** One attempt, without what was given up since the one before. */
+  async #try(slice: Slice, selection: Selection): Promise<Acknowledged> {
+    const { signal } = this.#stopping;
+    const { floor } = this.coverage;
+    const wanted = floor > slice.span.from ? narrowed(slice, selection, (position) => position >= floor) : selection;
+    if (sizeOf(wanted) === 0) {
       // Whoever asks for all whether the store is back still has to find out.
-      await this.store.ping(this.#stopping.signal);
+      await this.store.ping(signal);
       return { rejected: NOTHING_REJECTED };
     }
-    const before = await this.store.volatility?.current(this.#stopping.signal);
-    const { rejected, textsOmitted } = await this.store.write(
-      wanted.map(({ point }) => point),
-      this.#stopping.signal,
-    );
-    return {
-      rejected: new Map(rejected.map(({ index, reason }) => [wanted[index]?.position as number, reason])),
-      textsOmitted,
-      generation: before?.generation,
-    };
+    const before = await this.store.volatility?.current(signal);
+    return { ...(await writeSlice(this.store, slice, wanted, signal)), generation: before?.generation };
   }
 
-  /** `refusedBefore`: given for a batch that is resent, and what the store refused of it the first time. */
-  async #write({ span, records }: Batch, refusedBefore?: ReadonlyMap<number, string>): Promise<void> {
-    const points = records.flatMap(({ position, record }) => {
-      const isSkipped = record.type === 'unreadable' || !this.#wants(record) || refusedBefore?.has(position);
-      return isSkipped ? [] : [{ position, point: recordPoint(record) }];
-    });
-    const { signal } = this.#stopping;
+  /** `refusedBefore`: given for a slice that is resent, and what the store refused of it the first time. */
+  async #write(slice: Slice, refusedBefore?: ReadonlyMap<number, string>): Promise<void> {
+    const own = this.#ownOf(slice);
+    const wanted = refusedBefore ? narrowed(slice, own, (position) => !refusedBefore.has(position)) : own;
     const answer: Acknowledged | undefined =
-      points.length === 0 ? { rejected: NOTHING_REJECTED } : await this.#circuit.run(() => this.#try(points), signal);
+      sizeOf(wanted) === 0
+        ? { rejected: NOTHING_REJECTED }
+        : await this.#circuit.run(() => this.#try(slice, wanted), this.#stopping.signal);
     if (answer === undefined) return;
     const { generation, textsOmitted = 0 } = answer;
     const rejected = new Map([...(refusedBefore ?? []), ...answer.rejected]);
     this.counters.batches++;
     if (refusedBefore === undefined) this.counters.textsOmitted += textsOmitted;
-    else this.counters.resent += points.length;
-    if (generation === undefined) await this.#cover({ span, records, rejected });
-    else this.window.add({ span, rejected, generation, acknowledgedMs: this.#options.clock.monotonicMs() });
+    else this.counters.resent += sizeOf(wanted);
+    if (generation === undefined) await this.#cover({ slice, indexes: own.indexes, rejected });
+    else this.window.add({ span: slice.span, rejected, generation, acknowledgedMs: this.#options.clock.monotonicMs() });
   }
 
   async #cover(copied: Copied): Promise<void> {
-    const { span, records, rejected } = copied;
+    const { slice, indexes, rejected } = copied;
     if (rejected.size > 0) {
+      const refused = narrowed(slice, { indexes, others: slice.others }, (position) => rejected.has(position));
       await this.#events.keepRejected(
-        records.flatMap(({ position, record }) => {
-          const reason = rejected.get(position);
-          return reason === undefined || record.type === 'unreadable' ? [] : [{ record, reason }];
-        }),
+        recordsOf(slice, refused.indexes, refused.others).map(({ position, record }) => ({
+          record: record as Readable,
+          reason: rejected.get(position) as string,
+        })),
       );
     }
     this.counters.rejected += rejected.size;
     // The coverage and the counts change in one turn, since they are saved together and must agree.
-    this.coverage.add(span);
+    this.coverage.add(slice.span);
+    if (this.coverage.floor >= this.#options.buffer.end) this.#diskTable = undefined;
     this.#events.onCopied(copied);
   }
+}
+
+function narrowed({ positions }: Slice, all: Selection, keeps: (position: number) => boolean): Selection {
+  return {
+    indexes: all.indexes.filter((index) => keeps(positions[index] as number)),
+    others: all.others.filter(({ position }) => keeps(position)),
+  };
+}
+
+function sizeOf({ indexes, others }: Selection): number {
+  return indexes.length + others.length;
 }

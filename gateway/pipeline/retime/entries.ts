@@ -1,6 +1,7 @@
 import { ByteReader, type ByteWriter } from '../../../core/bytes/index.ts';
 import type { ClockEra, StampedReading } from '../../../core/protocol/index.ts';
 import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
+import type { RecordRun } from '../../../core/wal/index.ts';
 import { decodeRecord } from '../buffer/index.ts';
 
 /** Something that depends on the clock of an era. */
@@ -53,10 +54,19 @@ export function isOnEarlierClock(
 }
 
 /** An entry is its kind, then: `synced` an f64 lead and a buffer record; `refused` two f64; the others a buffer record. */
-export function writeReadingEntry(writer: ByteWriter, kind: number, record: Uint8Array, leadMs: number): void {
+export function writeReadingEntry(
+  writer: ByteWriter,
+  kind: number,
+  leadMs: number,
+  { bytes, offsets }: RecordRun,
+  index: number,
+): void {
+  const start = offsets[index] as number;
+  const end = offsets[index + 1] as number;
   writer.byte(kind);
   if (kind === KINDS.synced) writer.finite(leadMs);
-  writer.sized(record);
+  writer.varint(end - start);
+  writer.range(bytes, start, end);
 }
 
 export function writeRefusedEntry(writer: ByteWriter, receivedMs: number, tieBreak: number): void {

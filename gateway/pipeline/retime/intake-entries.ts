@@ -1,13 +1,15 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
-import { type ClockEra, isProbe, READING_LIMITS } from '../../../core/protocol/index.ts';
-import { FLAGS, type ReadingBatch } from '../../series/index.ts';
-import { encodeRecord } from '../buffer/index.ts';
+import { type ClockEra, READING_LIMITS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import type { RecordRun } from '../../../core/wal/index.ts';
+import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
+import { encodeRecords } from '../buffer/index.ts';
 import { isOnEarlierClock, isProvisional, KINDS, writeReadingEntry, writeRefusedEntry } from './entries.ts';
 
 /** A batch of the feed, once it is in the buffer and the dead letters. */
 export interface Taken {
   batch: ReadingBatch;
+  /** Its readings as buffer records. */
+  encoded?: RecordRun;
   /** By index in the batch. */
   eras: (ClockEra | undefined)[];
   refusals: readonly { receivedMs: number; tieBreak: number; era?: ClockEra | undefined; error: { code: string } }[];
@@ -19,46 +21,55 @@ export interface EntryChunk {
   readings: number;
 }
 
+type Chunk = EntryChunk & { isFull: boolean };
+
 const CHUNK_BYTES = 256 * 1_024;
+const SYNC = TIME_QUALITIES.indexOf('sync');
 
 /** Sorts out what depends on a provisional clock, by era. Of an era that `isFull`, the readings are only counted. */
 export function entriesOf(
-  { batch, eras, refusals }: Taken,
+  { batch, encoded = encodeRecords(batch, []), eras, refusals }: Taken,
   previousOf: (era: ClockEra) => ClockEra | undefined,
   isFull: (era: ClockEra) => boolean,
 ): EntryChunk[] {
-  const byEra = new Map<ClockEra, { chunks: EntryChunk[]; isFull: boolean }>();
-  const writerOf = (era: ClockEra | undefined, readings: number): ByteWriter | undefined => {
+  const chunks: Chunk[] = [];
+  const newest = new Map<ClockEra, Chunk>();
+  const chunkOf = (era: ClockEra | undefined): Chunk | undefined => {
     if (era === undefined || !isProvisional(era)) return undefined;
-    const own = getOrCreate(byEra, era, () => ({ chunks: [], isFull: isFull(era) }));
-    if ((own.chunks.at(-1)?.writer.at ?? CHUNK_BYTES) >= CHUNK_BYTES)
-      own.chunks.push({ era, writer: new ByteWriter(), readings: 0 });
-    const chunk = own.chunks.at(-1) as EntryChunk;
+    const writer = new ByteWriter(Math.min(CHUNK_BYTES, encoded.bytes.length + 2 * batch.count));
+    const chunk = { era, writer, readings: 0, isFull: isFull(era) };
+    chunks.push(chunk);
+    newest.set(era, chunk);
+    return chunk;
+  };
+  const writerOf = (era: ClockEra | undefined, readings: number): ByteWriter | undefined => {
+    const known = era && newest.get(era);
+    const chunk = known !== undefined && known.writer.at < CHUNK_BYTES ? known : chunkOf(era);
+    if (chunk === undefined) return undefined;
     chunk.readings += readings;
-    return own.isFull ? undefined : chunk.writer;
+    return chunk.isFull ? undefined : chunk.writer;
   };
   for (let index = 0; index < batch.count; index++) {
     let era = eras[index];
-    if (era === undefined) continue;
-    const reading = batch.reading(index);
-    if (isProbe(reading.device)) continue;
-    const receivedMs = batch.receivedMs[index] as number;
-    const leadMs = reading.tsMs - receivedMs;
+    if (era === undefined || (batch.shapes[index] as Shape).device.isProbe) continue;
     let kind: number = KINDS.received;
+    let leadMs = 0;
     if (!batch.has(index, FLAGS.receiveTimed)) {
-      if (reading.timeQuality !== 'sync' || reading.seq === undefined || reading.boot === undefined) continue;
-      if (isOnEarlierClock(reading, receivedMs, era)) {
+      if (batch.timeQuality[index] !== SYNC || batch.seq[index] === NONE || batch.boot[index] === NONE) continue;
+      const receivedMs = batch.receivedMs[index] as number;
+      leadMs = (batch.tsMs[index] as number) - receivedMs;
+      if (era.stepMs !== undefined && isOnEarlierClock(batch.reading(index), receivedMs, era)) {
         era = previousOf(era);
         // A timestamp in the future needs no other evidence.
         if (leadMs <= READING_LIMITS.futureMsMax) kind = KINDS.late;
       } else kind = KINDS.synced;
     }
     const writer = writerOf(era, 1);
-    if (writer !== undefined) writeReadingEntry(writer, kind, encodeRecord({ type: 'reading', reading }), leadMs);
+    if (writer !== undefined) writeReadingEntry(writer, kind, leadMs, encoded, index);
   }
   for (const { receivedMs, tieBreak, era, error } of refusals) {
     const writer = error.code === 'READING_STAMP_FUTURE' ? writerOf(era, 0) : undefined;
     if (writer !== undefined) writeRefusedEntry(writer, receivedMs, tieBreak);
   }
-  return [...byEra.values()].flatMap(({ chunks }) => chunks);
+  return chunks;
 }

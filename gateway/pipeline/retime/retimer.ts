@@ -4,10 +4,11 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
+import type { RecordBuffer } from '../buffer/index.ts';
 import type { DeadLetterStore } from '../dead-letters/index.ts';
 import { FOLLOWER_LAG_MS_MAX } from './entries.ts';
 import { Followers } from './followers.ts';
-import { entriesOf, type Taken } from './intake-entries.ts';
+import { type EntryChunk, entriesOf, type Taken } from './intake-entries.ts';
 import { type Amendment, amendment, lettersOf } from './letters.ts';
 import { type Correction, correctionOf, type MoveResult, move, type RetimeTarget } from './move.ts';
 import { eraKey, type HeldEra, type ProvisionalLog } from './provisional-log.ts';
@@ -19,7 +20,7 @@ export interface RetimerOptions {
   /** Its wall time is mesh time. */
   clock: Clock;
   log: Logger;
-  buffer: { readonly durablePosition: number };
+  buffer: Pick<RecordBuffer, 'end' | 'syncSoon'>;
   /** The targets, by index, that have yet to be sent something below a position of the buffer. */
   lacking: (below: number) => number[];
   letters: Pick<DeadLetterStore, 'list'>;
@@ -46,6 +47,14 @@ interface Progress {
   fault?: string | undefined;
 }
 
+interface Unsynced extends EntryChunk {
+  origin: string;
+}
+
+/** Entries are gathered into one record up to this size. */
+const GATHERED_BYTES_MAX = 256 * 1_024;
+/** Beyond this many records that wait, or flushes, the feed waits too. */
+const UNSYNCED_MAX = 8;
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 5_000;
 /** A repair between stores that read an old point before it was deleted writes it within this time. */
@@ -62,6 +71,11 @@ export class Retimer {
   readonly #known = new Map<string, Map<string, ClockEra>>();
   readonly #progress = new WeakMap<HeldEra, Progress>();
   readonly #stopped = new AbortController();
+  /** Entries that wait for `flush`. */
+  readonly #unsynced: Unsynced[] = [];
+  /** Of `#unsynced`, and of what is being flushed: the buffer's end when they were kept. */
+  readonly #unsyncedEnds: number[] = [];
+  #flushing: Promise<void> = Promise.resolve();
   #running: Promise<void> | undefined;
 
   constructor(options: RetimerOptions) {
@@ -78,6 +92,7 @@ export class Retimer {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
+    await this.flush();
     await this.#running;
     await this.#options.provisional.close();
     await Promise.all(this.#options.targets.map(({ deleter }) => deleter?.close()));
@@ -98,21 +113,50 @@ export class Retimer {
     }
   }
 
-  /** Keeps what a later step would have to correct. Never rejects. */
+  /** Keeps what a later step would have to correct; it is durable after `flush`. Call once the batch is in the buffer. */
   async keep(origin: string, taken: Taken): Promise<void> {
     const { provisional, buffer } = this.#options;
-    const known = (run: string, tag: number): ClockEra | undefined =>
-      this.#known.get(origin)?.get(eraKey({ run, tag }));
-    const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined => known(run, previousEraTag(tag));
-    for (const { era, writer, readings } of entriesOf(taken, previousOf, (each) => provisional.isFull(each))) {
-      const held = await provisional.add(origin, later(known(era.run, era.tag), era), writer.written(), readings);
-      this.#progressOf(held).bufferEnd = buffer.durablePosition;
+    const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined =>
+      this.#known.get(origin)?.get(eraKey({ run, tag: previousEraTag(tag) }));
+    for (const chunk of entriesOf(taken, previousOf, (each) => provisional.isFull(each))) {
+      if (this.#unsynced.length === 0) this.#unsyncedEnds.push(buffer.end);
+      const last = this.#unsynced.findLast(({ era }) => eraKey(era) === eraKey(chunk.era));
+      if (last !== undefined && last.writer.at < GATHERED_BYTES_MAX) {
+        last.writer.bytes(chunk.writer.written());
+        last.readings += chunk.readings;
+        last.era = later(last.era, chunk.era);
+      } else this.#unsynced.push({ ...chunk, origin });
+      buffer.syncSoon();
     }
-    this.#wake();
+    // Limits the memory when the disk is slow.
+    if (this.#unsynced.length > UNSYNCED_MAX || this.#unsyncedEnds.length > UNSYNCED_MAX) await this.flush();
+  }
+
+  /** No cursor may be committed whose stretch ends beyond this position of the buffer, since its entries are not durable. */
+  get syncedPosition(): number {
+    return (this.#unsyncedEnds[0] ?? Number.POSITIVE_INFINITY) - 1;
+  }
+
+  /** Resolves once all that was kept is durable, or counted as omitted. Never rejects. */
+  flush(): Promise<void> {
+    const { provisional, buffer } = this.#options;
+    const chunks = this.#unsynced.splice(0);
+    if (chunks.length === 0) return this.#flushing;
+    const bufferEnd = buffer.end;
+    this.#flushing = this.#flushing.then(async () => {
+      for (const { origin, era, writer, readings } of chunks) {
+        const newest = later(this.#known.get(origin)?.get(eraKey(era)), era);
+        this.#progressOf(await provisional.add(origin, newest, writer.written(), readings)).bufferEnd = bufferEnd;
+      }
+      this.#unsyncedEnds.shift();
+      this.#wake();
+    });
+    return this.#flushing;
   }
 
   /** Whether no correction has anything left to do. */
   get isSettled(): boolean {
+    if (this.#unsyncedEnds.length > 0) return false;
     return [...this.#options.provisional.eras.values()].every((held) => this.#correctionDue(held) === undefined);
   }
 
@@ -281,7 +325,7 @@ export class Retimer {
   #progressOf(held: HeldEra): Progress {
     const { buffer, clock } = this.#options;
     const progress = this.#progress.get(held) ?? {
-      bufferEnd: buffer.durablePosition,
+      bufferEnd: buffer.end,
       moved: [],
       refusing: new Set<number>(),
       changedAtMs: clock.monotonicMs(),

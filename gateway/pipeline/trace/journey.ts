@@ -2,7 +2,7 @@ import { ERROR_CODES } from '../../../core/errors/index.ts';
 import type { Sighting, StampedReading, TraceHop } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { clip } from '../../../core/trace/index.ts';
-import type { LocatedRecord, Readable } from '../buffer/index.ts';
+import type { Readable, Span } from '../buffer/index.ts';
 import type { DecodedMessage } from '../ingest/index.ts';
 import type { TargetStatus } from '../replication/index.ts';
 
@@ -65,10 +65,12 @@ export class Journey {
     }
   }
 
-  copied(store: string, records: readonly LocatedRecord[]): void {
+  copied(store: string, { from, to }: Span): void {
     const progress = this.#stores.get(store);
     if (progress === undefined) return;
-    for (const { position } of records) if (progress.pending.delete(position)) progress.atMs = this.#nowMs();
+    for (const position of progress.pending) {
+      if (from <= position && position < to && progress.pending.delete(position)) progress.atMs = this.#nowMs();
+    }
   }
 
   rejected(store: string, reading: StampedReading, reason: string): void {
@@ -91,9 +93,9 @@ export class Journey {
       return [{ ...buffer, atMs: this.#droppedMs, state: 'stopped', code: 'BUFFER_BOUND', detail }];
     }
     if (this.#bufferedMs === undefined)
-      return [{ ...buffer, state: 'waiting', detail: 'Not yet synced to disk.', ...bufferFault }];
+      return [{ ...buffer, state: 'waiting', detail: 'Not yet in the buffer.', ...bufferFault }];
     return [
-      { ...buffer, atMs: this.#bufferedMs, state: 'passed', detail: 'synced to disk' },
+      { ...buffer, atMs: this.#bufferedMs, state: 'passed', detail: 'buffered' },
       ...Array.from(this.#stores, ([name, progress]) =>
         storeHop(
           name,

@@ -9,7 +9,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { clip, type DeviceMatcher, RejectionLog, type Subject, type Trace, Traces } from '../../../core/trace/index.ts';
-import type { LocatedRecord, Readable } from '../buffer/index.ts';
+import type { Readable, Span } from '../buffer/index.ts';
 import type { Arrival, DecodedMessage, IntakeObserver, Refusal } from '../ingest/index.ts';
 import type { RejectedRecord, TargetStatus } from '../replication/index.ts';
 import type { Findings } from './findings.ts';
@@ -73,9 +73,9 @@ export class PipelineWatch implements IntakeObserver {
     for (const journey of this.#moving) journey.buffered(record, position);
   }
 
-  copied(store: string, records: readonly LocatedRecord[]): void {
+  copied(store: string, span: Span): void {
     for (const journey of this.#moving) {
-      journey.copied(store, records);
+      journey.copied(store, span);
       if (journey.isSettled) this.#moving.delete(journey);
     }
   }

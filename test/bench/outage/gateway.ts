@@ -56,6 +56,7 @@ const buffer = await openLog(
   { directory: join(setUp.directory, 'buffer'), ...logOptionsOf(config.buffer) },
   { clock: systemClock },
 );
+let appendTo: Pick<typeof buffer, 'append'> = buffer;
 let appended = buffer.nextPosition;
 if (setUp.phase === 'fill') {
   while (appended < setUp.backlog) {
@@ -73,13 +74,13 @@ const readings = new Readings({
   publish: async () => {},
   ...{ feedClient: new FeedClient(systemClock, async () => {}), owns: () => true, beforeCommit: () => {} },
   devices: {
-    noteReading: () => {},
     noteAvailability: () => {},
     remove: () => {},
     noteMeta: () => {},
     gatherer: undefined,
   },
 });
+appendTo = readings.buffer;
 readings.start();
 process.send?.('ready');
 await eventuallyAnswers();
@@ -134,5 +135,5 @@ function append(): Promise<number> {
   const seq = Math.floor(nth / DEVICES) + 1;
   const metrics = { temperature: 20 + Math.round(Math.sin(nth / 5_000) * 500) / 100, humidity: 40 + (nth % 300) / 10 };
   const of = { site: 'bench', device, boot: 'b', seq, tsMs: startMs + nth, timeQuality: 'sync' as const };
-  return buffer.append(encodeRecord({ type: 'reading', reading: { ...of, tieBreak: undefined, metrics } }));
+  return appendTo.append(encodeRecord({ type: 'reading', reading: { ...of, tieBreak: undefined, metrics } }));
 }

@@ -10,7 +10,7 @@ import {
   storeTargetSchema,
   type TimeSeriesStore,
 } from '../../../gateway/outputs/index.ts';
-import { encodeRecord } from '../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, RecordBuffer } from '../../../gateway/pipeline/buffer/index.ts';
 import {
   BehindNotices,
   type BehindNoticesOptions,
@@ -43,14 +43,14 @@ test('readings that a store could not take are answered from another, until it h
   const store = createStore(config, { clock: systemClock });
   const stores = copyTargets(config, store, { clock: systemClock });
   const [first] = stores as [TimeSeriesStore];
-  const write = first.write.bind(first);
   let isFull = false;
-  first.write = (points) =>
-    isFull ? Promise.reject(new LatticeError('STORE_UNREACHABLE', 'No space is left.')) : write(points);
-  const log = new MemoryLog();
+  const writeReadings = first.writeReadings!.bind(first);
+  first.writeReadings = (...call) =>
+    isFull ? Promise.reject(new LatticeError('STORE_UNREACHABLE', 'No space is left.')) : writeReadings(...call);
+  const log = new RecordBuffer({ log: new MemoryLog(), clock: systemClock });
   const replicator = new Replicator({
     consistency: 'one',
-    ...{ log, stores, start: progressBelow(0), handOffBytesMax: 1e9, liveLateMsMax: 60_000 },
+    ...{ buffer: log, stores, start: progressBelow(0), handOffBytesMax: 1e9, liveLateMsMax: 60_000 },
     ...{ clock: systemClock, random: seededRandom(1), latency: new RecentLatency(), batchBytesMax: 10_000 },
     ...{ lingerMs: 0, backoffMsMin: 1, backoffMsMax: 4 },
     ...{ backfillRateMin: 100_000, backfillRateMax: 100_000, backfillLatencyMsMax: 1_000 },
@@ -58,7 +58,7 @@ test('readings that a store could not take are answered from another, until it h
   });
   const notices = new BehindNotices({
     replicator,
-    log,
+    log: log.log,
     group: asGroup(store) as BehindNoticesOptions['group'],
     members: 2,
   });

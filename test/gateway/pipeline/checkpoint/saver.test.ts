@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
+import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 
@@ -28,7 +29,7 @@ it('saves more seldom what takes long, and at once when it has to', async () => 
   };
   const saver = new ProgressSaver({
     path: `${directory}/progress.json`,
-    buffer,
+    buffer: new RecordBuffer({ log: buffer, clock }),
     current,
     clock,
     log: pino({ level: 'silent' }),

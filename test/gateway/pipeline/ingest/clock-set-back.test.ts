@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
+import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
@@ -17,7 +18,7 @@ it('shows the newest values of a device also when the clock was ahead and has be
   const intake = new Intake(
     {
       clock,
-      log: new MemoryLog(),
+      buffer: new RecordBuffer({ log: new MemoryLog(), clock }),
       dedupIndex: new DedupIndex(),
       tally,
       table,

@@ -3,7 +3,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
-import { decodeRecord, type Readable, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
+import { decodeRecord, type Readable, RecordBuffer, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
@@ -22,7 +22,7 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
   const intake = new Intake(
     {
       ...{ clock, knowsTime },
-      log,
+      buffer: new RecordBuffer({ log, clock }),
       dedupIndex,
       tally,
       table,
@@ -128,10 +128,10 @@ describe('Intake', () => {
   it('takes a reading again that the log refused at once', async () => {
     const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
-    const { appendFor } = log;
-    log.appendFor = (waiter) => waiter.refused(new LatticeError('LOG_FULL', 'too much waits'));
+    const { appendRuns } = log;
+    log.appendRuns = () => Promise.reject(new LatticeError('LOG_FULL', 'too much waits'));
     await expect(take(reading)).rejects.toMatchObject({ code: 'LOG_FULL' });
-    log.appendFor = appendFor;
+    log.appendRuns = appendRuns;
     await take(reading);
     expect(dedupIndex.totals()).toMatchObject({ taken: 1 });
   });

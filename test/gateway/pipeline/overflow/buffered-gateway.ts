@@ -7,7 +7,8 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
-import { wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
+import { settleReading, wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
+import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
@@ -67,6 +68,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const clock = systemClock;
   const { bytesMax, segmentBytes } = bounds;
   const log = await openLog({ directory: join(directory, 'buffer'), bytesMax, segmentBytes }, { clock });
+  const buffer = new RecordBuffer({ log, clock, groupBytesMax: segmentBytes / 4 });
   const path = join(directory, 'progress.json');
   const recovered = await recover(path, log, SILENT);
   const { dedupIndex, tally } = recovered;
@@ -74,7 +76,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   const intake: Intake = new Intake(
     {
       clock,
-      log,
+      buffer,
       dedupIndex,
       tally,
       table: new SeriesTable(),
@@ -85,17 +87,11 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
     recovered.takenPosition,
   );
   const replicator = new Replicator({
-    ...{ log, clock, stores: [store], consistency: 'all', start: recovered.replication, random: seededRandom(1) },
+    ...{ buffer, clock, stores: [store], consistency: 'all', start: recovered.replication, random: seededRandom(1) },
     ...{ latency: new RecentLatency(), handOffBytesMax: bytesMax / 2, batchBytesMax: 64 * 1024, lingerMs: 0 },
     ...{ backoffMsMin: 5, backoffMsMax: 20, liveLateMsMax: 60_000, backfillLatencyMsMax: 1_000 },
     ...{ backfillRateMin: 100_000, backfillRateMax: 100_000 },
-    onSettled: (record, fate) => {
-      if (record.type !== 'reading') return;
-      const { site, device, boot, seq } = record.reading;
-      const isNumbered = boot !== undefined && seq !== undefined;
-      tally.settle(fate, isNumbered);
-      if (isNumbered) dedupIndex.settle({ site, device, boot, seq }, fate);
-    },
+    onSettled: (batch, index, fate) => settleReading(recovered, batch, index, fate),
     ...{ keepRejected: async () => {}, onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },
   });
   const current = () => ({
@@ -103,9 +99,9 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
     ...{ ledger: dedupIndex.snapshot(), written: { ...tally.written }, unnumbered: { ...tally.unnumbered } },
     touched: recovered.touched.snapshot(),
   });
-  const saver = new ProgressSaver({ path, buffer: log, log: SILENT, clock, current });
+  const saver = new ProgressSaver({ path, buffer, log: SILENT, clock, current });
   const care = new BufferLimits({
-    ...{ gateway: 'gateway-1', bounds, log, clock, knowsTime, dedupIndex, tally, intake, replicator },
+    ...{ gateway: 'gateway-1', bounds, log, buffer, clock, knowsTime, dedupIndex, tally, intake, replicator },
     save: () => saver.save(),
     freeBytes: async () => {
       const { bavail, bsize } = await statfs(directory);
@@ -121,6 +117,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
     stop: async () => {
       await replicator.stop();
       await saver.save();
+      await buffer.close();
       await log.close();
     },
   };

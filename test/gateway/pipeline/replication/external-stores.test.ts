@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { RetryLaterError } from '../../../../core/store-client/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Circuit } from '../../../../gateway/pipeline/replication/circuit.ts';
 import { progressBelow, RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -15,7 +15,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 /** Replicates a reading for each timestamp, on a clock that only the test advances. */
 async function replicate(engine: Engine, settings: Record<string, string>, timestampsMs: number[]) {
   const clock = new VirtualClock();
-  const log = new MemoryLog();
+  const log = new RecordBuffer({ log: new MemoryLog(), clock });
   for (const [seq, tsMs] of timestampsMs.entries()) {
     const reading = { site: 'home', device: 'd', boot: 'b', seq, tsMs, timeQuality: 'sync' as const };
     await log.append(encodeRecord({ type: 'reading', reading: { ...reading, metrics: { v: seq } } }));
@@ -25,11 +25,11 @@ async function replicate(engine: Engine, settings: Record<string, string>, times
   const fates: string[] = [];
   const keepRejected = vi.fn(async () => {});
   const replicator = new Replicator({
-    ...{ log, clock, stores: [store], consistency: 'all', start: progressBelow(0), ...BACKOFF },
+    ...{ buffer: log, clock, stores: [store], consistency: 'all', start: progressBelow(0), ...BACKOFF },
     ...{ random: seededRandom(1), latency: new RecentLatency(), batchBytesMax: 10_000, lingerMs: 1 },
     ...{ backfillRateMin: 1_000, backfillRateMax: 1_000, backfillLatencyMsMax: 1_000, liveLateMsMax: 60_000 },
     ...{ handOffBytesMax: 1e9, keepRejected, onUnreadable() {}, onStoreState() {}, onMissed() {} },
-    onSettled: (_, fate) => fates.push(fate),
+    onSettled: (_batch, _index, fate) => fates.push(fate),
   });
   replicator.start();
   onTestFinished(() => replicator.stop());

@@ -4,7 +4,13 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { Placement, partOf, type TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
-import { encodeRecord, type Readable, recordPlace, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
+import {
+  encodeRecord,
+  type Readable,
+  RecordBuffer,
+  recordPlace,
+  recordPoint,
+} from '../../../../gateway/pipeline/buffer/index.ts';
 import {
   placedOwners,
   progressBelow,
@@ -44,17 +50,17 @@ describe('records that are placed among stores', () => {
     const away = { isUp: false };
     const up = { isUp: true };
     const stores = [storeOf('s1', up), storeOf('s2', away), storeOf('s3', up), storeOf('copy', up)];
-    const log = new MemoryLog();
+    const log = new RecordBuffer({ log: new MemoryLog(), clock: systemClock });
     const settled = new Set<string>();
     const replicator = new Replicator({
-      ...{ log, stores: stores.map(({ store }) => store), consistency: 'one', start: progressBelow(0) },
+      ...{ buffer: log, stores: stores.map(({ store }) => store), consistency: 'one', start: progressBelow(0) },
       owners: placedOwners(placement, 3, 4),
       ...{ clock: systemClock, random: seededRandom(1), latency: new RecentLatency() },
       ...{ batchBytesMax: 2_000, lingerMs: 0, backoffMsMin: 5, backoffMsMax: 20, liveLateMsMax: 60_000 },
       ...{ backfillRateMin: 100_000, backfillRateMax: 100_000, backfillLatencyMsMax: 1_000 },
       handOffBytesMax: Number.MAX_SAFE_INTEGER,
-      onSettled: (record, fate) => {
-        if (record.type === 'reading' && fate === 'stored') settled.add(record.reading.device);
+      onSettled: (batch, index, fate) => {
+        if (fate === 'stored') settled.add(batch.reading(index).device);
       },
       keepRejected: async () => {},
       ...{ onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },

@@ -4,7 +4,7 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
-import { encodeRecord, RecentRecords } from '../../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, encodeRecords, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import {
   progressBelow,
   RecentLatency,
@@ -12,6 +12,7 @@ import {
   replicationProgressSchema,
 } from '../../../../gateway/pipeline/replication/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { batchOf } from '../../series/batch-of.ts';
 
 const READINGS = 800;
 const SEEDS = 60;
@@ -71,7 +72,7 @@ it(`gives every store everything and settles each reading once, whatever fails: 
       .slice(0, 1 + random.below(3))
       .map((name) => new FaultyStore(name, random.fork(name)));
     const settled: number[] = [];
-    let recent = new RecentRecords();
+    let buffer = new RecordBuffer({ log, clock, syncMs: 100 });
     let progress = progressBelow(0);
     const step = async (ms: number): Promise<void> => {
       clock.advance(ms);
@@ -80,8 +81,7 @@ it(`gives every store everything and settles each reading once, whatever fails: 
     const begin = (): Replicator => {
       const replicator = new Replicator({
         ...{
-          log,
-          recent,
+          buffer,
           stores,
           start: progress,
           clock,
@@ -97,7 +97,7 @@ it(`gives every store everything and settles each reading once, whatever fails: 
         },
         ...{ backfillRateMin: 2_000, backfillRateMax: 20_000, backfillLatencyMsMax: 500 },
         ...{ liveLateMsMax: 100 + random.below(400), handOffBytesMax: Number.MAX_SAFE_INTEGER },
-        onSettled: (record) => record.type === 'reading' && settled.push(record.reading.seq ?? 0),
+        onSettled: (batch, index) => settled.push(batch.seq[index] as number),
         keepRejected: async () => {},
         ...{ onUnreadable() {}, onStoreState() {}, onMissed() {} },
       });
@@ -114,10 +114,10 @@ it(`gives every store everything and settles each reading once, whatever fails: 
       for (let count = random.below(40); count > 0 && seq < READINGS; count--) {
         const reading = { site: 'home', device: 'd', boot: 'b', seq: ++seq, tsMs: 1_800_000_000_000 };
         const record = { type: 'reading', reading: { ...reading, timeQuality: 'sync', metrics: { t: seq } } } as const;
-        const bytes = encodeRecord(record);
-        const position = await log.append(bytes);
-        // Now and then others have appended one.
-        if (random.below(200) > 0) recent.note(position, record, bytes.length);
+        const batch = batchOf([record.reading]);
+        // Now and then one is only on disk.
+        if (random.below(200) === 0) await buffer.append(encodeRecord(record));
+        else await buffer.appendBlock({ run: encodeRecords(batch, []), batch, from: 0, others: [] }, true, () => {});
       }
       const isCalm = seq >= READINGS;
       for (const store of stores) {
@@ -127,7 +127,8 @@ it(`gives every store everything and settles each reading once, whatever fails: 
       if (!isCalm && random.below(20) === 0) {
         await end(replicator);
         progress = replicationProgressSchema.parse(JSON.parse(JSON.stringify(replicator.progress())));
-        recent = new RecentRecords();
+        await buffer.close();
+        buffer = new RecordBuffer({ log, clock, syncMs: 100 });
         replicator = begin();
       }
       await step(1 + random.below(20));

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import { Partition } from '../../../../gateway/pipeline/accounting/partition.ts';
-import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import {
   progressBelow,
   RecentLatency,
@@ -19,7 +19,7 @@ const REFUSED = 13;
 /** A gateway's buffer, and a store that loses in a crash what is younger than FLUSH_MS. */
 function bench() {
   const clock = new VirtualClock();
-  const log = new MemoryLog();
+  const log = new RecordBuffer({ log: new MemoryLog(), clock });
   const server = { generation: 1, isUp: true, samples: [] as { v: number; atMs: number }[] };
   const check = async () => {
     if (!server.isUp) throw new Error('down');
@@ -56,11 +56,17 @@ function bench() {
     },
     start(changes: Partial<ReplicatorOptions> = {}) {
       const replicator = new Replicator({
-        ...{ log, clock, stores: [store as unknown as TimeSeriesStore], consistency: 'all', start: progressBelow(0) },
+        ...{
+          buffer: log,
+          clock,
+          stores: [store as unknown as TimeSeriesStore],
+          consistency: 'all',
+          start: progressBelow(0),
+        },
         ...{ random: seededRandom(1), latency, batchBytesMax: 200, lingerMs: 1, backoffMsMin: 10, backoffMsMax: 100 },
         ...{ backfillRateMin: 1_000, backfillRateMax: 1_000, backfillLatencyMsMax: 1_000, liveLateMsMax: 60_000 },
         ...{ handOffBytesMax: 1e9, keepRejected, onUnreadable() {}, onStoreState() {}, onMissed() {} },
-        onSettled: (_, fate, position) => settled.push([position, fate]),
+        onSettled: (_batch, _index, fate, position) => settled.push([position, fate]),
         ...changes,
       });
       replicator.start();

@@ -4,7 +4,7 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
-import { encodeRecord, type Readable } from '../../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import {
   type Consistency,
   progressBelow,
@@ -66,7 +66,7 @@ interface SetUp {
   start?: ReplicationProgress;
   stores?: FakeStore[];
   consistency?: Consistency;
-  log?: MemoryLog;
+  log?: RecordBuffer;
   handOffBytesMax?: number;
   parts?: Partial<ReplicatorOptions>;
 }
@@ -75,7 +75,7 @@ function setUp({
   start = progressBelow(0),
   stores = [new FakeStore()],
   consistency = 'majority',
-  log = new MemoryLog(),
+  log = new RecordBuffer({ log: new MemoryLog(), clock: systemClock }),
   handOffBytesMax = Number.MAX_SAFE_INTEGER,
   parts = {},
 }: SetUp = {}) {
@@ -83,7 +83,7 @@ function setUp({
   const settled: [number, string][] = [];
   const copied: number[] = [];
   const replicator = new Replicator({
-    ...{ log, stores, consistency, start, handOffBytesMax, liveLateMsMax: 60_000 },
+    ...{ buffer: log, stores, consistency, start, handOffBytesMax, liveLateMsMax: 60_000 },
     clock: systemClock,
     random: seededRandom(1),
     latency: new RecentLatency(),
@@ -94,8 +94,8 @@ function setUp({
     backfillRateMin: 100_000,
     backfillRateMax: 100_000,
     backfillLatencyMsMax: 1_000,
-    onSettled: (record, fate) => settled.push([seqOf(record), fate]),
-    onCopied: (to, records) => to === stores[0] && copied.push(...records.map(({ position }) => position + 1)),
+    onSettled: (batch, index, fate) => settled.push([batch.seq[index] as number, fate]),
+    onCopied: (to, { positions }) => to === stores[0] && copied.push(...positions.map((position) => position + 1)),
     ...{ keepRejected, onUnreadable, onStoreState, onMissed },
     ...parts,
   });
@@ -103,9 +103,7 @@ function setUp({
   return { log, store, replicator, keepRejected, onUnreadable, onStoreState, onMissed, settled, copied };
 }
 
-const seqOf = (record: Readable): number => (record.type === 'reading' ? (record.reading.seq ?? 0) : 0);
-
-async function fill(log: MemoryLog, fromSeq: number, toSeq: number): Promise<void> {
+async function fill(log: RecordBuffer, fromSeq: number, toSeq: number): Promise<void> {
   for (let seq = fromSeq; seq <= toSeq; seq++) await log.append(readingRecord(seq));
 }
 

@@ -50,12 +50,12 @@ describe('PipelineWatch', () => {
     expect(paths()).toEqual([['g1 waiting']]);
     const located = records.map((record, position) => ({ record, position }));
     for (const { record, position } of located) watch.buffered(record, position);
-    watch.copied('a', located.slice(0, 2));
+    watch.copied('a', { from: 0, to: 2 });
     expect(paths()).toEqual([['g1 passed', 'a waiting', 'b waiting']]);
     watch.rejected('a', [{ record: recordOf('other', 1), reason: 'not ours' }]);
     watch.rejected('b', [{ record: recordOf('probe', 2), reason: 'type conflict' }]);
-    watch.copied('a', located.slice(2));
-    watch.copied('b', located);
+    watch.copied('a', { from: 2, to: 3 });
+    watch.copied('b', { from: 0, to: 3 });
     expect(paths()).toEqual([['g1 passed', 'a passed', 'b STORE_REJECTED']]);
     expect(watch.inspect(inquiry).rejections).toMatchObject([{ stage: 'store', reason: 'b: type conflict' }]);
   });

@@ -1,0 +1,40 @@
+import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
+import type { DedupIndex } from './dedup-index.ts';
+import type { Tally } from './tally.ts';
+
+export interface Account {
+  dedupIndex: DedupIndex;
+  tally: Tally;
+}
+
+/** Counts a reading that has entered the buffer. Returns false for a probe's, and for one that was counted before. */
+export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch, index: number): boolean {
+  const { device } = batch.shapes[index] as Shape;
+  if (device.isProbe) return false;
+  if (batch.has(index, FLAGS.plain)) return true;
+  const seq = batch.seq[index] as number;
+  if (seq === NONE || batch.boot[index] === NONE) {
+    tally.takeUnnumbered();
+    return true;
+  }
+  const boot = dedupIndex.bootAt(device, batch.strings[batch.boot[index] as number] as string);
+  return boot === undefined || boot.take(seq) || !boot.has(seq);
+}
+
+/** Counts a reading that enough stores have decided on. It must not be a probe's. */
+export function settleReading(
+  { dedupIndex, tally }: Account,
+  batch: ReadingBatch,
+  index: number,
+  fate: 'stored' | 'rejected',
+): void {
+  const boot = batch.boot[index] as number;
+  const seq = batch.seq[index] as number;
+  const isPlain = batch.has(index, FLAGS.plain);
+  const isNumbered = !isPlain && boot !== NONE && seq !== NONE;
+  if (isPlain) tally.written[fate]++;
+  else tally.settle(fate, isNumbered);
+  if (boot === NONE) return;
+  const boots = dedupIndex.touchAt((batch.shapes[index] as Shape).device);
+  if (isNumbered) boots?.get(batch.strings[boot] as string)?.settle(seq, fate);
+}

@@ -1,0 +1,174 @@
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type DurableLog, type RecordRun, runBytes, Waiters } from '../../../core/wal/index.ts';
+import { type Block, RecentRecords } from './recent.ts';
+
+export interface RecordBufferOptions {
+  /** Nothing else may append to it. */
+  log: DurableLog;
+  clock: Clock;
+  /** How long a lazy append may stay unsynced. Default 0. */
+  syncMs?: number;
+  /** The most that one sync writes. Lazy appends wait once this much is unsynced. Default 4 MiB. */
+  groupBytesMax?: number | undefined;
+  /** Called with each sync, for what is to be synced at the same pace. Never rejects. */
+  onSync?: () => Promise<void>;
+}
+
+interface Unsynced {
+  run: RecordRun;
+  /** Gives it its position; undefined once it has one. */
+  place: (() => void) | undefined;
+  error?: unknown;
+}
+
+/** A sync starts at this share of `groupBytesMax`, so that appends can go on beside it. */
+const SYNC_SHARE = 0.25;
+
+/**
+ * The gateway's buffer: a write-behind cache over its log.
+ *
+ *     log.firstPosition ... log.durablePosition ... end
+ *
+ * A lazy append gets its position at once, so outputs can take it before it is on disk. The position never changes: after a failed write
+ * the records stay queued, and nothing passes them. A crash loses them and gives their positions again, so whatever outlives the process
+ * and relies on them, such as a broker's cursor, has to wait for `sync`.
+ */
+export class RecordBuffer {
+  readonly log: DurableLog;
+  readonly recent = new RecentRecords();
+  readonly groupBytesMax: number;
+  /** Why lazy appends are still unsynced after the last sync. */
+  fault: unknown;
+  readonly #options: RecordBufferOptions;
+  readonly #waiters = new Waiters();
+  /** Those with a position come first. */
+  #queue: Unsynced[] = [];
+  #queuedBytes = 0;
+  #end: number;
+  #timer: Timer | undefined;
+  #lastWrite: Promise<void> = Promise.resolve();
+  #nextWrite: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(options: RecordBufferOptions) {
+    this.#options = options;
+    this.log = options.log;
+    this.groupBytesMax = options.groupBytesMax ?? 4 * 1024 * 1024;
+    this.#end = options.log.durablePosition;
+  }
+
+  /** Every record below this position can be read, from memory or from disk. */
+  get end(): number {
+    return this.#end;
+  }
+
+  /** Resolves when `end` is above the position, or when the signal aborts. */
+  async waitBeyond(position: number, signal?: AbortSignal): Promise<void> {
+    if (this.#end <= position) await this.#waiters.wait(position, signal);
+  }
+
+  /** Resolves with the record's position once it is durable. Rejects as the log does. */
+  async append(record: Uint8Array): Promise<number> {
+    const run = { bytes: Buffer.from(record), offsets: Uint32Array.of(0, record.length) };
+    let position = 0;
+    await this.#add(run, false, (at) => {
+      position = at;
+    });
+    return position;
+  }
+
+  /**
+   * Calls `onPlaced` in the turn in which the block becomes readable. That is once it is durable, unless it `isLazy` and the disk keeps up.
+   * Rejects as the log does; then none of it is in the buffer.
+   */
+  appendBlock(block: Block, isLazy: boolean, onPlaced: (position: number) => void): Promise<void> {
+    return this.#add(block.run, isLazy, (position) => {
+      this.recent.note(position, block);
+      onPlaced(position);
+    });
+  }
+
+  syncSoon(): void {
+    if (this.#isClosed) return;
+    this.#timer ??= this.#options.clock.setTimer(this.#options.syncMs ?? 0, () => void this.sync());
+  }
+
+  /** Writes all that was appended so far. A failure shows in `fault`, and is retried. */
+  async sync(): Promise<void> {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#nextWrite ??= this.#lastWrite.then(() => this.#write());
+    this.#lastWrite = this.#nextWrite.catch(() => {});
+    await Promise.all([this.#nextWrite, this.#options.onSync?.()]);
+  }
+
+  /** The last sync. The log stays open. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.sync();
+  }
+
+  async #add(run: RecordRun, isLazy: boolean, onPlaced: (position: number) => void): Promise<void> {
+    const place = (): void => {
+      const position = this.#end;
+      unsynced.place = undefined;
+      this.#end += run.offsets.length - 1;
+      this.#waiters.wake(this.#end);
+      try {
+        onPlaced(position);
+      } catch (error) {
+        // The records are in the buffer, so this must not look like a refusal.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
+    };
+    const unsynced: Unsynced = { run, place };
+    const isKeepingUp = this.fault === undefined && this.#queuedBytes < this.groupBytesMax;
+    const isPlaced = isLazy && isKeepingUp && this.#queue.at(-1)?.place === undefined;
+    this.#queue.push(unsynced);
+    this.#queuedBytes += runBytes(run);
+    if (isPlaced) {
+      if (this.#queuedBytes >= SYNC_SHARE * this.groupBytesMax) void this.sync();
+      else this.syncSoon();
+      place();
+      return;
+    }
+    await this.sync();
+    if (unsynced.place !== undefined) throw unsynced.error;
+  }
+
+  async #write(): Promise<void> {
+    this.#nextWrite = undefined;
+    for (let left = this.#queue.length; left > 0; ) {
+      let bytes = 0;
+      const group = this.#queue.filter(({ run }, at) => {
+        bytes += runBytes(run);
+        return at === 0 || bytes <= this.groupBytesMax;
+      });
+      try {
+        await this.log.appendRuns(group.map(({ run }) => run));
+      } catch (error) {
+        this.#refuse(error);
+        return;
+      }
+      this.fault = undefined;
+      this.#keep(this.#queue.slice(group.length));
+      left -= group.length;
+      for (const { place } of group) place?.();
+    }
+  }
+
+  #refuse(error: unknown): void {
+    for (const unsynced of this.#queue) unsynced.error = error;
+    this.#keep(this.#queue.filter(({ place }) => place === undefined));
+    if (this.#queue.length === 0) return;
+    this.fault = error;
+    this.syncSoon();
+  }
+
+  #keep(queue: Unsynced[]): void {
+    this.#queue = queue;
+    this.#queuedBytes = queue.reduce((sum, { run }) => sum + runBytes(run), 0);
+  }
+}

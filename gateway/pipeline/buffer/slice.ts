@@ -1,0 +1,54 @@
+import type { LogRecord } from '../../../core/wal/index.ts';
+import { ReadingBatch, type SeriesTable } from '../../series/index.ts';
+import { type BufferRecord, decodeRecord } from './record.ts';
+
+/** Positions from `from` on, below `to`. */
+export interface Span {
+  from: number;
+  to: number;
+}
+
+export interface LocatedRecord {
+  position: number;
+  record: BufferRecord;
+}
+
+/** The records in a span of the buffer. A position that was damaged has none. */
+export interface Slice {
+  span: Span;
+  /** Shared between outputs, so it must not be changed. */
+  batch: ReadingBatch;
+  /** Of the batch's readings, which are all in the span. */
+  positions: number[];
+  /** Everything but readings. */
+  others: LocatedRecord[];
+}
+
+export function emptySlice(span: Span, capacity: number): Slice {
+  return { span, batch: new ReadingBatch(capacity), positions: [], others: [] };
+}
+
+/** `table` takes the rows of the readings. */
+export function decodeSlice(span: Span, records: readonly LogRecord[], table: SeriesTable): Slice {
+  const slice = emptySlice(span, records.length);
+  for (const { position, payload } of records) {
+    const record = decodeRecord(payload);
+    if (record.type === 'reading') {
+      const { site, device, metrics } = record.reading;
+      slice.batch.append(table.rowOf(site, device).shapeOf(metrics), record.reading);
+      slice.positions.push(position);
+    } else slice.others.push({ position, record });
+  }
+  return slice;
+}
+
+/** The slice's readings at `indexes` as objects, and `others`, in buffer order. */
+export function recordsOf({ batch, positions }: Slice, indexes: number[], others: LocatedRecord[]): LocatedRecord[] {
+  const readings = indexes.map(
+    (index): LocatedRecord => ({
+      position: positions[index] as number,
+      record: { type: 'reading', reading: batch.reading(index) },
+    }),
+  );
+  return readings.concat(others).sort((one, other) => one.position - other.position);
+}
