@@ -186,6 +186,8 @@ class RunningBroker implements Broker {
       inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
       store,
       federation: this.#federation,
+      isSubscribed: (topic) =>
+        messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic),
       onRefused: (error, messages) => {
         this.#counters.dropped += messages;
         this.#ingress.noteRefusal(error);

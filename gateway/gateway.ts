@@ -154,7 +154,10 @@ class Gateway {
       ...{ config, deps, buffer, recovered, letters, meshClock: this.#site.meshClock },
       ...{ stores: this.#copies, asked: asked.length, group: asGroup(this.#store) },
       knowsTime: () => this.#site.knowsTime && !UNKNOWN_TIME.has(this.#site.timeTrust.doubt()),
-      publish: (topic, payload, retain, qos = 1) => this.#client.publish(topic, payload, { qos, retain }),
+      publish: async (topic, payload, retain, qos = 1) => {
+        const isUnwanted = qos === 0 && !retain && this.#client.localFeed?.hasSubscribers(topic) === false;
+        if (!isUnwanted) await this.#client.publish(topic, payload, { qos, retain });
+      },
       devices: this.#fleet,
       inputs: createInputs(
         config.inputs,

@@ -18,6 +18,8 @@ export interface FeedDeps extends BrokerDataDeps {
   federation: LinkFederation;
   /** Called when the journal refuses QoS 0 messages. */
   onRefused: (error: unknown, messages: number) => void;
+  /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
+  isSubscribed: (topic: string) => boolean;
   inspect: ConstructorParameters<typeof FeedOrigin>[0]['inspect'];
 }
 
@@ -88,6 +90,8 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     const local: LocalFeed = {
       brokerId: federation.brokerId,
       onChange: () => {},
+      hasSubscribers: (topic) =>
+        connection.identity?.role !== 'gateway' || deps.isSubscribed(topic) || federation.isWanted(topic),
       async request(request) {
         const { identity, stream } = connection;
         if (identity === undefined || !stream.isAccepted || stream.destroyed)

@@ -14,6 +14,8 @@ export interface LocalFeed {
   readonly brokerId: string;
   /** Rejects with TOPIC_FORBIDDEN or UNREACHABLE. */
   request(request: FeedRequest): Promise<FeedResult>;
+  /** False if a message on the topic would reach only gateways' shard subscriptions here. Always true for a client that is no gateway. */
+  hasSubscribers(topic: string): boolean;
   /** Set by the client. Called when the reachable brokers or this broker's clock eras change. */
   onChange: () => void;
 }

@@ -67,6 +67,22 @@ describe('a connection inside the process', () => {
     await expect(feed.request(request)).rejects.toMatchObject({ code: 'UNREACHABLE' });
   });
 
+  it.each([
+    ['a session', 0, 'mesh/v1/home/+/decoded', true],
+    ['a persistent session', 0, 'mesh/v1/home/+/decoded', false],
+    ['a share group', 0, '$share/views/mesh/v1/home/+/decoded', true],
+    ['a session behind a link', 1, 'mesh/v1/home/+/decoded', true],
+  ])('shows a gateway whether %s subscribes to a topic', async (_, at, filter, clean) => {
+    const brokers = await startChain(2);
+    const feed = localFeedOf(await connectInProcess(brokers[0]!, credentials('gateway', 'g1'))) as LocalFeed;
+    const topic = 'mesh/v1/home/d1/decoded';
+    await eventually(() => expect(feed.hasSubscribers(topic)).toBe(false));
+    const subscriber = await connect(brokers[at]!.port, { ...credentials('gateway', 'g2'), clientId: 'g2', clean });
+    await subscriber.mqtt.subscribeAsync(filter, { qos: 1 });
+    await eventually(() => expect(feed.hasSubscribers(topic)).toBe(true));
+    expect(feed.hasSubscribers('homeassistant/lattice/d1/state')).toBe(false);
+  });
+
   it('closes when the broker stops, and is refused afterwards', async () => {
     const broker = await startBroker({ id: origin });
     const client = await connectInProcess(broker, credentials('gateway', 'g1'));
