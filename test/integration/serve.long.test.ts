@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
@@ -17,6 +17,22 @@ import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
 
 /** Enough to reach the shards of both gateways. */
 const DEVICES = 20;
+
+/** The ports that a process's established TCP connections lead to. */
+function remotePortsOf(pid: number): number[] {
+  const files = readdirSync(`/proc/${pid}/fd`).flatMap((fd) => {
+    try {
+      return readlinkSync(`/proc/${pid}/fd/${fd}`);
+    } catch {
+      return [];
+    }
+  });
+  const rows = readFileSync(`/proc/${pid}/net/tcp`, 'utf8').split('\n');
+  return rows.flatMap((row) => {
+    const [, , remote = '', state, , , , , , inode] = row.trim().split(/\s+/);
+    return state === '01' && files.includes(`socket:[${inode}]`) ? Number.parseInt(remote.slice(-4), 16) : [];
+  });
+}
 
 describe('lattice serve, from an `up` folder to two nodes and back to one', () => {
   let first: TestMesh;
@@ -86,6 +102,14 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     await storesReadings(first);
     await command(first, 'gap', 'ack', '--all');
     await balanced(first);
+  });
+
+  it('has no TCP connection to its own broker', async () => {
+    const { port } = first.broker(0);
+    const device = await connectToBroker(first.endpoints, first.broker(0));
+    expect(remotePortsOf(process.pid)).toContain(port);
+    await device.endAsync();
+    expect(remotePortsOf(first.pid)).not.toContain(port);
   });
 
   it('joins a node without disconnecting devices', async () => {
