@@ -19,6 +19,8 @@ const REST_OF_FALSE = Buffer.from('alse');
 
 /** Decimal digits that a double always holds. */
 const SAFE_DIGITS = 15;
+/** Enough for any double that is printed without an exponent, such as the sum of a rollup. */
+const FLOAT_DIGITS_MAX = 24;
 const POWERS_OF_TEN = Array.from({ length: SAFE_DIGITS + 1 }, (_, exponent) => 10 ** exponent);
 
 const NS_PER_S = 1_000_000_000;
@@ -130,9 +132,12 @@ export class QuickLines {
       fraction = at - point - 1;
       digits += fraction;
     }
-    if (digits === 0 || digits > SAFE_DIGITS) return -1;
+    if (digits === 0 || digits > (isInteger ? SAFE_DIGITS : FLOAT_DIGITS_MAX)) return -1;
     if (isInteger && bytes[at++] !== LOWER_I) return -1;
-    const value = fraction === 0 ? mantissa : mantissa / (POWERS_OF_TEN[fraction] as number);
+    const value =
+      digits > SAFE_DIGITS
+        ? Number(bytes.toString('latin1', first, at))
+        : mantissa / (POWERS_OF_TEN[fraction] as number);
     this.#values[index] = isNegative ? 0 - value : value;
     return at;
   }

@@ -26,6 +26,8 @@ const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
 const PIECE_SIZE = 480;
 /** Other tags are merged. */
 const GROUPED_BY = ['device', 'site'];
+/** A series that has these tags alone, as gateways write it. */
+const GATEWAY_KEY = /^reading,device=[\w.-]+,site=[\w.-]+$/;
 
 type Source = 'raw' | RollupLevel;
 
@@ -188,7 +190,10 @@ function rawMetrics(fields: Measurement['fields']): MetricSource[] {
     .map(({ name, id }) => ({ name, places: [id] }));
 }
 
-export function rollupKey({ tags }: Series): string {
+export function rollupKey(series: Series): string {
+  // Its tags would be parsed and kept.
+  if (GATEWAY_KEY.test(series.key)) return series.key;
+  const { tags } = series;
   const kept = GROUPED_BY.flatMap((tag) => (tags.has(tag) ? `,${tag}=${escapeName(tags.get(tag) as string)}` : []));
   return MEASUREMENTS.reading + kept.join('');
 }

@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { KeyIndex } from '../../../store/engine/catalogue/key-index.ts';
@@ -5,8 +6,8 @@ import { toTimeNs } from '../../../store/engine/era.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
 import { type QuickContext, QuickLines } from '../../../store/engine/ingest/quick-line.ts';
 
-/** The timestamp that the quick path stores for a line of a known series; undefined if it leaves the line to the parser. */
-function timeOf(known: string, line: Buffer): bigint | undefined {
+/** What the quick path stores for a line of a known series; undefined if it leaves the line to the parser. */
+function storedOf(known: string, line: Buffer): HeadTable | undefined {
   const keys = new KeyIndex<object>();
   const layout = { names: [Buffer.from('v=')], types: ['float'], places: [0] };
   keys.add(Buffer.from(known), 0, known.length, { id: 0, version: 0, measurement: {}, layout });
@@ -14,8 +15,23 @@ function timeOf(known: string, line: Buffer): bigint | undefined {
   const tableOf = (_: unknown, era: number): HeadTable => (table = new HeadTable(era, 1, { bytes: 0 }));
   const context = { policy: { keys }, stampUnitNs: 1, oldestS: 0, latestS: 1e10, tableOf };
   new QuickLines(line, context as unknown as QuickContext).take(0);
+  return table;
+}
+
+function timeOf(known: string, line: Buffer): bigint | undefined {
+  const table = storedOf(known, line);
   return table && toTimeNs(table.era, table.timesNs[0] as number);
 }
+
+it('reads floats exactly, also with more than 15 digits', () => {
+  fc.assert(
+    fc.property(fc.double({ min: 1e-6, max: 1e20, noNaN: true }), fc.constantFrom(1, -1), (size, sign) => {
+      const table = storedOf('m', Buffer.from(`m v=${sign * size} 1767225600123456789\n`));
+      expect(table?.columns[0]?.values[0]).toBe(sign * size);
+    }),
+    { numRuns: 1_000 },
+  );
+});
 
 it('reads nanosecond timestamps exactly', () => {
   const random = seededRandom('timestamps');
