@@ -5,13 +5,19 @@ import type { ClientTraffic } from './mosquitto-topics.ts';
 export class SocketTraffic {
   readonly #open = new Set<Socket>();
   readonly #closed = { sockets: 0, bytesReceived: 0, bytesSent: 0 };
+  /** One listener for all sockets. */
+  readonly #onClose: (this: Socket) => void;
+
+  constructor() {
+    const [open, closed] = [this.#open, this.#closed];
+    this.#onClose = function () {
+      if (open.delete(this)) add(closed, this);
+    };
+  }
 
   watch(socket: Socket): void {
     this.#open.add(socket);
-    socket.once('close', () => {
-      this.#open.delete(socket);
-      add(this.#closed, socket);
-    });
+    socket.on('close', this.#onClose);
   }
 
   totals(): Omit<ClientTraffic, 'offline'> {

@@ -35,12 +35,13 @@ export interface ClaimMachineOptions {
 interface Entry {
   claim: Claim;
   /** The stamp of the claim for brokers that did not believe its own. */
-  stampsMs: Map<string, number>;
+  stampsMs: Map<string, number> | undefined;
   /** The connection of the claim; before it one that is in and will be replaced by it. */
   connections: number[];
   deadlineMs: number;
-  unanswered: Set<string>;
-  holders: Set<string>;
+  /** Arrays that are replaced, not changed: there is an entry for every connection, and both are usually empty. */
+  unanswered: readonly string[];
+  holders: readonly string[];
   retryAtMs: number;
   retryDelayMs: number;
 }
@@ -133,17 +134,17 @@ export class ClaimMachine {
     }
     const entry: Entry = {
       claim: { clientId, stampMs, username, isClean, isLive: false },
-      stampsMs: new Map(),
-      connections: [...(before?.connections ?? []), connection],
+      stampsMs: undefined,
+      connections: (before?.connections ?? []).concat(connection),
       deadlineMs: nowMs + this.#options.timeoutMs,
-      unanswered: new Set(this.#reachable),
-      holders: new Set(),
+      unanswered: [...this.#reachable],
+      holders: [],
       retryAtMs: nowMs + RETRY_DELAY_MS,
       retryDelayMs: RETRY_DELAY_MS,
     };
     this.#entries.set(clientId, entry);
     this.#seen.note(clientId, stampMs, this.#options.brokerId);
-    if (entry.unanswered.size === 0) {
+    if (entry.unanswered.length === 0) {
       this.#admit(entry, nowMs);
       return;
     }
@@ -204,10 +205,10 @@ export class ClaimMachine {
     }
     if (answer.hasSession && isLive && isClean) {
       // A clean session ends what is kept elsewhere: the broker is told until it has nothing.
-      entry.unanswered.add(from);
+      entry.unanswered = including(entry.unanswered, from);
     } else {
-      entry.unanswered.delete(from);
-      if (answer.hasSession) entry.holders.add(from);
+      entry.unanswered = without(entry.unanswered, from);
+      if (answer.hasSession) entry.holders = including(entry.holders, from);
       if (answer.hasSession && isLive) this.#effects.push({ type: 'fetch', clientId: answer.clientId, from });
     }
     this.#settle(entry, nowMs);
@@ -217,8 +218,8 @@ export class ClaimMachine {
     for (const broker of left) this.#reachable.delete(broker);
     for (const broker of joined) this.#reachable.add(broker);
     for (const entry of this.#entries.values()) {
-      for (const broker of left) entry.unanswered.delete(broker);
-      for (const broker of joined) entry.unanswered.add(broker);
+      for (const broker of left) entry.unanswered = without(entry.unanswered, broker);
+      for (const broker of joined) entry.unanswered = including(entry.unanswered, broker);
       if (joined.length > 0) this.#delayRetry(entry, nowMs, RETRY_DELAY_MS);
       this.#settle(entry, nowMs);
     }
@@ -253,9 +254,9 @@ export class ClaimMachine {
     for (const entry of this.#entries.values()) {
       if (entry.claim.stampMs <= aboveMs) continue;
       entry.claim = { ...entry.claim, stampMs: this.#options.hlc.now() };
-      entry.stampsMs.clear();
+      entry.stampsMs = undefined;
       this.#seen.note(entry.claim.clientId, entry.claim.stampMs, this.#options.brokerId);
-      entry.unanswered = new Set(this.#reachable);
+      entry.unanswered = [...this.#reachable];
       entry.retryAtMs = nowMs;
       entry.retryDelayMs = RETRY_DELAY_MS;
       this.#settle(entry, nowMs);
@@ -267,9 +268,10 @@ export class ClaimMachine {
    * judged by the greater stamp stays as it was; these may be of a time when its own clock was another.
    */
   #stampAnew(entry: Entry, to: string, seenStampMs: number): void {
+    entry.stampsMs ??= new Map();
     const aboveMs = entry.stampsMs.has(to) ? seenStampMs : (this.#heardMs.get(to) as number);
     entry.stampsMs.set(to, aboveMs + 1 / HLC_COUNTS);
-    entry.unanswered.add(to);
+    entry.unanswered = including(entry.unanswered, to);
     this.#waiting.add(entry);
   }
 
@@ -293,8 +295,8 @@ export class ClaimMachine {
 
   /** Whether an entry still waits, and whether its client may come in. */
   #settle(entry: Entry, nowMs: number): void {
-    if (entry.unanswered.size === 0 && !entry.claim.isLive) this.#admit(entry, nowMs);
-    else if (entry.unanswered.size === 0) this.#waiting.delete(entry);
+    if (entry.unanswered.length === 0 && !entry.claim.isLive) this.#admit(entry, nowMs);
+    else if (entry.unanswered.length === 0) this.#waiting.delete(entry);
     else this.#waiting.add(entry);
   }
 
@@ -302,11 +304,11 @@ export class ClaimMachine {
     const { clientId, isClean } = entry.claim;
     const connection = entry.connections.at(-1) as number;
     entry.claim = { ...entry.claim, isLive: true };
-    const holders = [...entry.holders].filter((broker) => this.#reachable.has(broker)).sort();
+    const holders = entry.holders.filter((broker) => this.#reachable.has(broker)).sort();
     this.#effects.push({ type: 'admit', clientId, connection, holders: isClean ? [] : holders });
     if (isClean) {
       for (const to of holders) {
-        entry.unanswered.add(to);
+        entry.unanswered = including(entry.unanswered, to);
         this.#tell(to, [entry]);
       }
       if (holders.length > 0) this.#delayRetry(entry, nowMs, RETRY_DELAY_MS);
@@ -331,8 +333,13 @@ export class ClaimMachine {
   }
 }
 
+const including = (brokers: readonly string[], broker: string): readonly string[] =>
+  brokers.includes(broker) ? brokers : brokers.concat(broker);
+const without = (brokers: readonly string[], broker: string): readonly string[] =>
+  brokers.toSpliced(brokers.indexOf(broker), brokers.includes(broker) ? 1 : 0);
+
 /** What a broker is told of an entry. */
 function claimFor({ claim, stampsMs }: Entry, to: string): Claim {
-  const stampMs = stampsMs.get(to);
+  const stampMs = stampsMs?.get(to);
   return stampMs === undefined ? claim : { ...claim, stampMs };
 }

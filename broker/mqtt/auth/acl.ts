@@ -1,5 +1,6 @@
 import { accountFilters, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
   BROKERS_TOPIC,
@@ -37,15 +38,53 @@ export function isReserved(topic: string): boolean {
   return topic.startsWith('lattice/v1/');
 }
 
-export interface Entry {
-  filter: string;
+/** A filter of an ACL. Every connection has several, so they hold no closures. */
+export class Entry {
+  readonly filter: string;
+  /** The filter up to its first wildcard; undefined without one. */
+  readonly #prefix: string | undefined;
+  readonly #isExcluded: ((topic: string) => boolean) | undefined;
+
+  constructor(filter: string, isExcluded?: (topic: string) => boolean) {
+    const wildcardAt = filter.search(/[+#]/);
+    this.filter = filter;
+    this.#prefix = wildcardAt < 0 ? undefined : filter.slice(0, wildcardAt);
+    this.#isExcluded = isExcluded;
+  }
+
   /** Narrower than the filter where reserved or control topics are excluded. */
-  matches: (topic: string) => boolean;
+  matches(topic: string): boolean {
+    return this.#covers(topic) && this.#isExcluded?.(topic) !== true;
+  }
+
+  /** Runs for every delivery, so the common filter shapes avoid splitting the topic. */
+  #covers(topic: string): boolean {
+    const { filter } = this;
+    const prefix = this.#prefix;
+    if (prefix === undefined) return topic === filter;
+    if (filter === '#') return !topic.startsWith('$');
+    if (filter[prefix.length] !== '#') return topic.startsWith(prefix) && filterMatches(filter, topic);
+    return topic.startsWith(prefix) || (topic.length === prefix.length - 1 && prefix.startsWith(topic));
+  }
+}
+
+const exact = (filter: string): Entry => new Entry(filter);
+const NO_ENTRIES: readonly Entry[] = [];
+const NO_RULES: AccessList = { allow: NO_ENTRIES, deny: NO_ENTRIES };
+const EVERYTHING = new Entry('#', isReserved);
+const DEVICE_READS = [HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact);
+/** Hubs need `homeassistant/#` to announce their own devices. */
+const DEVICE_DENIALS = [new Entry('homeassistant/#', (topic) => !ENTITY_TOPIC.test(topic))];
+
+/** Without spare capacity, and without a copy if one part is empty. */
+function joined(one: readonly Entry[], other: readonly Entry[]): readonly Entry[] {
+  if (one.length === 0) return other.length === 0 ? NO_ENTRIES : other;
+  return other.length === 0 ? one : one.concat(other);
 }
 
 export interface AccessList {
-  allow: Entry[];
-  deny: Entry[];
+  allow: readonly Entry[];
+  deny: readonly Entry[];
 }
 
 /** Everything that applies to one client: its role, its account's grants and the configured rules. */
@@ -53,7 +92,7 @@ export interface Acl {
   publish: AccessList;
   subscribe: AccessList;
   /** A member of a shared subscription takes messages away from the others, so read-only roles need a grant for it. */
-  share: Entry[];
+  share: readonly Entry[];
 }
 
 export interface AclSources {
@@ -71,15 +110,16 @@ export function buildAcl(sources: AclSources): Acl {
   const base = roleDefaults(sources);
   // No rule may cut off the mesh's own processes, or the commands that would undo it.
   const isSystem = role === 'gateway' || role === 'console' || role === 'store' || isAdmin({ username, role });
-  const custom = (access: Access): AccessList => (isSystem ? { allow: [], deny: [] } : customList(sources, access));
+  const custom = (access: Access): AccessList => (isSystem ? NO_RULES : customList(sources, access));
   const [publish, subscribe] = [custom('publish'), custom('subscribe')];
   const bridgeState = isSystem ? [] : expand(BRIDGE_STATE, sources, false).map(exact);
-  // Hubs need `homeassistant/#` to announce their own devices.
-  if (role === 'device') publish.deny.push({ filter: 'homeassistant/#', matches: (topic) => ENTITY_TOPIC.test(topic) });
-  const readable = [...base.subscribe, ...subscribe.allow];
+  const readable = joined(base.subscribe, subscribe.allow);
   return {
-    publish: { allow: [...base.publish, ...publish.allow, ...bridgeState], deny: publish.deny },
-    subscribe: { allow: readable, deny: subscribe.deny },
+    publish: {
+      allow: joined(joined(base.publish, publish.allow), bridgeState),
+      deny: joined(publish.deny, role === 'device' ? DEVICE_DENIALS : NO_ENTRIES),
+    },
+    subscribe: { allow: readable, deny: joined(subscribe.deny, NO_ENTRIES) },
     share: role === 'reader' || role === 'console' || role === 'store' ? subscribe.allow : readable,
   };
 }
@@ -91,13 +131,12 @@ function isAdmin({ username, role }: Identity): boolean {
 function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
   const { identity, site, rules } = sources;
   const accounts = exact(accountTopic(site, '+'));
-  const everything = excluding('#', isReserved);
   switch (identity.role) {
     case 'device': {
       const own = expand(`${MESH_PREFIX}${site}/%u/#`, sources, false);
       return {
         publish: own.map((filter) => granted(filter, 'publish')),
-        subscribe: [...own, HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact),
+        subscribe: own.map(exact).concat(DEVICE_READS),
       };
     }
     case 'gateway':
@@ -106,15 +145,15 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
         subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC].map(exact),
       };
     case 'console':
-      return { publish: [], subscribe: [everything, exact(SYSTEM), accounts] };
+      return { publish: [], subscribe: [EVERYTHING, exact(SYSTEM), accounts] };
     case 'store':
       return { publish: [], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
     case 'reader':
-      return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [everything, exact(SYSTEM)] };
+      return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [EVERYTHING, exact(SYSTEM)] };
     case 'operator': {
-      const publish = isAdmin(identity) ? [everything, accounts] : [everything];
+      const publish = isAdmin(identity) ? [EVERYTHING, accounts] : [EVERYTHING];
       const keyUse = isAdmin(identity) ? [exact(keyUseFilter(site))] : [];
-      return { publish, subscribe: [...publish, ...keyUse, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)] };
+      return { publish, subscribe: publish.concat(keyUse, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)) };
     }
     case 'client': {
       const isOpen = identity === ANONYMOUS && rules.every(({ allow }) => allow === undefined);
@@ -170,28 +209,19 @@ function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boo
 function granted(filter: string, access: Access): Entry {
   const reachesControl = access === 'publish' ? CONTROL_TOPIC.test(filter) : filter.startsWith(MESH_PREFIX);
   const reachesAlerts = access === 'subscribe' && filter.startsWith(ALERT_TOPIC_PREFIX);
-  return excluding(
-    filter,
-    (topic) =>
+  return new Entry(filter, exclusionOf(access, reachesControl, reachesAlerts));
+}
+
+const exclusions = new Map<string, (topic: string) => boolean>();
+
+function exclusionOf(access: Access, reachesControl: boolean, reachesAlerts: boolean): (topic: string) => boolean {
+  return getOrCreate(
+    exclusions,
+    `${access} ${reachesControl} ${reachesAlerts}`,
+    () => (topic) =>
       isReserved(topic) ||
       (!reachesAlerts && topic.startsWith(ALERT_TOPIC_PREFIX)) ||
       (!reachesControl && CONTROL_TOPIC.test(topic)) ||
       (access === 'publish' && topic.startsWith('$SYS') && !filterMatches('$SYS/broker/connection/+/state', topic)),
   );
-}
-
-function excluding(filter: string, isExcluded: (topic: string) => boolean): Entry {
-  const { matches } = exact(filter);
-  return { filter, matches: (topic) => matches(topic) && !isExcluded(topic) };
-}
-
-/** Matching runs for every delivery, so the common filter shapes avoid splitting the topic. */
-function exact(filter: string): Entry {
-  const wildcardAt = filter.search(/[+#]/);
-  if (wildcardAt < 0) return { filter, matches: (topic) => topic === filter };
-  if (filter === '#') return { filter, matches: (topic) => !topic.startsWith('$') };
-  const prefix = filter.slice(0, wildcardAt);
-  const parent = prefix.slice(0, -1);
-  if (filter[wildcardAt] === '#') return { filter, matches: (topic) => topic.startsWith(prefix) || topic === parent };
-  return { filter, matches: (topic) => topic.startsWith(prefix) && filterMatches(filter, topic) };
 }

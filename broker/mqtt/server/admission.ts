@@ -9,6 +9,8 @@ export interface AdmissionOptions {
   onRefused: () => void;
 }
 
+const ignore = (): void => {};
+
 /**
  * The sockets that are open, whatever they carry. Two bounds: all of them, and those from which no CONNECT was accepted yet,
  * so that strangers cannot take the memory or the places of clients. At a bound the newest is refused.
@@ -17,14 +19,20 @@ export class Admission {
   readonly #options: AdmissionOptions;
   readonly #open = new Set<net.Socket>();
   readonly #preAuth = new Set<net.Socket>();
+  /** One listener for all sockets. */
+  readonly #onClose: (this: net.Socket) => void;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
+    const sets = [this.#open, this.#preAuth];
+    this.#onClose = function () {
+      for (const set of sets) set.delete(this);
+    };
   }
 
   /** Lets a new socket in, or destroys it. */
   admit(socket: net.Socket): void {
-    socket.on('error', () => {});
+    socket.on('error', ignore);
     const { limits, log, onRefused } = this.#options;
     const { connectionsMax, strangersMax } = limits;
     if (this.#open.size >= connectionsMax || this.#preAuth.size >= strangersMax) {
@@ -37,10 +45,7 @@ export class Admission {
     }
     this.#open.add(socket);
     this.#preAuth.add(socket);
-    socket.once('close', () => {
-      this.#open.delete(socket);
-      this.#preAuth.delete(socket);
-    });
+    socket.on('close', this.#onClose);
     socket.setNoDelay(true);
     socket.setKeepAlive(true, limits.tcpKeepaliveMs);
   }

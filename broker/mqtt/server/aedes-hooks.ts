@@ -4,12 +4,11 @@ import { volatileMessage } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
-import type { ConnectHandler } from './connect-handler.ts';
 import type { Connections } from './connection.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
-import { type Presence, startSender } from './presence.ts';
+import type { Presence } from './presence.ts';
 import { disconnect, disconnectFor } from './replies.ts';
 import type { Subscriptions } from './subscriptions.ts';
 import type { ThrottledLog } from './throttled-log.ts';
@@ -17,7 +16,6 @@ import type { ThrottledLog } from './throttled-log.ts';
 export interface AedesHooks {
   aedes: AedesInside;
   connections: Connections;
-  connectHandler: ConnectHandler;
   ingress: Ingress;
   presence: Presence;
   subscriptions: Subscriptions;
@@ -29,7 +27,7 @@ export interface AedesHooks {
 
 /** Puts the broker's own rights, routing and subscriptions in the place of those of Aedes (mqtt-server.ts). */
 export function replaceRouting(hooks: AedesHooks): void {
-  const { aedes, connections, connectHandler, ingress, messageRouter, presence, offline, throttled } = hooks;
+  const { aedes, connections, ingress, messageRouter, offline, throttled } = hooks;
   aedes.publish = (packet, ...rest) => {
     // A client's message was routed when it was taken; what remains is what Aedes itself tells of clients.
     const done = rest.at(-1);
@@ -43,20 +41,6 @@ export function replaceRouting(hooks: AedesHooks): void {
   // A client that closes during its CONNECT must not unregister another one with its id.
   aedes.unregisterClient = (client) => {
     if (aedes.clients[client.id] === client) unregister(client);
-  };
-  aedes.preConnect = (client, packet, done) => {
-    connectHandler.prepare(connections.get(client), packet);
-    done(null, true);
-  };
-  aedes.authenticate = (client, username, password, done) => {
-    const connection = connections.get(client);
-    connectHandler
-      .admit(connection, { username, password })
-      .finally(() => client.closed && presence.detach(connection.client))
-      .then(
-        () => done(null, true),
-        (error: unknown) => done(connectHandler.refuse(connection, error, username), false),
-      );
   };
   aedes.authorizePublish = (client, packet, done) => {
     const connection = connections.get(client as object);
@@ -84,16 +68,12 @@ export function replaceRouting(hooks: AedesHooks): void {
 export function listenToClients(hooks: AedesHooks): void {
   const { aedes, connections, presence, subscriptions, log } = hooks;
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));
-  aedes.on('connackSent', (packet, client) => {
-    if ((packet.returnCode ?? packet.reasonCode) === 0) startSender(connections.get(client));
-  });
   aedes.on('clientDisconnect', (client) => {
     const connection = connections.get(client);
     const filters = connection.sender?.isKept === false ? [...connection.sender.session.subscriptions.keys()] : [];
     presence.detach(connection.client);
     subscriptions.announce(connection, 'unsubscribes', filters);
   });
-  aedes.on('keepaliveTimeout', (client) => disconnect(connections.get(client), REASON.keepAliveTimeout));
   const logError = (client: object, error: Error): void => {
     // One of ours was logged where it arose, and says more than this.
     if (error instanceof LatticeError) return;

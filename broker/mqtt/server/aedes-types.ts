@@ -1,20 +1,28 @@
 import type { Duplex } from 'node:stream';
 import type { Aedes, Client, PublishPacket } from 'aedes';
-import type { Parser } from 'mqtt-packet';
+import type { Packet, Parser } from 'mqtt-packet';
 import type { WillPacket } from '../../persistence/state/index.ts';
+import type { Connection } from './connection.ts';
 
 export type ClientWill = WillPacket & { payload: Buffer };
 
 /** What the broker uses of an Aedes client beyond its published types. All of it is plain state of the pinned version. */
-export interface AedesClient extends Omit<Client, 'disconnect' | 'clean'> {
+export interface AedesClient
+  extends Omit<Client, 'disconnect' | 'clean' | 'connecting' | 'connected' | 'version' | 'id'> {
+  connection: Connection | undefined;
+  id: string;
+  connecting: boolean;
+  connected: boolean;
+  version: number;
+  _wireVersion: number;
+  /** Whether closing unregisters it. */
+  _authorized: boolean;
   /** Whether the session is in memory only. */
   clean: boolean;
   /** The Clean Session or Clean Start flag. */
   _cleanStart: boolean;
   _serverKeepAlive: number | undefined;
-  _parser: Parser;
-  /** Packets being handled; Aedes takes CONNECT only as the first. */
-  _parsingBatch: number;
+  handle(packet: Packet): void;
   /** Called at takeover and shutdown. */
   disconnect(options: { reasonCode: number }, done: () => void): void;
   /** The will, once CONNECT was accepted. */
@@ -26,7 +34,6 @@ export interface AedesClient extends Omit<Client, 'disconnect' | 'clean'> {
   _disconnected: boolean;
   /** Called with each packet that was handled. */
   _nextBatch: (error?: Error) => void;
-  resume(): void;
   _keepaliveTimer: NodeJS.Timeout | null;
   /** One and a half times the keep-alive, in ms; -1 without one. */
   _keepaliveInterval: number;
@@ -34,10 +41,11 @@ export interface AedesClient extends Omit<Client, 'disconnect' | 'clean'> {
 
 /** What the broker replaces on its own instance of Aedes: routing and retained messages, which it does itself. */
 export interface AedesInside extends Omit<Aedes, 'publish' | 'handle'> {
-  handle(stream: Duplex): AedesClient;
+  handle(stream: Duplex): Client & { _parser: Parser };
   maxTopicLevels: number;
   clients: Record<string, AedesClient | undefined>;
   publish: (packet: PublishPacket, ...rest: unknown[]) => void;
+  registerClient(client: AedesClient): void;
   unregisterClient(client: AedesClient): void;
   publishWill(client: AedesClient, will: ClientWill): void;
   scheduleSessionExpiry(): void;

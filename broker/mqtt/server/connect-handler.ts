@@ -1,4 +1,3 @@
-import type { IConnectPacket } from 'mqtt-packet';
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
@@ -6,15 +5,12 @@ import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { BrokerRecord, Session } from '../../persistence/state/index.ts';
-import { forwardedProperties } from '../../properties/index.ts';
 import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
 import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
-import { connackOf } from './replies.ts';
 import type { ThrottledLog } from './throttled-log.ts';
-import { InboundAliases } from './topic-aliases.ts';
 
 /** It stands in many records of the journal. */
 const CLIENT_ID_BYTES_MAX = 1_024;
@@ -30,7 +26,6 @@ export interface ConnectHandlerOptions {
   observer: DeviceObserver;
   isDraining: () => boolean;
   offline: OfflineSessions;
-  serverReference: () => string;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
@@ -50,27 +45,6 @@ export class ConnectHandler {
   constructor(options: ConnectHandlerOptions) {
     this.#options = options;
     this.#clientAuthenticator = new ClientAuthenticator(options.authenticator, options.config.allowAnonymous);
-  }
-
-  /** Notes what CONNECT asks for, before Aedes reads it. */
-  prepare(
-    connection: Connection,
-    { clientId, protocolVersion, properties = {}, keepalive, will }: IConnectPacket,
-  ): void {
-    const { config, offline, serverReference } = this.#options;
-    const { client, stream } = connection;
-    connection.isIdMadeUp = clientId === '';
-    stream.replaceConnack = (code) => connackOf(connection, code, config.limits, serverReference);
-    if (protocolVersion !== 5) return;
-    const { keepaliveSMax, topicAliasesMax } = config.limits;
-    connection.mqtt5 = properties;
-    connection.aliases = new InboundAliases(topicAliasesMax);
-    connection.expiryS = offline.grantExpiry(properties.sessionExpiryInterval ?? 0);
-    if (keepaliveSMax !== undefined && (!keepalive || keepalive > keepaliveSMax))
-      client._serverKeepAlive = keepaliveSMax;
-    const block = stream.connect?.willProperties;
-    if (will === undefined || block === undefined) return;
-    Object.assign(will, { delayS: will.properties?.willDelayInterval, properties: forwardedProperties(block, 0, 0) });
   }
 
   /** Throws what keeps the client out. Its kept session, if it wants one, is there and durable afterwards. */

@@ -42,9 +42,10 @@ export interface Connection {
   transfer: Promise<void> | undefined;
 }
 
+const NO_HOLDERS: readonly string[] = [];
+
 /** Connections by their Aedes client. */
 export class Connections {
-  readonly #connections = new WeakMap<object, Connection>();
   #opened = 0;
 
   open(client: AedesClient, stream: StrictStream, address: string, certificate?: ClientCertificate): Connection {
@@ -66,20 +67,20 @@ export class Connections {
       refusal: undefined,
       isIdMadeUp: false,
       hasStoredWill: false,
-      holders: [],
+      holders: NO_HOLDERS,
       transfer: undefined,
     };
-    this.#connections.set(client, connection);
+    client.connection = connection;
     return connection;
   }
 
   of(client: object): Connection | undefined {
-    return this.#connections.get(client);
+    return (client as Partial<AedesClient>).connection;
   }
 
   /** Of a client that is connected. Throws INTERNAL for another one. */
   get(client: object): Connection {
-    const connection = this.#connections.get(client);
+    const connection = this.of(client);
     if (connection === undefined) throw new LatticeError('INTERNAL', 'The client has no connection.');
     return connection;
   }

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { StoredSubscription, WillPacket } from '../../persistence/state/index.ts';
+import type { WillPacket } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connections } from './connection.ts';
 import { DurablePersistence, type StoredPacket } from './persistence.ts';
@@ -25,17 +25,6 @@ export class LivePersistence extends DurablePersistence {
   constructor(options: LivePersistenceOptions) {
     super(options.store);
     this.#options = options;
-  }
-
-  override async subscriptionsByClient(): Promise<StoredSubscription[]> {
-    return [];
-  }
-
-  /** ConnectHandler has discarded the old session, and may have created a new one. */
-  override async cleanSubscriptions(): Promise<void> {}
-
-  override outgoingStream(): Readable {
-    return Readable.from([]);
   }
 
   /** Aedes would publish the wills of connected clients, which it takes for those of another broker that died. */

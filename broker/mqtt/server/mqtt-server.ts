@@ -10,29 +10,26 @@ import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
+import { type ClientStream, createClient } from './aedes-client.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInside } from './aedes-types.ts';
 import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
+import { Handshake } from './handshake.ts';
 import type { Ingress } from './ingress.ts';
 import { KeyRotation } from './key-rotation.ts';
 import { LivePersistence } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { PacketHandlers } from './packet-handlers.ts';
-import { PacketPump } from './packet-pump.ts';
+import { type FastPathHandler, type Intercept, PacketPump } from './packet-pump.ts';
 import { Presence } from './presence.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { throttle } from './throttle.ts';
 import { ThrottledLog } from './throttled-log.ts';
-
-/** Takes packets of a connection before Aedes does. It is told when Aedes has finished with one of those that it left. */
-export interface FastPathHandler {
-  slowDone(): void;
-}
 
 export interface MqttServerOptions {
   config: BrokerConfig;
@@ -57,20 +54,21 @@ export interface MqttServerOptions {
 }
 
 /**
- * Aedes serves the protocol: parsing, CONNECT, keep-alive, acknowledgements. What it would do with a message is replaced:
+ * Aedes keeps the table of clients, closes them, and acknowledges what leaves the fast path. What it would do with a message is replaced:
  *
  * - authorizePublish, which it calls before PUBACK, makes the message durable and routes it (ingress.ts).
  * - publish of the broker does nothing more than `$SYS`, so that its emitter, its duplicate filter
  *   and its control topics (`$SYS/+/new/clients`) are out of reach of clients.
- * - packets reach it in order (packet-pump.ts), except subscriptions and refusals (packet-handlers.ts).
+ * - packets reach it in order (packet-pump.ts), except CONNECT (handshake.ts), subscriptions and refusals (packet-handlers.ts).
  * - couriers deliver (session-sender.ts), each at the pace of its client.
  */
 export class MqttServer {
   readonly #options: MqttServerOptions;
   readonly #aedes: AedesInside;
   readonly #connections = new Connections();
-  readonly #connectHandler: ConnectHandler;
-  readonly #handlers: PacketHandlers;
+  /** These two serve all connections. */
+  readonly #intercept: Intercept;
+  readonly #onClose: (this: ClientStream) => void;
   readonly #presence: Presence;
   readonly #keyRotation: KeyRotation;
 
@@ -78,7 +76,7 @@ export class MqttServer {
     this.#options = options;
     const { config, store, messageRouter, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
-    this.#connectHandler = new ConnectHandler({
+    const connectHandler = new ConnectHandler({
       ...options,
       log: throttled,
       claim: (connection, username) => this.#presence.claim(connection, username),
@@ -86,7 +84,7 @@ export class MqttServer {
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
     this.#keyRotation = new KeyRotation(options);
     const subscriptions = new Subscriptions({ ...options, log: throttled, keyRotation: this.#keyRotation });
-    this.#handlers = new PacketHandlers({ ...options, subscriptions });
+    const handlers = new PacketHandlers({ ...options, subscriptions });
     const persistence = new LivePersistence({
       store,
       log,
@@ -96,9 +94,7 @@ export class MqttServer {
       id: config.id,
       persistence,
       concurrency: 1_000,
-      connectTimeout: config.limits.connectTimeoutMs,
       drainTimeout: config.limits.drainTimeoutMs,
-      maxClientsIdLength: 65_535,
     }) as unknown as AedesInside;
     // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
     this.#aedes.clients = Object.create(null);
@@ -111,11 +107,20 @@ export class MqttServer {
       clientOf: (clientId) => this.#aedes.clients[clientId],
       unregister: (client) => this.#aedes.unregisterClient(client),
     });
+    const presence = this.#presence;
+    const handshake = new Handshake({ ...options, aedes: this.#aedes, connectHandler, persistence, presence });
+    this.#intercept = (connection, packet, bytes) =>
+      packet.cmd === 'connect' ? handshake.run(connection, packet) : handlers.intercept(connection, packet, bytes);
+    this.#onClose = function () {
+      const { share } = this.client.connection as Connection;
+      this.client.close();
+      if (share !== undefined) options.intake.close(share);
+      presence.detach(this.client);
+    };
     const hooks: AedesHooks = {
       ...options,
       aedes: this.#aedes,
       connections: this.#connections,
-      connectHandler: this.#connectHandler,
       presence: this.#presence,
       subscriptions,
       throttled,
@@ -179,21 +184,10 @@ export class MqttServer {
 
   /** Serves MQTT on a stream. */
   serve(stream: StrictStream, address: string, certificate?: ClientCertificate): Connection {
-    const client = this.#aedes.handle(stream);
-    const connection = this.#connections.open(client, stream, address, certificate);
-    // Synchronous, unlike the original: a takeover must not wait for the old client to read.
-    client.disconnect = ({ reasonCode }, done) => {
-      disconnect(connection, reasonCode);
-      done();
-    };
+    const connection = this.#connections.open(createClient(this.#aedes, stream), stream, address, certificate);
     throttle(connection, this.#options.intake);
-    const fastPath = this.#options.openFastPath?.(connection, stream);
-    new PacketPump({
-      connection,
-      intercept: (packet, bytes) => this.#handlers.intercept(connection, packet, bytes),
-      onDone: () => fastPath?.slowDone(),
-    }).start();
-    stream.once('close', () => this.#presence.detach(client));
+    new PacketPump(connection, this.#intercept, this.#options.openFastPath?.(connection, stream)).start();
+    stream.on('close', this.#onClose);
     return connection;
   }
 

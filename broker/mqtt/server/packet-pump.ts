@@ -1,15 +1,15 @@
-import type { Packet } from 'mqtt-packet';
+import { type Packet, type Parser, parser } from 'mqtt-packet';
 import { varintValue } from '../../properties/index.ts';
 import { DISCONNECT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import { disconnectFor } from './replies.ts';
 
-export interface PacketPumpOptions {
-  connection: Connection;
-  /** Handles a packet instead of Aedes, or returns undefined. Later packets wait for the promise. */
-  intercept: (packet: Packet, bytes: Buffer) => Promise<void> | undefined;
-  /** Called for each packet that is finished. */
-  onDone: () => void;
+/** Handles a packet instead of Aedes, or returns undefined. Later packets wait for the promise. */
+export type Intercept = (connection: Connection, packet: Packet, bytes: Buffer) => Promise<void> | undefined;
+
+/** Takes packets of a connection before the pump does, and is notified when one of those that it left is finished. */
+export interface FastPathHandler {
+  slowDone(): void;
 }
 
 /** After so many bytes, reading stops until their packets are finished. */
@@ -20,8 +20,9 @@ const UNFINISHED_BYTES_MAX = 64 * 1_024;
  * the SUBSCRIBE before it. Consecutive publishes still overlap, as do consecutive subscription changes: the journal orders them.
  */
 export class PacketPump {
-  readonly #options: PacketPumpOptions;
-  #bytes: Buffer | undefined;
+  readonly #connection: Connection;
+  readonly #intercept: Intercept;
+  readonly #fastPath: FastPathHandler | undefined;
   #unfinished = 0;
   #unfinishedBytes = 0;
   #intercepted = 0;
@@ -29,30 +30,23 @@ export class PacketPump {
   /** Whether the next packet waits for the intercepted ones. */
   #isWaiting = false;
 
-  constructor(options: PacketPumpOptions) {
-    this.#options = options;
+  constructor(connection: Connection, intercept: Intercept, fastPath: FastPathHandler | undefined) {
+    this.#connection = connection;
+    this.#intercept = intercept;
+    this.#fastPath = fastPath;
   }
 
-  /** Takes over the read loop of the Aedes client. */
   start(): void {
-    const { client, stream } = this.#options.connection;
-    const [handle] = client._parser.listeners('packet');
-    client._parser.removeAllListeners('packet').on('packet', (packet) => {
-      if (!this.#intercept(packet)) handle?.call(client._parser, packet);
-    });
-    stream.removeListener('readable', client._nextBatch).on('readable', () => this.#pump());
-    client._parsingBatch = 0;
-    client.resume = () => {};
+    const { client, stream } = this.#connection;
+    stream.on('readable', () => this.#pump());
     client._nextBatch = (error) => {
       if (!error) this.#finish();
       else if (!client.closed) client.emit('error', error);
     };
   }
 
-  #intercept(packet: Packet): boolean {
-    const { connection, intercept } = this.#options;
-    const handling = intercept(packet, this.#bytes as Buffer);
-    if (handling === undefined) return false;
+  #await(handling: Promise<void>): void {
+    const connection = this.#connection;
     connection.client._keepaliveTimer?.refresh();
     this.#intercepted += 1;
     const finish = (): void => {
@@ -68,20 +62,19 @@ export class PacketPump {
       },
       (error: unknown) => disconnectFor(connection, error),
     );
-    return true;
   }
 
   #finish(): void {
     this.#unfinished -= 1;
     if (this.#unfinished === 0) this.#unfinishedBytes = 0;
-    this.#options.onDone();
+    this.#fastPath?.slowDone();
     this.#pump();
   }
 
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    const { stream } = this.#options.connection;
+    const { stream } = this.#connection;
     while (this.#mayRead()) {
       const chunk = stream.read() as Buffer | null;
       if (chunk === null) break;
@@ -93,7 +86,7 @@ export class PacketPump {
   }
 
   #mayRead(): boolean {
-    const { client, stream } = this.#options.connection;
+    const { client, stream } = this.#connection;
     return !stream.destroyed && !client.connecting && !this.#isWaiting && this.#unfinishedBytes < UNFINISHED_BYTES_MAX;
   }
 
@@ -112,7 +105,7 @@ export class PacketPump {
   }
 
   #start(type: number, packet: Buffer): void {
-    const { client, stream, aliases } = this.#options.connection;
+    const { client, stream, aliases } = this.#connection;
     const resolved = type === PUBLISH && aliases !== undefined ? aliases.resolve(packet) : packet;
     if ('error' in resolved) {
       stream.violate(resolved);
@@ -120,10 +113,33 @@ export class PacketPump {
     }
     this.#unfinished += 1;
     this.#unfinishedBytes += resolved.length;
-    this.#bytes = resolved;
-    client._parser.parse(resolved);
-    this.#bytes = undefined;
+    const parsed = parse(resolved, client.version);
+    if (parsed instanceof Error) {
+      client.emit('error', parsed);
+      return;
+    }
+    const handling = this.#intercept(this.#connection, parsed, resolved);
+    if (handling === undefined) client.handle(parsed);
+    else this.#await(handling);
   }
+}
+
+/** One parser serves all connections, since it only ever gets whole packets. */
+const sharedParser = parser() as Parser & { settings: { protocolVersion: number }; error: Error | null };
+let lastParsed: Packet | Error | undefined;
+const keep = (result: Packet | Error): void => {
+  lastParsed = result;
+};
+sharedParser.on('packet', keep).on('error', keep);
+
+function parse(packet: Buffer, protocolVersion: number): Packet | Error {
+  sharedParser.settings = { protocolVersion };
+  lastParsed = undefined;
+  const leftBytes = sharedParser.parse(packet);
+  if (lastParsed !== undefined && leftBytes === 0) return lastParsed;
+  // Leftovers must not become the start of another client's packet. With an error set, the parser resets itself.
+  sharedParser.error ??= new Error('The packet is incomplete.');
+  return sharedParser.error;
 }
 
 /** MQTT 3 allows a remaining length that is not minimally encoded. */

@@ -24,7 +24,7 @@ const block = new ByteWriter();
 export class PublishEncoder {
   readonly #options: PublishEncoderOptions;
   /** The first topics of the connection get the aliases, and keep them. */
-  readonly #aliases = new Map<string, number>();
+  #aliases: Map<string, number> | undefined;
 
   constructor(options: PublishEncoderOptions) {
     this.#options = options;
@@ -86,6 +86,8 @@ export class PublishEncoder {
 
   /** False when no alias is left, or the packet would be too large with one. */
   #writeAliased(packet: PublishPacket, aliasesMax: number): boolean {
+    if (aliasesMax === 0) return false;
+    this.#aliases ??= new Map();
     const known = this.#aliases.get(packet.topic);
     const alias = known ?? this.#aliases.size + 1;
     if (alias > aliasesMax) return false;

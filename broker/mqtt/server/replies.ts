@@ -45,7 +45,7 @@ export function disconnectFor(connection: Connection, error: unknown): void {
   disconnect(connection, reasonCodeOf(error), error instanceof LatticeError ? error.code : undefined);
 }
 
-/** The CONNACK for the code that Aedes chose. Its own would deny shared subscriptions, and sessions without subscriptions. */
+/** The CONNACK with a return code of MQTT 3, or a reason code of MQTT 5. */
 export function connackOf(
   connection: Connection,
   code: number,

@@ -33,6 +33,8 @@ export interface SessionSenderOptions extends PublishEncoderOptions {
   onSlow: (error: LatticeError) => void;
 }
 
+/** Shared, and never added to. */
+const NO_DELIVERIES = new Set<Delivery>();
 const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
 
@@ -48,7 +50,7 @@ export class SessionSender {
   readonly #options: SessionSenderOptions;
   readonly #onDrain = (): void => this.#drained();
   /** In flight from the last connection, to be sent again (MQTT 3.1.1, 4.4). */
-  #again = new Set<Delivery>();
+  #again = NO_DELIVERIES;
   readonly #encoder: PublishEncoder;
   #pauses = 0;
   #isRunning = false;
@@ -67,13 +69,13 @@ export class SessionSender {
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#again = new Set(this.session.queue.inflight);
+    if (this.session.queue.inflight.size > 0) this.#again = new Set(this.session.queue.inflight);
     this.wake();
   }
 
   /** Sends again what came with the session from another broker, and was in flight there. */
   resume(deliveries: readonly Delivery[]): void {
-    if (this.#isRunning) for (const delivery of deliveries) this.#again.add(delivery);
+    if (this.#isRunning) this.#again = new Set([...this.#again, ...deliveries]);
   }
 
   /** Queues messages until the returned function is called. */

@@ -18,7 +18,7 @@ export function propertiesAtOf(packet: Buffer): number {
 export class InboundAliases {
   readonly #max: number;
   /** Topics with their length prefix. */
-  readonly #topics = new Map<number, Buffer>();
+  #topics: Map<number, Buffer> | undefined;
 
   constructor(max: number) {
     this.#max = max;
@@ -36,6 +36,7 @@ export class InboundAliases {
     }
     const bodyAt = varintEnd(packet, 1);
     const topicEnd = bodyAt + 2 + packet.readUInt16BE(bodyAt);
+    this.#topics ??= new Map();
     if (topicEnd > bodyAt + 2) this.#topics.set(alias, ownBytes(packet.subarray(bodyAt, topicEnd)));
     const topic = this.#topics.get(alias);
     if (topic === undefined) return protocolError('MQTT 5, section 3.3.4', `Topic alias ${alias} is not set`);

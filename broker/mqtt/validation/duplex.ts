@@ -34,8 +34,6 @@ export interface StrictStream extends Duplex {
   unthrottle(): void;
   /** Undefined before a valid CONNECT. */
   readonly connect: ConnectSummary | undefined;
-  /** Makes the packet that is sent in place of the CONNACK written to the stream, from its return or reason code. */
-  replaceConnack: ((code: number) => Buffer) | undefined;
   /** Whether a CONNACK has accepted the client. */
   readonly isAccepted: boolean;
   /** Sends a last packet, gives the client time to read it, and destroys the stream. */
@@ -50,6 +48,7 @@ export interface ViolationContext {
   username?: string | undefined;
 }
 
+const NO_BYTES: Buffer = Buffer.alloc(0);
 /** How long a client has to read the last packet, before and after authentication. */
 const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
@@ -80,14 +79,13 @@ export function strictDuplex(
 
 class StrictDuplex extends Duplex implements StrictStream {
   readonly outbox: Outbox;
-  replaceConnack: ((code: number) => Buffer) | undefined;
   isAccepted = false;
   allowedBytes = (): number => Number.POSITIVE_INFINITY;
   readonly #socket: Duplex;
   readonly #clock: Clock;
   readonly #scanner: PacketScanner;
   readonly #onViolation: (violation: LatticeError, context: ViolationContext) => void;
-  readonly #onAccepted: (() => void) | undefined;
+  #onAccepted: (() => void) | undefined;
   #connectTimer: Timer | undefined;
   #connectSeen = false;
   /** Whether the chunk at hand is gone when it has been taken. */
@@ -95,7 +93,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   /** Whether CONNECT has passed and its CONNACK has not. */
   #awaitsConnack = false;
   /** The first bytes that the broker wrote, until they make a CONNACK; then undefined. */
-  #connack: Buffer | undefined = Buffer.alloc(0);
+  #connack: Buffer | undefined = NO_BYTES;
   /** The rest of a chunk: what came behind CONNECT, or beyond the allowed bytes. */
   #held: Buffer | undefined;
   #isYielding = false;
@@ -187,6 +185,7 @@ class StrictDuplex extends Duplex implements StrictStream {
       this.#connectSeen = true;
       this.#awaitsConnack = true;
       this.#connectTimer?.cancel();
+      this.#connectTimer = undefined;
     }
     return consumed;
   }
@@ -284,8 +283,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#connack = written.length < end ? written : undefined;
     if (written.length < end) return;
     const code = written[bodyAt + 1] as number;
-    this.outbox.write(this.replaceConnack?.(code) ?? written.subarray(0, end));
-    this.outbox.write(written.subarray(end));
+    this.outbox.write(written);
     // Last, because the fast path may respond at once to packets that were held.
     if (written[0] === 0x20 && code === 0) this.#goOn();
   }
@@ -294,6 +292,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.isAccepted = true;
     this.#awaitsConnack = false;
     this.#onAccepted?.();
+    this.#onAccepted = undefined;
     this.#socket.resume();
     this.#takeHeld();
   }

@@ -1,10 +1,11 @@
 import type { Duplex } from 'node:stream';
 
-/** What one packet of acknowledgements or a few need; kept by each connection. */
+/** What one packet of acknowledgements or a few need. */
 const SMALL_BYTES = 512;
 /** What a turn may gather for one connection before it is written at once. */
 const LARGE_BYTES = 64 * 1_024;
-const POOLED_MAX = 16;
+const POOLED_SMALL_MAX = 1_024;
+const POOLED_LARGE_MAX = 16;
 
 /** Of a socket: what was written to it, and what of that the system has not taken yet. */
 interface Handle {
@@ -15,6 +16,7 @@ interface Handle {
 /** Writes what connections have gathered, once each, when the present turn of the event loop ends. */
 export class TurnEnd {
   #outboxes: Outbox[] = [];
+  readonly #small: Buffer[] = [];
   readonly #large: Buffer[] = [];
 
   add(outbox: Outbox): void {
@@ -22,12 +24,16 @@ export class TurnEnd {
     if (this.#outboxes.length === 1) setImmediate(() => this.#flush());
   }
 
-  takeBuffer(): Buffer {
-    return this.#large.pop() ?? Buffer.allocUnsafeSlow(LARGE_BYTES);
+  takeBuffer(bytes: number): Buffer {
+    if (bytes <= SMALL_BYTES) return this.#small.pop() ?? Buffer.allocUnsafeSlow(SMALL_BYTES);
+    return (
+      (bytes <= LARGE_BYTES ? this.#large.pop() : undefined) ?? Buffer.allocUnsafeSlow(Math.max(bytes, LARGE_BYTES))
+    );
   }
 
   returnBuffer(buffer: Buffer): void {
-    if (buffer.length === LARGE_BYTES && this.#large.length < POOLED_MAX) this.#large.push(buffer);
+    if (buffer.length === SMALL_BYTES && this.#small.length < POOLED_SMALL_MAX) this.#small.push(buffer);
+    if (buffer.length === LARGE_BYTES && this.#large.length < POOLED_LARGE_MAX) this.#large.push(buffer);
   }
 
   #flush(): void {
@@ -44,7 +50,7 @@ export class TurnEnd {
 export class Outbox {
   readonly #socket: Duplex;
   readonly #turnEnd: TurnEnd;
-  #small: Buffer | undefined;
+  readonly #isWrittenLater: boolean;
   #isScheduled = false;
   #isClosed = false;
   #bytes = 0;
@@ -53,6 +59,7 @@ export class Outbox {
 
   constructor(socket: Duplex, turnEnd: TurnEnd) {
     this.#socket = socket;
+    this.#isWrittenLater = 'encrypted' in socket;
     this.#turnEnd = turnEnd;
   }
 
@@ -94,19 +101,20 @@ export class Outbox {
     if (bytes === 0) return;
     const { buffer } = this;
     this.#bytes = 0;
-    this.buffer = this.#small ?? EMPTY;
-    const isOpen = !this.#isClosed && !this.#socket.destroyed && !this.#socket.writableEnded;
-    if (isOpen) this.#socket.write(buffer.subarray(0, bytes));
-    // What the socket has not passed on yet belongs to it.
-    const isFree = !isOpen || this.#socket.writableLength === 0;
-    if (buffer === this.#small) {
-      if (!isFree) {
-        this.#small = undefined;
-        this.buffer = EMPTY;
-      }
-    } else if (isFree) {
-      this.#turnEnd.returnBuffer(buffer);
+    this.buffer = EMPTY;
+    if (this.#isClosed || this.#socket.destroyed || this.#socket.writableEnded) this.#turnEnd.returnBuffer(buffer);
+    else this.#send(buffer, bytes);
+  }
+
+  /** The buffer belongs to the socket until the write is complete. Over TCP it usually is at once; over TLS never. */
+  #send(buffer: Buffer, bytes: number): void {
+    const chunk = buffer.subarray(0, bytes);
+    if (this.#isWrittenLater) {
+      this.#socket.write(chunk, (error) => error || this.#turnEnd.returnBuffer(buffer));
+      return;
     }
+    this.#socket.write(chunk);
+    if (this.#socket.writableLength === 0) this.#turnEnd.returnBuffer(buffer);
   }
 
   onceDrained(callback: () => void): void {
@@ -127,20 +135,14 @@ export class Outbox {
     if (this.#bytes + bytes > LARGE_BYTES) this.flush();
     const gathered = this.#bytes;
     if (gathered + bytes > this.buffer.length) {
-      const grown = this.#bufferFor(gathered + bytes);
-      this.buffer.copy(grown, 0, 0, gathered);
+      const grown = this.#turnEnd.takeBuffer(gathered + bytes);
+      if (gathered > 0) this.buffer.copy(grown, 0, 0, gathered);
+      this.#turnEnd.returnBuffer(this.buffer);
       this.buffer = grown;
     }
     if (!this.#isScheduled) this.#schedule();
     this.#bytes = gathered + bytes;
     return gathered;
-  }
-
-  #bufferFor(bytes: number): Buffer {
-    if (bytes > LARGE_BYTES) return Buffer.allocUnsafeSlow(bytes);
-    if (bytes > SMALL_BYTES) return this.#turnEnd.takeBuffer();
-    this.#small ??= Buffer.allocUnsafeSlow(SMALL_BYTES);
-    return this.#small;
   }
 
   #schedule(): void {

@@ -9,6 +9,7 @@ export const REASON = {
   malformedPacket: 0x81,
   protocolError: 0x82,
   notAuthorized: 0x87,
+  badAuthenticationMethod: 0x8c,
   keepAliveTimeout: 0x8d,
   sessionTakenOver: 0x8e,
   topicFilterInvalid: 0x8f,

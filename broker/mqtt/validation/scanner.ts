@@ -45,8 +45,8 @@ export class PacketScanner {
   /** Where packets are offered first, once the connection is open. */
   interceptor: PacketInterceptor | undefined;
 
-  constructor(limits: PacketLimits) {
-    this.#limits = limits;
+  constructor({ packetBytesMax, connectPacketBytesMax }: PacketLimits) {
+    this.#limits = { packetBytesMax, connectPacketBytesMax };
   }
 
   /** What CONNECT said; undefined before it. */

@@ -9,6 +9,9 @@ export interface QueueBounds {
 }
 
 const BACKED_UP_PART = 0.25;
+/** Shared by the queues that never had a delivery in flight, such as those of most sensors, and never added to. */
+const NONE_IN_FLIGHT = new Set<Delivery>();
+const NO_PACKET_IDS = new Map<number, Delivery>();
 
 /**
  * What waits for one session: in flight first, in the order sent, then queued, in the order of arrival.
@@ -21,8 +24,8 @@ export class OutboundQueue {
   readonly #bounds: QueueBounds;
   readonly #volatile = new Deque<Delivery>();
   readonly #durable = new Deque<Delivery>();
-  readonly #inflight = new Set<Delivery>();
-  readonly #byPacketId = new Map<number, Delivery>();
+  #inflight = NONE_IN_FLIGHT;
+  #byPacketId = NO_PACKET_IDS;
   readonly #bare = new PacketIdSet();
   /** Whether two were ever in flight under one packet id, which only the persistence port of Aedes can bring about. */
   #hasShared = false;
@@ -153,6 +156,7 @@ export class OutboundQueue {
 
   /** Gives a delivery that is in flight its packet id. */
   assignPacketId(delivery: Delivery, packetId: number): void {
+    if (this.#byPacketId === NO_PACKET_IDS) this.#byPacketId = new Map();
     const before = delivery.messageId;
     delivery.messageId = packetId;
     if (before !== undefined && before !== packetId) this.#findAgain(before);
@@ -217,6 +221,7 @@ export class OutboundQueue {
 
   #fly(delivery: Delivery, packetId: number | undefined): void {
     delivery.phase = 'sent';
+    if (this.#inflight === NONE_IN_FLIGHT) this.#inflight = new Set();
     this.#inflight.add(delivery);
     if (packetId !== undefined) this.assignPacketId(delivery, packetId);
   }

@@ -24,10 +24,6 @@ export class Session {
   clientId: string;
   readonly queue: OutboundQueue;
   readonly subscriptions = new SessionSubscriptions();
-  /** QoS 2 messages from this client that wait for PUBREL, by packet id. */
-  readonly incoming = new Map<number, Message>();
-  /** Those of them that are on their way into the journal, and who waits for each. A reconnect does not change that. */
-  readonly pendingIncoming = new Map<number, ((error?: Error) => void)[]>();
   /** The account that owns it. Undefined when nobody has connected with it yet. */
   username: string | undefined;
   /** Whether it is a gateway's main session, named after its account. Format 1 did not record that. */
@@ -48,10 +44,24 @@ export class Session {
     | { isConsole?: boolean; mayRead(topic: string): boolean; maySubscribe(filter: string): boolean }
     | undefined;
   #nextMessageId = 1;
+  #incoming: Map<number, Message> | undefined;
+  #pendingIncoming: Map<number, ((error?: Error) => void)[]> | undefined;
 
   constructor(clientId: string, bounds: QueueBounds) {
     this.clientId = clientId;
     this.queue = new OutboundQueue(bounds);
+  }
+
+  /** QoS 2 messages from this client that wait for PUBREL, by packet id. */
+  get incoming(): Map<number, Message> {
+    this.#incoming ??= new Map();
+    return this.#incoming;
+  }
+
+  /** Those of them that are on their way into the journal, and who waits for each. A reconnect does not change that. */
+  get pendingIncoming(): Map<number, ((error?: Error) => void)[]> {
+    this.#pendingIncoming ??= new Map();
+    return this.#pendingIncoming;
   }
 
   mayRead(topic: string): boolean {

@@ -14,7 +14,7 @@ it.each<[Role, string[], boolean, boolean]>([
   const grants = { publish: filters, subscribe: filters, deny: [] };
   const acl = buildAcl({ site: 'home', identity: { username: 'x', role }, clientId: 'x', grants, rules: [] });
   const allowed = [acl.publish, acl.subscribe].map(({ allow }) =>
-    allow.some(({ matches }) => matches('lattice/alerts/home/x')),
+    allow.some((entry) => entry.matches('lattice/alerts/home/x')),
   );
   expect(allowed).toEqual([mayPublish, mayRead]);
 });

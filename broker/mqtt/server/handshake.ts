@@ -1,0 +1,121 @@
+import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import type { IConnectPacket } from 'mqtt-packet';
+import type { BrokerConfig } from '../../config/config.ts';
+import { ownBytes } from '../../persistence/state/index.ts';
+import { forwardedProperties } from '../../properties/index.ts';
+import { REASON } from '../validation/index.ts';
+import type { AedesClient, AedesInside, ClientWill } from './aedes-types.ts';
+import type { ConnectHandler } from './connect-handler.ts';
+import type { Connection } from './connection.ts';
+import type { LivePersistence } from './live-persistence.ts';
+import type { OfflineSessions } from './offline-sessions.ts';
+import { type Presence, startSender } from './presence.ts';
+import { connackOf, disconnect } from './replies.ts';
+import { InboundAliases } from './topic-aliases.ts';
+
+export interface HandshakeOptions {
+  config: BrokerConfig;
+  aedes: AedesInside;
+  connectHandler: ConnectHandler;
+  persistence: LivePersistence;
+  presence: Presence;
+  offline: OfflineSessions;
+  serverReference: () => string;
+}
+
+/** MQTT 5 reason codes for the return codes 0 to 5 of MQTT 3. */
+const REASON_OF_RETURN_CODE = [0x00, 0x84, 0x85, 0x88, 0x86, 0x87];
+
+/** Takes a connection from a valid CONNECT to its CONNACK. Aedes would also restore a session that the broker keeps itself. */
+export class Handshake {
+  readonly #options: HandshakeOptions;
+
+  constructor(options: HandshakeOptions) {
+    this.#options = options;
+  }
+
+  async run(connection: Connection, packet: IConnectPacket): Promise<void> {
+    const { aedes, connectHandler, persistence, presence } = this.#options;
+    const { client, mqtt5 } = this.#read(connection, packet);
+    if (mqtt5?.authenticationMethod !== undefined)
+      return this.#refuse(connection, REASON.badAuthenticationMethod, new Error('bad authentication method'));
+    if (mqtt5?.authenticationData !== undefined)
+      return this.#refuse(connection, REASON.protocolError, new Error('authentication data without a method'));
+    try {
+      await connectHandler.admit(connection, { username: packet.username, password: packet.password });
+    } catch (error) {
+      const refusal = connectHandler.refuse(connection, error, packet.username);
+      const code = mqtt5 === undefined ? refusal.returnCode : (REASON_OF_RETURN_CODE[refusal.returnCode] as number);
+      return this.#refuse(connection, code, refusal);
+    } finally {
+      if (client.closed) presence.detach(client);
+    }
+    if (client.closed || aedes.closed) return;
+    client._authorized = true;
+    startKeepAlive(client, client._serverKeepAlive ?? packet.keepalive ?? 0);
+    client.will = client._will;
+    if (client.will !== null) await persistence.putWill(client, client.will);
+    aedes.registerClient(client);
+    if (client.closed) return;
+    client.connecting = false;
+    client.connected = true;
+    this.#sendConnack(connection, 0);
+    startSender(connection);
+  }
+
+  /** Notes what CONNECT asks for. */
+  #read(connection: Connection, packet: IConnectPacket): Connection {
+    const { clientId, protocolVersion = 4, clean = true, properties = {}, keepalive, will } = packet;
+    const { config, offline } = this.#options;
+    const { client, stream } = connection;
+    connection.isIdMadeUp = clientId === '';
+    client.connecting = true;
+    client.id = clientId || `aedes_${randomUUID()}`;
+    client.version = protocolVersion;
+    client._wireVersion = protocolVersion;
+    client._cleanStart = clean;
+    client.clean = protocolVersion === 5 ? !properties.sessionExpiryInterval : clean;
+    // A copy, since a view would keep the buffer of the whole packet for as long as the connection lasts.
+    client._will = will === undefined ? null : ({ ...will, payload: ownBytes(will.payload as Buffer) } as ClientWill);
+    if (protocolVersion !== 5) return connection;
+    const { keepaliveSMax, topicAliasesMax } = config.limits;
+    connection.mqtt5 = properties;
+    connection.aliases = new InboundAliases(topicAliasesMax);
+    connection.expiryS = offline.grantExpiry(properties.sessionExpiryInterval ?? 0);
+    if (keepaliveSMax !== undefined && (!keepalive || keepalive > keepaliveSMax))
+      client._serverKeepAlive = keepaliveSMax;
+    const block = stream.connect?.willProperties;
+    if (client._will !== null && block !== undefined) {
+      const delayS = will?.properties?.willDelayInterval;
+      Object.assign(client._will, { delayS, properties: forwardedProperties(block, 0, 0) });
+    }
+    return connection;
+  }
+
+  async #refuse(connection: Connection, code: number, error: Error): Promise<void> {
+    if (connection.client.closed) return;
+    this.#sendConnack(connection, code);
+    await setImmediate();
+    connection.client.close();
+    connection.client.emit('error', error);
+  }
+
+  #sendConnack(connection: Connection, code: number): void {
+    const { config, serverReference } = this.#options;
+    if (!connection.stream.destroyed)
+      connection.stream.write(connackOf(connection, code, config.limits, serverReference));
+  }
+}
+
+/** A client may be silent for one and a half times its keep-alive [MQTT-3.1.2-24]. */
+function startKeepAlive(client: AedesClient, keepaliveS: number): void {
+  if (keepaliveS === 0) return;
+  client._keepaliveInterval = keepaliveS * 1_500 + 1;
+  client._keepaliveTimer = setTimeout(onSilence, client._keepaliveInterval, client);
+}
+
+function onSilence(client: AedesClient): void {
+  disconnect(client.connection as Connection, REASON.keepAliveTimeout);
+  client.emit('error', new Error('keep alive timeout'));
+}
