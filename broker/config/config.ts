@@ -35,7 +35,11 @@ const limitsSchema = z.strictObject({
     .max(MIB)
     .default(64 * KIB)
     .describe('Largest CONNECT packet, which arrives before authentication.'),
-  connectionsMax: z.int().min(1).default(5_000).describe('Open TCP and WebSocket connections; more are closed.'),
+  connectionsMax: z
+    .int()
+    .min(1)
+    .default(20_000)
+    .describe('Open TCP and WebSocket connections; more are closed. The open file limit caps it.'),
   strangersMax: z.int().min(1).default(1_024).describe('Unauthenticated connections; more are closed.'),
   connectTimeoutMs: z.int().min(10).default(10_000).describe('Time a new connection has to send CONNECT.'),
   drainTimeoutMs: z.int().min(10).default(60_000).describe('Timeout for a client that has stopped reading.'),
@@ -70,7 +74,7 @@ const limitsSchema = z.strictObject({
   sessionsPerAccountMax: z
     .int()
     .min(1)
-    .default(1_000)
+    .default(10_000)
     .describe('Persistent sessions per user; anonymous clients count as one user.'),
   sessionsPerMachineMax: z.int().min(1).default(16).describe('Persistent sessions per machine account.'),
   inflightMessagesMax: z

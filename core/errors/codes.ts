@@ -190,7 +190,8 @@ export const ERROR_CODES = {
   },
   CONNECTIONS_EXHAUSTED: {
     what: 'The broker or console reached its connection limit.',
-    remedy: 'Close unused connections. For a broker, raise limits.connectionsMax or add a broker.',
+    remedy:
+      'Close unused connections. For a broker, raise limits.connectionsMax and the open file limit, or add a broker.',
   },
   CLIENT_ID_TAKEN: {
     what: 'The client id is too long, or another account uses it on a linked broker of an older version.',

@@ -1,5 +1,4 @@
-# 10,000 devices in one process, each publishing every 10 s. A broker accepts 5,000 connections (`limits.connectionsMax`),
-# including gateways, so this needs three: `lattice up --brokers 3 --no-demo`.
+# 10,000 devices in one process, each publishing every 10 s. Start the site with `lattice up --no-demo`.
 seed: ten-thousand
 
 # Connecting is the expensive part: each device is authenticated, and its metadata is replicated to every broker.

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import type net from 'node:net';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
@@ -7,8 +8,12 @@ export interface AdmissionOptions {
   log: ThrottledLog;
   /** Told of each socket that was turned away. */
   onRefused: () => void;
+  /** How many files and sockets the process may have open. Default: its limit. */
+  openFilesMax?: number;
 }
 
+/** Descriptors that clients cannot take, or a quarter of a small limit: without one, the journal could not begin a segment. */
+const RESERVED_FILES = 512;
 const ignore = (): void => {};
 
 /**
@@ -19,11 +24,13 @@ export class Admission {
   readonly #options: AdmissionOptions;
   readonly #open = new Set<net.Socket>();
   readonly #preAuth = new Set<net.Socket>();
+  readonly #openFilesMax: number;
   /** One listener for all sockets. */
   readonly #onClose: (this: net.Socket) => void;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
+    this.#openFilesMax = options.openFilesMax ?? openFileLimit();
     const sets = [this.#open, this.#preAuth];
     this.#onClose = function () {
       for (const set of sets) set.delete(this);
@@ -35,11 +42,16 @@ export class Admission {
     socket.on('error', ignore);
     const { limits, log, onRefused } = this.#options;
     const { connectionsMax, strangersMax } = limits;
-    if (this.#open.size >= connectionsMax || this.#preAuth.size >= strangersMax) {
+    const openFilesMax = this.#openFilesMax;
+    const lacksFiles = this.#open.size >= openFilesMax - Math.min(RESERVED_FILES, openFilesMax / 4);
+    if (lacksFiles || this.#open.size >= connectionsMax || this.#preAuth.size >= strangersMax) {
       onRefused();
       const address = socket.remoteAddress ?? 'unknown';
       const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, preAuth: this.#preAuth.size };
-      log.warn({ ...fields, connectionsMax, strangersMax }, 'connection refused');
+      const cause = lacksFiles
+        ? `: the process may open only ${openFilesMax} files; raise LimitNOFILE or ulimit -n`
+        : '';
+      log.warn({ ...fields, connectionsMax, strangersMax }, `connection refused${cause}`);
       socket.destroy();
       return;
     }
@@ -57,5 +69,14 @@ export class Admission {
 
   closeAll(): void {
     for (const socket of this.#open) socket.destroy();
+  }
+}
+
+/** Node.js raises the soft limit to the hard one at startup. Infinity where it is unknown, which is outside Linux. */
+function openFileLimit(): number {
+  try {
+    return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? 'Infinity');
+  } catch {
+    return Number.POSITIVE_INFINITY;
   }
 }

@@ -142,6 +142,7 @@ export class ConnectHandler {
     }
     const roleMax = ['operator', 'reader', 'client'].includes(role) ? sessionsPerAccountMax : sessionsPerMachineMax;
     const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
+    if (sessions.size + this.#creating.size < max) return;
     let count = 0;
     for (const session of sessions.values()) if (session.username === username) count += 1;
     for (const owner of this.#creating.values()) if (owner === username) count += 1;

@@ -165,6 +165,8 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   return { ...ports, acceptInProcess, refuse, close };
 }
 
+/** A fleet reconnects all at once after an outage. Beyond Node's default of 511, each client would wait a second or more to retry. */
+const ACCEPT_BACKLOG = 4_096;
 /** Packets of the largest size that one WebSocket message of a client may hold together: MQTT.js in a browser puts all of a turn into one. */
 const PACKETS_IN_MESSAGE = 16;
 const MESSAGE_BYTES_MAX = 16 * 1_024 * 1_024;
@@ -219,7 +221,7 @@ function webSocketServer(
 }
 
 async function listen(server: net.Server, host: string, port: number, log: Logger): Promise<void> {
-  server.listen(port, host);
+  server.listen({ port, host, backlog: ACCEPT_BACKLOG });
   try {
     await once(server, 'listening');
   } catch (error) {

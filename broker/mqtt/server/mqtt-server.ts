@@ -1,5 +1,4 @@
 import { Aedes } from 'aedes';
-import { writeToStream } from 'mqtt-packet';
 import type { Logger } from 'pino';
 import type { Authenticator } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -167,8 +166,6 @@ export class MqttServer {
   }
 
   async start(): Promise<void> {
-    // Building the cache of 65,536 buffers would delay the first CONNACK.
-    writeToStream.cacheNumbers = false;
     await this.#aedes.listen();
     this.#keyRotation.start(() => this.#closeRevoked());
     this.#leaveForbiddenShares();
