@@ -5,6 +5,7 @@ import type { LocalFeed } from '../../../../core/net/mqtt/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
+import { MemoryLog } from '../../../broker/support/memory-log.ts';
 import { TestOrigin } from './support.ts';
 
 /** A consumer whose broker is in the same process, once its start is over. */
@@ -15,6 +16,7 @@ async function startConsumer(isOnlyGateway: boolean) {
   const local: LocalFeed = {
     brokerId: 'b1',
     onChange: () => {},
+    hasSubscribers: () => true,
     async request(request) {
       seen.requests.push(request.type);
       const result = origin.answer(request);
@@ -23,9 +25,9 @@ async function startConsumer(isOnlyGateway: boolean) {
       return origin.answer(request);
     },
   };
-  const buffer = { durablePosition: 0, nextPosition: 0, gaps: [] };
+  const buffer = { end: 0, log: new MemoryLog(), sync: async () => {} };
   const takeBatch = async (): Promise<void> => {
-    buffer.durablePosition = ++buffer.nextPosition;
+    buffer.end++;
   };
   const consumer = new FeedConsumer({
     site: 'home',
