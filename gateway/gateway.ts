@@ -141,7 +141,12 @@ class Gateway {
       ...{ config, deps, site: this.#site },
       publish: (topic, payload) => this.#topics.publish(topic, payload),
       publishSurely: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
-      ...{ buffer, takenPosition: () => this.#readings.intake.takenPosition },
+      buffer,
+      takenPosition: () => {
+        // The statistics are being saved. Readings that they count, and that a crash took from the buffer, would be counted again.
+        void this.#readings.buffer.sync();
+        return this.#readings.intake.takenPosition;
+      },
       owns: (shard) => this.#shards === undefined || this.#shards.service.roles.of(shard) === 'owner',
     });
     this.#fixedShards = shardsOwnedBy(config.id, config.members);

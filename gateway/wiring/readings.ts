@@ -20,7 +20,7 @@ import type { GatewayConfig } from '../config.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
-import { isCounted, type Readable, RecordBuffer, type Slice, segmentBytesOf } from '../pipeline/buffer/index.ts';
+import { isCounted, type Readable, RecordBuffer, type Slice, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import { type GatewayProgress, ProgressSaver, type Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type Choice,
@@ -56,8 +56,8 @@ const PROGRESS_CHECK_MS = 1_000;
  * it frees a segment or has accounting that the brokers lack.
  */
 const PACES = {
-  normal: { fetchMs: 500, syncMs: 2_000, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
-  low: { fetchMs: 2_000, syncMs: 10_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
+  normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
+  low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
 const LATENCY_PERIOD_MS = 60_000;
 const BEHIND_INTERVAL_MS = 5_000;
@@ -124,8 +124,7 @@ export class Readings {
     const buffer = new RecordBuffer({
       log: options.buffer,
       clock,
-      syncMs: PACES[config.buffer.wear].syncMs,
-      groupBytesMax: segmentBytesOf(config.buffer) / 4,
+      ...syncOptionsOf(config.buffer),
       onSync: () => this.retimer.flush(),
     });
     this.buffer = buffer;

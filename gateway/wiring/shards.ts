@@ -59,7 +59,7 @@ export class ShardParts {
     this.#readings = readings;
     this.#load = new LoadMeter({
       messages: () => intake.counters.received,
-      bufferBytes: () => buffer.bytes,
+      bufferBytes: () => buffer.log.bytes,
       bufferBytesMax: config.buffer.bytesMax,
       monotonicMs: () => deps.clock.monotonicMs(),
     });

@@ -2,7 +2,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { delay, systemClock } from '../../core/time/index.ts';
 import { openLog } from '../../core/wal/index.ts';
-import { bufferConfigSchema, encodeRecord, logOptionsOf } from '../../gateway/pipeline/buffer/index.ts';
+import {
+  type Block,
+  bufferConfigSchema,
+  encodeRecords,
+  logOptionsOf,
+  RecordBuffer,
+  syncOptionsOf,
+} from '../../gateway/pipeline/buffer/index.ts';
+import { batchOf } from '../gateway/series/batch-of.ts';
 import { writtenBytes } from './disk.ts';
 import { rounded } from './figures.ts';
 import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
@@ -39,16 +47,19 @@ await runIn(options.data, 'bench-wear', async (folder) => {
 });
 
 async function measure(directory: string, wear: 'normal' | 'low'): Promise<OwnFigure[]> {
-  const log = await openLog({ directory, ...logOptionsOf(bufferConfigSchema.parse({ wear })) }, { clock: systemClock });
+  const config = bufferConfigSchema.parse({ wear });
+  const log = await openLog({ directory, ...logOptionsOf(config) }, { clock: systemClock });
+  const buffer = new RecordBuffer({ log, clock: systemClock, ...syncOptionsOf(config) });
   const before = await writtenBytes(directory);
   const startMs = performance.now();
-  const appends: Promise<number>[] = [];
+  const appends: Promise<void>[] = [];
   while (appends.length < readings) {
-    appends.push(log.append(readingOf(appends.length)));
+    appends.push(buffer.appendBlock(blockOf(appends.length), true, () => {}));
     const aheadMs = (appends.length * 1_000) / perSecond - (performance.now() - startMs);
     if (aheadMs > 1) await delay(systemClock, aheadMs);
   }
   await Promise.all(appends);
+  await buffer.close();
   const bytes = (await writtenBytes(directory)) - before;
   const syncs = log.counters.groups;
   await log.close();
@@ -58,9 +69,10 @@ async function measure(directory: string, wear: 'normal' | 'low'): Promise<OwnFi
   ];
 }
 
-function readingOf(index: number): Uint8Array {
+function blockOf(index: number): Block {
   const metrics = { temperature: 20 + (index % 100) / 10, humidity: 45.2, pressure: 1013.2 };
   const of = { site: 'home', device: `sensor-${index % 100}`, boot: 'b1x7f3k2', seq: 1 + Math.floor(index / 100) };
   const reading = { ...of, tsMs: 1_800_000_000_000 + index, timeQuality: 'sync' as const, metrics };
-  return encodeRecord({ type: 'reading', reading });
+  const batch = batchOf([reading]);
+  return { run: encodeRecords(batch, []), batch, from: 0, others: [] };
 }

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { type Point, ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
 import { encodePoint, LineWriter } from '../../gateway/outputs/line-protocol/index.ts';
+import { batchOf } from '../gateway/series/batch-of.ts';
 
 function parse(bytes: Buffer): { lines: ParsedLine[]; faults: string[] } {
   const lines: ParsedLine[] = [];
@@ -77,11 +78,9 @@ describe('line protocol', () => {
       ),
     });
     const property = fc.property(reading, (one) => {
-      const quick = new ReadingPoint(one);
-      const { measurement, tags, fields, timeNs } = quick;
       const writer = new LineWriter();
-      const line = encodePoint({ measurement, tags, fields, timeNs });
-      expect(writer.add(quick)).toEqual(typeof line === 'string' ? undefined : line);
+      const line = encodePoint(new ReadingPoint(one));
+      expect(writer.addReading(batchOf([one]), 0)).toEqual(typeof line === 'string' ? undefined : line);
       expect(writer.take().bytes.toString()).toBe(typeof line === 'string' ? `${line}\n` : '');
     });
     fc.assert(property, { numRuns: 2_000 });

@@ -1,12 +1,6 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import {
-  FENCE_HEADER,
-  type FencingToken,
-  formatFence,
-  type Point,
-  ReadingPoint,
-} from '../../../core/protocol/index.ts';
+import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import {
   type Answer,
   authorizationOf,
@@ -24,7 +18,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';
-import { type Lines, writeInBatches } from '../line-protocol/index.ts';
+import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
 import type { ExactSeries, RepairSide, RepairWriteOptions } from '../repair/index.ts';
 import { querySeries, startedMsIn, usageIn, writeVerdict } from '../responses.ts';
@@ -68,12 +62,9 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       const reason = await this.#judge(() => this.#sendRows(batch, indexes, from, to, signal), to - from);
       if (reason === undefined) return;
       if (reason === NOT_SENT) {
-        const points = Array.from(
-          { length: to - from },
-          (_, at) => new ReadingPoint(batch.reading(indexes[from + at] as number)),
-        );
-        for (const one of (await this.write(points, signal)).rejected)
-          rejected.push({ ...one, index: from + one.index });
+        const part = Array.from({ length: to - from }, (_, at) => indexes[from + at] as number);
+        const result = await writeReadingLines(batch, part, (lines) => this.#send(lines, { signal }));
+        for (const one of result.rejected) rejected.push({ ...one, index: from + one.index });
       } else if (to - from === 1) rejected.push({ index: from, reason });
       else {
         // The store does not say which points it refused; see writeInBatches.

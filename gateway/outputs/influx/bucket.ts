@@ -1,8 +1,9 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
-import { type Lines, writeInBatches } from '../line-protocol/index.ts';
+import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
 import { querySeries, unexpected, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
@@ -20,6 +21,10 @@ export class InfluxBucket implements TimeSeriesStore {
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
     return writeInBatches(points, (lines) => this.#send(lines, signal));
+  }
+
+  writeReadings(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult> {
+    return writeReadingLines(batch, indexes, (lines) => this.#send(lines, signal));
   }
 
   async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {

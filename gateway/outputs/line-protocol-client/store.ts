@@ -3,8 +3,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
-import { type Lines, writeInBatches } from '../line-protocol/index.ts';
+import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
 import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
@@ -36,6 +37,10 @@ export class LineProtocolStore implements TimeSeriesStore {
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
     return writeInBatches(points, (lines) => this.#send(lines, signal));
+  }
+
+  writeReadings(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult> {
+    return writeReadingLines(batch, indexes, (lines) => this.#send(lines, signal));
   }
 
   /** Rejects with QUERY_UNSUPPORTED. */

@@ -1,5 +1,7 @@
 import type { Point } from '../../../core/protocol/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import type { RejectedPoint, WriteResult } from '../types.ts';
+import type { PointFault } from './encode.ts';
 import { LineWriter } from './line-writer.ts';
 import type { Lines } from './lines.ts';
 
@@ -18,7 +20,24 @@ const BATCH_BYTES_MAX = 8_000_000;
  * 400, but does not name the bad ones, so a refused request is halved until they stand alone. Halves that were stored
  * before are stored again, which changes nothing: the identity of a point is its series and its stamp.
  */
-export async function writeInBatches(points: readonly Point[], send: SendLines): Promise<WriteResult> {
+export function writeInBatches(points: readonly Point[], send: SendLines): Promise<WriteResult> {
+  return writeLines(points.length, (writer, at) => writer.add(points[at] as Point), send);
+}
+
+/** As `writeInBatches`, for the readings of a batch at `indexes`. */
+export function writeReadingLines(
+  batch: ReadingBatch,
+  indexes: ArrayLike<number>,
+  send: SendLines,
+): Promise<WriteResult> {
+  return writeLines(indexes.length, (writer, at) => writer.addReading(batch, indexes[at] as number), send);
+}
+
+async function writeLines(
+  count: number,
+  add: (writer: LineWriter, at: number) => PointFault | undefined,
+  send: SendLines,
+): Promise<WriteResult> {
   const rejected: RejectedPoint[] = [];
   const writer = new LineWriter();
   /** Which point each line is of. */
@@ -28,8 +47,8 @@ export async function writeInBatches(points: readonly Point[], send: SendLines):
     indexes = [];
     if (written.length > 0) await sendHalving(writer.take(), written, send, rejected);
   };
-  for (let index = 0; index < points.length; index++) {
-    const fault = writer.add(points[index] as Point);
+  for (let index = 0; index < count; index++) {
+    const fault = add(writer, index);
     if (fault === undefined) indexes.push(index);
     else rejected.push({ index, reason: fault.fault });
     if (writer.count >= BATCH_POINTS_MAX || writer.bytes >= BATCH_BYTES_MAX) await flush();

@@ -1,4 +1,4 @@
-export { writeInBatches } from './batches.ts';
+export { writeInBatches, writeReadingLines } from './batches.ts';
 export { encodeLine, encodePoint, encodeSeries } from './encode.ts';
 export { LineWriter } from './line-writer.ts';
 export { Lines } from './lines.ts';

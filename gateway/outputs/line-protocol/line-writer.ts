@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import { encodePoint, type PointFault } from './encode.ts';
 import { Lines } from './lines.ts';
 import { writeReading } from './write-reading.ts';
@@ -21,15 +22,22 @@ export class LineWriter {
 
   /** Nothing is written of a point that has no line. */
   add(point: Point): PointFault | undefined {
-    const writer = this.#writer;
-    if (!(point instanceof ReadingPoint && writeReading(writer, point))) {
-      const line = encodePoint(point);
-      if (typeof line !== 'string') return line;
-      writer.utf8(line);
-    }
-    writer.byte(LINE_BREAK);
-    this.#ends.push(writer.at);
+    const line = encodePoint(point);
+    if (typeof line !== 'string') return line;
+    this.#writer.utf8(line);
+    this.#endLine();
     return undefined;
+  }
+
+  /** As `add`, for the point of a batch's reading. */
+  addReading(batch: ReadingBatch, index: number): PointFault | undefined {
+    const start = this.#writer.at;
+    if (writeReading(this.#writer, batch, index)) {
+      this.#endLine();
+      return undefined;
+    }
+    this.#writer.reset(start);
+    return this.add(new ReadingPoint(batch.reading(index)));
   }
 
   /** What was gathered, and begins anew. */
@@ -38,5 +46,10 @@ export class LineWriter {
     this.#writer.reset();
     this.#ends = [];
     return lines;
+  }
+
+  #endLine(): void {
+    this.#writer.byte(LINE_BREAK);
+    this.#ends.push(this.#writer.at);
   }
 }

@@ -1,62 +1,62 @@
 import type { ByteWriter } from '../../../core/bytes/index.ts';
-import { type MetricValue, type ReadingPoint, textField } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
+import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
-const DIGITS_BELOW_MS = 6;
+const NS_PER_MS = 1_000_000;
+const PLAIN_NAME = /^[\w.-]+$/;
 const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
+/** Names that a reading's own fields take. */
+const RESERVED = new Set(['seq', 'boot', 'tq']);
+const QUALITIES = TIME_QUALITIES.map((quality) => `tq="${quality}" `);
 
-/**
- * Writes the line of a reading, in a fraction of the time that a point takes that could be anything. False, and nothing is written, for a reading that
- * has something in it to be escaped or looked at.
- */
-export function writeReading(writer: ByteWriter, point: ReadingPoint): boolean {
-  const start = writer.at;
-  const isWritten = writeParts(writer, point);
-  if (!isWritten) writer.reset(start);
-  return isWritten;
+/** The start of a shape's lines, then its field names. Empty if one of them needs escaping. */
+const TEMPLATES = new Column<Shape, string[]>(Shape);
+
+function templateOf({ device: { site, device, isProbe }, series, kinds }: Shape): string[] {
+  const names = series.map(({ name }, field) => (kinds[field] === 'string' ? textField(name) : name));
+  const isPlain = [site, device, ...names].every((name) => PLAIN_NAME.test(name));
+  if (!isPlain || names.some((name) => RESERVED.has(name))) return [];
+  const measurement = isProbe ? MEASUREMENTS.probe : MEASUREMENTS.reading;
+  return [[measurement, ',device=', device, ',site=', site, ' '].join('')].concat(names);
 }
 
-function writeField(writer: ByteWriter, name: string, value: MetricValue): boolean {
-  if (typeof value === 'string') {
-    if (!PLAIN_TEXT.test(value) || !writer.name(textField(name))) return false;
-    writer.ascii(`="${value}"`);
-    return true;
+/** Writes the line of a batch's reading. Returns false, perhaps after writing a part of it, if it needs the general encoder. */
+export function writeReading(writer: ByteWriter, batch: ReadingBatch, index: number): boolean {
+  const shape = batch.shapes[index] as Shape;
+  const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));
+  const tsMs = batch.tsMs[index] as number;
+  if (template.length === 0 || !(tsMs > 0)) return false;
+  writer.ascii(template[0] as string);
+  const first = batch.valueAt[index] as number;
+  for (let field = 0; field < shape.kinds.length; field++) {
+    const value = batch.values[first + field] as number;
+    writer.ascii(template[field + 1] as string);
+    writer.ascii('=');
+    if (shape.kinds[field] === 'string') {
+      if (!writeText(writer, batch.strings[value] as string)) return false;
+    } else if (Number.isFinite(value)) writer.ascii(String(value));
+    else return false;
+    writer.ascii(',');
   }
-  if (!Number.isFinite(Number(value)) || !writer.name(name)) return false;
-  writer.ascii('=');
-  writer.ascii(String(Number(value)));
+  const seq = batch.seq[index] as number;
+  if (seq !== NONE) writer.ascii(`seq=${seq}i,`);
+  if (batch.boot[index] !== NONE) {
+    writer.ascii('boot=');
+    if (!writeText(writer, batch.strings[batch.boot[index] as number] as string)) return false;
+    writer.ascii(',');
+  }
+  writer.ascii(QUALITIES[batch.timeQuality[index] as number] as string);
+  writer.ascii(String(tsMs));
+  const tieBreak = batch.tieBreak[index] as number;
+  const belowMs = (tieBreak === NONE ? Math.max(0, seq) : tieBreak) % NS_PER_MS;
+  for (let unit = NS_PER_MS / 10; unit >= 1; unit /= 10) writer.byte(0x30 + (Math.floor(belowMs / unit) % 10));
   return true;
 }
 
-function writeParts(writer: ByteWriter, point: ReadingPoint): boolean {
-  const { site, device, boot, seq, tsMs, timeQuality, metrics } = point.reading;
-  if (!(tsMs > 0)) return false;
-  writer.ascii(point.measurement);
-  writer.ascii(',device=');
-  if (!writer.name(device)) return false;
-  writer.ascii(',site=');
-  if (!writer.name(site)) return false;
-  writer.ascii(' ');
-  for (const name in metrics) {
-    if (!writeField(writer, name, metrics[name] as MetricValue)) return false;
-    writer.ascii(',');
-  }
-  if (seq !== undefined) {
-    writer.ascii('seq=');
-    writer.ascii(String(seq));
-    writer.ascii('i,');
-  }
-  if (boot !== undefined) {
-    writer.ascii('boot="');
-    if (!writer.name(boot)) return false;
-    writer.ascii('",');
-  }
-  writer.ascii('tq="');
-  writer.ascii(timeQuality);
-  writer.ascii('" ');
-  writer.ascii(String(tsMs));
-  const { tieBreak } = point;
-  for (let digits = 1, limit = 10; digits < DIGITS_BELOW_MS; digits++, limit *= 10)
-    if (tieBreak < limit) writer.ascii('0');
-  writer.ascii(String(tieBreak));
+function writeText(writer: ByteWriter, text: string): boolean {
+  if (!PLAIN_TEXT.test(text)) return false;
+  writer.ascii('"');
+  writer.ascii(text);
+  writer.ascii('"');
   return true;
 }

@@ -1,5 +1,6 @@
-import type { Point } from '../../../core/protocol/index.ts';
+import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { StoreConfig, StoreDeps } from '../../../core/store-client/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import { LineProtocolStore } from '../line-protocol-client/index.ts';
 import type { RejectedPoint, Rewrites, WriteResult } from '../types.ts';
 import { Admission, collision } from './admission.ts';
@@ -36,6 +37,14 @@ export class VictoriaStore extends LineProtocolStore {
     for (const { index, reason } of result.rejected) rejected.push({ index: sent[index]?.index as number, reason });
     const textsOmitted = sent.reduce((sum, { texts }) => sum + texts, 0);
     return { rejected: rejected.sort((a, b) => a.index - b.index), ...(textsOmitted > 0 && { textsOmitted }) };
+  }
+
+  /** Every reading has to pass the admission, which works on points. */
+  override writeReadings(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult> {
+    return this.write(
+      Array.from(indexes, (index) => new ReadingPoint(batch.reading(index))),
+      signal,
+    );
   }
 
   /** What `write` would reject if it got the points of every call, for a caller that skips those that are already stored. */

@@ -60,6 +60,12 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
   ...gatheringOf(config),
 });
 
+/** For `RecordBuffer`. A group is a fraction of a segment, so that the limits can act between two. */
+export const syncOptionsOf = (config: BufferConfig): { syncMs: number; groupBytesMax: number } => ({
+  syncMs: config.wear === 'low' ? 10_000 : 2_000,
+  groupBytesMax: segmentBytesOf(config) / 4,
+});
+
 /** What low wear costs and risks, for the log. */
 export const LOW_WEAR =
-  'buffer.wear is low: readings are fetched every 2 s and synced within 500 ms, which adds that much latency; the brokers keep them until they are stored';
+  'buffer.wear is low: readings are fetched every 2 s and synced every 10 s; the brokers keep them until they are stored';

@@ -1,4 +1,4 @@
-export { bufferConfigSchema, LOW_WEAR, logOptionsOf, segmentBytesOf } from './config.ts';
+export { bufferConfigSchema, LOW_WEAR, logOptionsOf, segmentBytesOf, syncOptionsOf } from './config.ts';
 export { recordPlace, recordPoint } from './points.ts';
 export type { Block } from './recent.ts';
 export {

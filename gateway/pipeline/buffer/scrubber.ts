@@ -1,4 +1,4 @@
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 
 const STEP_MS = 1_000;
@@ -24,8 +24,8 @@ export class Scrubber {
   readonly #told = new Set<string>();
   #position = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
-  #timer: Timer | undefined;
-  #stepping: Promise<void> = Promise.resolve();
+  readonly #stopped = new AbortController();
+  #running: Promise<void> | undefined;
   /** Times that the log was read to its end. */
   rounds = 0;
 
@@ -35,17 +35,13 @@ export class Scrubber {
   }
 
   start(): void {
-    if (this.#options.bytesPerSecond === 0) return;
-    this.#timer ??= repeat(this.#options.clock, STEP_MS, () => {
-      this.#stepping = this.step().catch(this.#options.onError);
-      return this.#stepping;
-    });
+    if (this.#options.bytesPerSecond > 0) this.#running ??= this.#run();
   }
 
   /** Resolves when it reads no more: the log may be closed then. */
   async stop(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#stepping;
+    this.#stopped.abort();
+    await this.#running;
   }
 
   /** Reads what a second may cost. */
@@ -65,6 +61,18 @@ export class Scrubber {
       this.rounds++;
     }
     this.#tell();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, onError } = this.#options;
+    const { signal } = this.#stopped;
+    for (;;) {
+      const isBetween = this.#position === Number.POSITIVE_INFINITY;
+      const restMs = isBetween ? this.#roundStartMs + ROUND_MS_MIN - clock.monotonicMs() : 0;
+      await delay(clock, Math.max(STEP_MS, restMs), signal);
+      if (signal.aborted) return;
+      await this.step().catch(onError);
+    }
   }
 
   #tell(): void {

@@ -48,6 +48,40 @@ describe('failover and restart', () => {
     expect(points()).toHaveLength(2_500);
   });
 
+  it('stores readings before the buffer has them on disk, but commits only afterwards', async () => {
+    const { origin, points, start } = testSite();
+    const { readings, buffer } = await start();
+    const disk = Promise.withResolvers<void>();
+    const appendRuns = buffer.appendRuns.bind(buffer);
+    vi.spyOn(buffer, 'appendRuns').mockImplementation((runs) => disk.promise.then(() => appendRuns(runs)));
+    origin.publish([...plain(2), ...numbered(1)]);
+    await eventually(() => expect(readings.replicator.position).toBe(3));
+    readings.feed.settle();
+    const { settledOffset } = readings.recovered.delivery.journals.current('b1')!.partitions[SHARD]!;
+    const before = [points().length, buffer.durablePosition, settledOffset];
+    disk.resolve();
+    expect(before).toEqual([3, 0, 0]);
+    await readings.feed.stop();
+    expect([buffer.durablePosition, origin.cursor.offset]).toEqual([3, 3]);
+  });
+
+  it('stores and counts once what a crash took from the buffer before its sync', async () => {
+    const { origin, points, start } = testSite();
+    const first = await start();
+    origin.publish(numbered(1));
+    await counted(first, { received: 1, stored: 1 });
+    vi.spyOn(first.buffer, 'appendRuns').mockRejectedValue(new Error('the disk is gone'));
+    origin.publish([...plain(2), ...numbered(2, 3)]);
+    await eventually(() => expect(points()).toHaveLength(5));
+    await first.stop();
+    expect(origin.cursor.offset).toBe(1);
+    const second = await start({ dataDir: first.dataDir });
+    origin.publish(numbered(4));
+    await counted(second, { received: 6, stored: 6 });
+    expect(points()).toHaveLength(6);
+    expect(second.readings.account([SHARD])).toMatchObject({ sent: 6, stored: 6, missing: 0, lost: 0 });
+  });
+
   it('commits again what the broker has forgotten', async () => {
     const { origin, start } = testSite();
     origin.publish(plain(3));

@@ -21,7 +21,7 @@ async function replicate(engine: Engine, settings: Record<string, string>, times
     await log.append(encodeRecord({ type: 'reading', reading: { ...reading, metrics: { v: seq } } }));
   }
   const store = await storeOn(engine, settings);
-  const write = vi.spyOn(store, 'write');
+  const write = vi.spyOn(store, 'writeReadings');
   const fates: string[] = [];
   const keepRejected = vi.fn(async () => {});
   const replicator = new Replicator({

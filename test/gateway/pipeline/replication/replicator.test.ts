@@ -4,7 +4,7 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
-import { encodeRecord, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
+import { encodeRecord, encodeRecords, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import {
   type Consistency,
   progressBelow,
@@ -15,6 +15,7 @@ import {
 } from '../../../../gateway/pipeline/replication/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { batchOf } from '../../series/batch-of.ts';
 
 function readingRecord(seq: number): Uint8Array {
   const reading = { site: 'home', device: 'd', boot: 'b', seq, tsMs: 1_800_000_000_000, timeQuality: 'sync' as const };
@@ -254,6 +255,56 @@ describe('a replicator with one store', () => {
     await eventually(() => expect(replicator.position).toBe(201));
     expect(store.written).toEqual(seqs(1, 201));
     await replicator.stop();
+  });
+});
+
+describe('backpressure', () => {
+  const turn = (): Promise<void> => new Promise(setImmediate);
+
+  /** 1.2 MB wait behind a write to the first store, which does not end before `gate` resolves. */
+  async function overloaded(stores: FakeStore[], consistency: Consistency) {
+    const clock = new VirtualClock();
+    const gate = Promise.withResolvers<void>();
+    (stores[0] as FakeStore).gate = gate.promise;
+    const log = new RecordBuffer({ log: new MemoryLog(), clock });
+    const parts = { clock, batchBytesMax: 500_000, liveLateMsMax: 2_000 };
+    const { replicator } = setUp({ log, stores, consistency, parts });
+    replicator.start();
+    for (let seq = 0; seq < 4; seq++) {
+      const metrics = { text: 'x'.repeat(400_000) };
+      const batch = batchOf([{ site: 's', device: 'd', boot: 'b', seq, tsMs: 1, timeQuality: 'sync', metrics }]);
+      await log.appendBlock({ run: encodeRecords(batch, []), batch, from: 0, others: [] }, true, () => {});
+      await turn();
+    }
+    const room = vi.fn();
+    void replicator.waitForRoom(new AbortController().signal).then(room);
+    await turn();
+    return { clock, gate, room, log };
+  }
+
+  it('holds the feed back until a busy store has caught up, from memory', async () => {
+    const store = new FakeStore();
+    const { gate, room, log } = await overloaded([store], 'all');
+    const read = vi.spyOn(log.log, 'read');
+    expect(room).not.toHaveBeenCalled();
+    gate.resolve();
+    await eventually(() => expect(store.written).toEqual(seqs(0, 3)));
+    expect([room.mock.calls.length, read.mock.calls.length]).toEqual([1, 0]);
+  });
+
+  it('lets the buffer take over when the store stalls', async () => {
+    const { clock, room } = await overloaded([new FakeStore()], 'all');
+    clock.advance(999);
+    await turn();
+    expect(room).not.toHaveBeenCalled();
+    clock.advance(1);
+    await turn();
+    expect(room).toHaveBeenCalled();
+  });
+
+  it('does not wait for a store that the quorum does not need', async () => {
+    const { room } = await overloaded([new FakeStore('a'), new FakeStore('b')], 'one');
+    expect(room).toHaveBeenCalled();
   });
 });
 

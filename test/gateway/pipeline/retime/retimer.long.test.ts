@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { gapText, type Point } from '../../../../core/protocol/index.ts';
+import { gapText, type Point, ReadingPoint } from '../../../../core/protocol/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { HOUR_MS, YEAR_MS } from '../../../support/fake-clock.ts';
 import type { TestPipeline } from '../feed/support.ts';
@@ -41,6 +41,11 @@ const synced =
 /** Makes a store's writes fail, or reject points. */
 function intercept({ client }: Output, check: (point: Point) => string | undefined): void {
   const write = client.write.bind(client);
+  client.writeReadings = (batch, indexes, signal) =>
+    client.write(
+      Array.from(indexes, (index) => new ReadingPoint(batch.reading(index))),
+      signal,
+    );
   client.write = async (points, signal) => {
     const reasons = points.map(check);
     await write(
