@@ -2,8 +2,8 @@ import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
+import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
-import type { BodyRows } from './ingest/index.ts';
 
 /** What the query language and the HTTP side need of storage. */
 export type { FieldType, FieldValue };

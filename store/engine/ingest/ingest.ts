@@ -6,13 +6,14 @@ import {
   type ParsedLine,
   parseLineAt,
 } from '../../../core/line-protocol/index.ts';
+import type { BodyRows } from '../body-rows.ts';
 import type { Catalogue, MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { FieldType, FieldValue, WriteOutcome } from '../types.ts';
 import { layoutOf } from './layout.ts';
 import { QuickLines } from './quick-line.ts';
-import { type BodyRows, RowLines } from './row-lines.ts';
+import { RowLines } from './row-lines.ts';
 import type { SeriesAdmission } from './series-admission.ts';
 
 export interface IngestLimits {

@@ -1,4 +1,5 @@
 import { ROW_HEAD, type RowField } from '../../../core/store-client/index.ts';
+import type { BodyRows, RowLayout } from '../body-rows.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import { ERA_S } from '../era.ts';
 import type { QuickContext } from './quick-line.ts';
@@ -6,32 +7,6 @@ import type { QuickContext } from './quick-line.ts';
 const MS_PER_S = 1_000;
 const NS_PER_MS = 1_000_000;
 const ERA_MS = ERA_S * MS_PER_S;
-
-/** A list of fields that many series share. */
-export interface RowLayout {
-  readonly fields: readonly RowField[];
-  /** Set by the engine: the id of the last measurement that had all fields with these types, and their places in it. */
-  measurement: number;
-  places: readonly number[];
-}
-
-export interface RowShape {
-  key: string;
-  readonly layout: RowLayout;
-  /** Set by the engine: where the key was last found in a policy's index. */
-  keyAt: number;
-}
-
-/** What the lines of a body say, for a sender that made them from rows. See `RowWrite`. */
-export interface BodyRows {
-  /** By line; undefined for one that is left to the parser. */
-  readonly shapes: readonly (RowShape | undefined)[];
-  /** By line: where it starts in the body, and its row in `numbers`. `starts` ends with the body's length. */
-  readonly starts: readonly number[];
-  readonly rowAt: readonly number[];
-  readonly numbers: Float64Array;
-  readonly strings: readonly string[];
-}
 
 /** Stores rows of known series and fields without parsing their lines. The parser creates and refuses everything else. */
 export class RowLines {
