@@ -1,17 +1,22 @@
 import diagnostics from 'node:diagnostics_channel';
 import { MessageChannel } from 'node:worker_threads';
 import fc from 'fast-check';
+import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { Authenticator, derivedPassword } from '../../../core/auth/index.ts';
 import { ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { LocalStore, storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { EmbeddedStoreClient } from '../../../gateway/outputs/embedded-client/index.ts';
 import { SeriesTable } from '../../../gateway/series/index.ts';
+import { RunningQueries } from '../../../store/influxql/index.ts';
+import { serveLocally } from '../../../store/local/index.ts';
 import { RowPrinter } from '../../../store/local/row-printer.ts';
 import { batchOf } from '../../gateway/series/batch-of.ts';
+import { FailingDisk } from '../../support/failing-disk.ts';
 import { freePort } from '../../support/free-port.ts';
-import { SITE_KEY, startEmbedded, startLocal, type TestServer, tempFolder } from '../servers.ts';
+import { openHere } from '../engine/engine-support.ts';
+import { SITE_KEY, startEmbedded, startLocal, storeConfig, type TestServer, tempFolder } from '../servers.ts';
 
 const NOW_MS = Math.floor(Date.now() / 3_600_000) * 3_600_000;
 const DAY_MS = 86_400_000;
@@ -204,6 +209,30 @@ describe('a store in the same process', () => {
     await write(clientOf(remote.url, {}, 's1'), [reading('d1', 3), reading('d1', 4)]);
     expect(await countOf(clientOf(local.url, {}, 's0'))).toBe(3);
     expect(await countOf(clientOf(remote.url, {}, 's1'))).toBe(4);
+  });
+
+  test('acknowledges nothing while its disk is full', async () => {
+    const config = await storeConfig(folder());
+    const disk = new FailingDisk();
+    const clock = systemClock;
+    const engine = await openHere(config.dataDir, { fs: disk.fs, clock });
+    await engine.createDatabase('lattice');
+    const { port1, port2 } = new MessageChannel();
+    onTestFinished(() => engine.close().then(() => port2.close()));
+    const authenticator = new Authenticator({ ...config, clock });
+    const log = pino({ level: 'silent' });
+    serveLocally(port2, { ...config, engine, authenticator, running: new RunningQueries(1), clock, log }, () => {});
+    const url = `http://127.0.0.1:${await freePort()}`;
+    LocalStore.attach(url, port1);
+    const client = clientOf(url);
+    await write(client, [reading('d1', 1)]);
+    disk.breaks('ENOSPC');
+    await expect(write(client, [reading('d1', 2)])).rejects.toMatchObject({
+      code: 'STORE_UNREACHABLE',
+      message: expect.stringMatching(/HTTP 500.*the disk fails/),
+    });
+    disk.works();
+    expect(await write(client, [reading('d1', 2)])).toEqual({ rejected: [] });
   });
 
   test('is sent no more than 64 writes while it hangs, and fails them when it stops', async () => {
