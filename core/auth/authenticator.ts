@@ -124,13 +124,15 @@ export class Authenticator {
   #verify(login: Login): Promise<LoginResult> | LoginResult {
     const { address, username, password } = login;
     const account = this.directory.users.get(username);
-    const machine = this.#machine(username, password);
+    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
+    const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
+    const cached = this.#results.get(mac);
+    // A fleet may share one user's login. Only its right password skips the derivations, so the time says nothing about a name.
+    const machine = cached?.outcome === 'known' ? undefined : this.#machine(username, password);
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
     if (waitMs > 0) return throttled(waitMs);
-    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
-    const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
-    return this.#results.get(mac) ?? this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
+    return cached ?? this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
   }
 
   #machine(username: string, password: string): Identity | undefined {
