@@ -27,6 +27,8 @@ export class PacketPump {
   #unfinishedBytes = 0;
   #intercepted = 0;
   #isPumping = false;
+  /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
+  #isBridge = false;
   /** Whether the next packet waits for the intercepted ones. */
   #isWaiting = false;
 
@@ -113,27 +115,34 @@ export class PacketPump {
     }
     this.#unfinished += 1;
     this.#unfinishedBytes += resolved.length;
-    const parsed = parse(resolved, client.version);
+    const parsed = parse(resolved, { protocolVersion: client.version, bridgeMode: this.#isBridge });
     if (parsed instanceof Error) {
       client.emit('error', parsed);
       return;
     }
+    if (parsed.cmd === 'connect') this.#isBridge = 'bridgeMode' in parsed && parsed.bridgeMode === true;
     const handling = this.#intercept(this.#connection, parsed, resolved);
     if (handling === undefined) client.handle(parsed);
     else this.#await(handling);
   }
 }
 
+/** All that a parser remembers of CONNECT. */
+interface ParserSettings {
+  protocolVersion: number;
+  bridgeMode: boolean;
+}
+
 /** One parser serves all connections, since it only ever gets whole packets. */
-const sharedParser = parser() as Parser & { settings: { protocolVersion: number }; error: Error | null };
+const sharedParser = parser() as Parser & { settings: ParserSettings; error: Error | null };
 let lastParsed: Packet | Error | undefined;
 const keep = (result: Packet | Error): void => {
   lastParsed = result;
 };
 sharedParser.on('packet', keep).on('error', keep);
 
-function parse(packet: Buffer, protocolVersion: number): Packet | Error {
-  sharedParser.settings = { protocolVersion };
+function parse(packet: Buffer, settings: ParserSettings): Packet | Error {
+  sharedParser.settings = settings;
   lastParsed = undefined;
   const leftBytes = sharedParser.parse(packet);
   if (lastParsed !== undefined && leftBytes === 0) return lastParsed;

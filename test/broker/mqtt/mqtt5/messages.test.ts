@@ -206,5 +206,6 @@ describe('MQTT 5 reason codes', () => {
     expect((await (await open(port, { keepalive: 1 })).next('disconnect')).reasonCode).toBe(0x8d);
     expect((await open(port, { password: Buffer.from('wrong') })).connack?.reasonCode).toBe(0x86);
     expect((await open(port, { properties: { authenticationMethod: 'SCRAM-SHA-1' } })).connack?.reasonCode).toBe(0x8c);
+    expect((await open(port, { properties: { authenticationData: Buffer.of(1) } })).connack?.reasonCode).toBe(0x82);
   });
 });

@@ -54,8 +54,8 @@ describe('an outbox', () => {
     expect(sockets.map(({ writes }) => writes.length)).toEqual([1, 1]);
   });
 
-  it('keeps the bytes of every write apart from the next one, also when the socket passes them on later', async () => {
-    const socket = new FakeSocket(true);
+  it.each([{}, { encrypted: true }])('keeps writes apart that a socket %j passes on later', async (kind) => {
+    const socket = Object.assign(new FakeSocket(true), kind);
     const outbox = new Outbox(fake(socket), new TurnEnd());
     let wanted = '';
     for (let turn = 0; turn < 20; turn++) {
@@ -67,6 +67,20 @@ describe('an outbox', () => {
     socket.goOn();
     await eventually(() => expect(socket.bytes.length).toBe(wanted.length));
     expect(String(socket.bytes) === wanted).toBe(true);
+  });
+
+  it.each([{}, { encrypted: true }])('lends one buffer to one socket %j after another', async (kind) => {
+    const turnEnd = new TurnEnd();
+    const buffers = new Set<Buffer>();
+    for (const text of ['first', 'second', 'third']) {
+      const socket = Object.assign(new FakeSocket(), kind);
+      const outbox = new Outbox(fake(socket), turnEnd);
+      outbox.write(Buffer.from(text));
+      buffers.add(outbox.buffer);
+      await new Promise((resolve) => setImmediate(resolve));
+      expect(String(socket.bytes)).toBe(text);
+    }
+    expect(buffers.size).toBe(1);
   });
 
   it('gathers 64 KiB at most, and takes a packet of any size', async () => {
