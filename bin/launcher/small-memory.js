@@ -1,4 +1,8 @@
+import { setFlagsFromString } from 'node:v8';
+
 const MARKER = '--heap-growing-percent=30';
+/** With so small a young generation, waking helper threads costs more CPU than they save. */
+const SERIAL_SCAVENGE = '--no-parallel-scavenge';
 /** glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). */
 const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576' };
 
@@ -9,8 +13,12 @@ const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC
  */
 export function execWithSmallMemory() {
   const { execPath, execArgv, argv, env, platform } = process;
+  // V8 accepts a factor of 1 only at run time. cli/node/young-generation.ts raises it under load.
+  if (execArgv.includes(MARKER)) setFlagsFromString('--semi-space-growth-factor=1');
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
-  const young = env['NODE_OPTIONS']?.includes('semi-space') ? [] : ['--max-semi-space-size=2'];
-  const flags = [MARKER, ...young, '--disable-warning=ExperimentalWarning', ...execArgv];
+  const young = env['NODE_OPTIONS']?.includes('semi-space')
+    ? []
+    : ['--min-semi-space-size=2', '--max-semi-space-size=8'];
+  const flags = [MARKER, ...young, SERIAL_SCAVENGE, '--disable-warning=ExperimentalWarning', ...execArgv];
   process.execve?.(execPath, [execPath, ...flags, ...argv.slice(1)], { ...MALLOC, ...env });
 }

@@ -10,6 +10,7 @@ import { LOG_LEVEL } from '../../node/plan.ts';
 import { type NodeChoice, prepareNode } from '../../node/prepare.ts';
 import { nodeName } from '../../node/roster.ts';
 import { SiteNode } from '../../node/site-node.ts';
+import { growYoungGenerationWhenBusy } from '../../node/young-generation.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, untilToldToEnd } from '../up/lifecycle.ts';
 
@@ -57,7 +58,9 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     ]);
     if (isReady)
       process.stdout.write(`${options.json ? JSON.stringify(node.endpoints()) : banner(node.endpoints())}\n`);
+    const growth = growYoungGenerationWhenBusy({ clock });
     const failure = await ended.promise;
+    growth.cancel();
     if (failure !== undefined) throw failure;
   } finally {
     const deadline = clock.setTimer(STOP_TIMEOUT_MS, () => process.exit(EXIT.failed));
