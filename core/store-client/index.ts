@@ -27,7 +27,14 @@ export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
 export { PortSocket } from './port-socket.ts';
 export { queryOnce, resultSchema, type Series } from './query.ts';
-export { type EngineReader, hasPolicies, type MetricRange, type ReadTarget, rollupMeasurement } from './reader.ts';
+export {
+  type Bucket,
+  type EngineReader,
+  hasPolicies,
+  type MetricRange,
+  type ReadTarget,
+  rollupMeasurement,
+} from './reader.ts';
 export { RetryLaterError, retryAfterMsOf } from './retry-after.ts';
 export {
   ROLLUPS_PATH,
