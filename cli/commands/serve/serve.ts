@@ -5,12 +5,12 @@ import { codeOf, EXIT } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../node/api.ts';
 import { nodeFile } from '../../node/folder.ts';
+import { growHeapWhenBusy } from '../../node/heap-growth.ts';
 import { createNodeLog } from '../../node/log.ts';
 import { LOG_LEVEL } from '../../node/plan.ts';
 import { type NodeChoice, prepareNode } from '../../node/prepare.ts';
 import { nodeName } from '../../node/roster.ts';
 import { SiteNode } from '../../node/site-node.ts';
-import { growYoungGenerationWhenBusy } from '../../node/young-generation.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, untilToldToEnd } from '../up/lifecycle.ts';
 
@@ -58,7 +58,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     ]);
     if (isReady)
       process.stdout.write(`${options.json ? JSON.stringify(node.endpoints()) : banner(node.endpoints())}\n`);
-    const growth = growYoungGenerationWhenBusy({ clock });
+    const growth = growHeapWhenBusy({ clock });
     const failure = await ended.promise;
     growth.cancel();
     if (failure !== undefined) throw failure;

@@ -1,0 +1,39 @@
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+
+const CHECK_INTERVAL_MS = 1_000;
+/** The share of a check interval in which the event loop had work. */
+const BUSY_SHARE_MIN = 0.3;
+/** How far the old generation may grow between two full collections: by this share, or under load by this much if that is more. */
+const QUIET_PERCENT = 30;
+const BUSY_BYTES = 48 * 1024 * 1024;
+
+export interface HeapGrowthPorts {
+  clock: Clock;
+  /** The event loop's total working time. */
+  activeMs?: () => number;
+  heapBytes?: () => number;
+  setFlags?: (flags: string) => void;
+}
+
+/**
+ * Trades memory for fewer garbage collections only while the node is busy. V8 would grow the young generation whenever enough
+ * objects have survived, as at startup; it shrinks it by itself. bin/launcher/small-memory.js sets its range and the quiet flags.
+ */
+export function growHeapWhenBusy({
+  clock,
+  activeMs = () => performance.eventLoopUtilization().active,
+  heapBytes = () => getHeapStatistics().used_heap_size,
+  setFlags = setFlagsFromString,
+}: HeapGrowthPorts): Timer {
+  let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), isBusy: false };
+  return repeat(clock, CHECK_INTERVAL_MS, () => {
+    const now = { atMs: clock.monotonicMs(), activeMs: activeMs() };
+    const isBusy = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs);
+    if (isBusy || last.isBusy) {
+      const percent = Math.max(QUIET_PERCENT, isBusy ? Math.round((100 * BUSY_BYTES) / heapBytes()) : 0);
+      setFlags(`--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`);
+    }
+    last = { ...now, isBusy };
+  });
+}
