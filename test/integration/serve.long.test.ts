@@ -104,12 +104,16 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     await balanced(first);
   });
 
-  it('has no TCP connection to its own broker', async () => {
+  it('has no TCP connection to its own broker, and the store still learns of a new account', async () => {
     const { port } = first.broker(0);
     const device = await connectToBroker(first.endpoints, first.broker(0));
     expect(remotePortsOf(process.pid)).toContain(port);
     await device.endAsync();
-    expect(remotePortsOf(first.pid)).not.toContain(port);
+    const { password } = JSON.parse(await command(first, 'user', 'add', 'rita', '--role', 'reader', '--json'));
+    const headers = { authorization: basicAuthHeader('rita', password) };
+    const query = () => fetch(`${first.endpoints.store.url}/query?db=lattice&q=SHOW+MEASUREMENTS`, { headers });
+    await expect.poll(async () => (await query()).status, { interval: 500 }).toBe(200);
+    await expect.poll(() => remotePortsOf(first.pid)).not.toContain(port);
   });
 
   it('joins a node without disconnecting devices', async () => {
