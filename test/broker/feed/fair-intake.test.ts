@@ -2,8 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { FeedBacklog, GATEWAY_SILENCE_MS } from '../../../broker/feed/backlog.ts';
 import { FairIntake, type IntakeShare } from '../../../broker/feed/fair-intake.ts';
 import { FeedState } from '../../../broker/persistence/state/feed-state.ts';
-import { type FeedMessage, FeedMessages } from '../../../core/protocol/index.ts';
+import type { FeedMessage } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
+import { feedMessagesOf } from '../../core/protocol/feed-messages-of.ts';
 
 const STEP_MS = 100;
 /** How fast a loop publishes when nothing stops it. */
@@ -89,7 +90,7 @@ class Site {
     const advances = [...this.#offsets].map(([shard, next]) => ({ shard, next, lost: 0, filtered: 0 }));
     this.backlog.requested(from, 0);
     const rest = { offset: 0, sequence: 0, receivedMs: 0, isClockSynced: true, account: '' };
-    const columns = FeedMessages.of(messages.map(({ shard, topic, payload }) => ({ shard, topic, payload, ...rest })));
+    const columns = feedMessagesOf(messages.map(({ shard, topic, payload }) => ({ shard, topic, payload, ...rest })));
     this.backlog.served(from, { type: 'batch', messages: columns, advances, hasMore: this.journal.length > 0 });
   }
 }

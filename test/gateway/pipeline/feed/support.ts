@@ -7,7 +7,6 @@ import {
   encodeFeedResponse,
   type FeedCursor,
   type FeedMessage,
-  FeedMessages,
   type FeedRequest,
   type FeedResult,
   meshDelivery,
@@ -24,6 +23,7 @@ import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index.ts';
 import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { PointStore } from '../overflow/buffered-gateway.ts';
 
@@ -82,7 +82,7 @@ export class TestOrigin {
     const messages = this.messages.slice(first, first + BATCH_MAX);
     const next = first + messages.length;
     const advances = next > from ? [{ shard: SHARD, next, lost: first - from, filtered: 0 }] : [];
-    return { type: 'batch', messages: FeedMessages.of(messages), advances, hasMore: next < this.messages.length };
+    return { type: 'batch', messages: feedMessagesOf(messages), advances, hasMore: next < this.messages.length };
   }
 }
 

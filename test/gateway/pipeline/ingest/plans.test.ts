@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { inputsSchema } from '../../../../core/inputs/index.ts';
-import { type ClockEra, FeedMessages, fnv1a, shardOf } from '../../../../core/protocol/index.ts';
+import { type ClockEra, fnv1a, shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { createInputs } from '../../../../gateway/inputs/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
@@ -9,6 +9,7 @@ import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
 import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/index.ts';
 import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
 
 const NOW_MS = Date.UTC(2026, 2, 8, 6, 59);
 const STATE = 'mesh/v1/home/d1/state';
@@ -76,7 +77,7 @@ function gateway({ isTracing = false } = {}) {
   });
   let offset = 0;
   const decode = (list: readonly Message[]) => {
-    const messages = FeedMessages.of(
+    const messages = feedMessagesOf(
       list.map(({ topic, payload, receivedMs = NOW_MS, account = 'admin', eraTag }) => ({
         shard: topic.startsWith('mesh/') ? shardOf('home', topic.split('/')[3] as string) : fnv1a(topic) % 64,
         offset: offset++,
