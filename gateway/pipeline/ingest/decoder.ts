@@ -160,8 +160,7 @@ export class Decoder {
       const isInherited = (messages.offset[at] as number) < inheritedEnd;
       const mayBeReplay = (messages.offset[at] as number) < replayEnd;
       const index = batch.count;
-      const mayPlan = observer === undefined && !isSetBack(era);
-      if (mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs)) {
+      if (observer === undefined && this.#plans.read(scanner, messages, at, batch, nowMs)) {
         this.counters.received++;
         if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
         batch.flags[index] =
@@ -190,8 +189,7 @@ export class Decoder {
         continue;
       }
       const update = this.#decodeOne(arrival);
-      if (mayPlan && update && batch.count > index)
-        this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
+      if (update && batch.count > index) this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
     this.#noteLive();
     return decoded;
