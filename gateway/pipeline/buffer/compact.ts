@@ -45,36 +45,6 @@ const DIGITS_MAX = 2 ** 49;
 const TEXT_BYTES_MAX = 64 * 1024;
 
 const writer = new ByteWriter();
-const ONE_NUMBER = new Float64Array(1);
-
-/** Undefined for one that has no such form: a stamp before 1970. */
-export function encodeReading(reading: StampedReading): Uint8Array | undefined {
-  const { site, device, boot, seq, tsMs, timeQuality, tieBreak, shard, metrics } = reading;
-  if (tsMs < 0) return undefined;
-  const has = Number(boot !== undefined) + 2 * Number(seq !== undefined) + 4 * Number(tieBreak !== undefined);
-  writer.reset();
-  writer.byte(READING_MARK);
-  writer.byte(
-    has +
-      8 * TIME_QUALITIES.indexOf(timeQuality) +
-      (reading.isPlain ? PLAIN : 0) +
-      (shard === undefined ? 0 : HAS_SHARD),
-  );
-  writer.text(site);
-  writer.text(device);
-  if (boot !== undefined) writer.text(boot);
-  if (seq !== undefined) writer.varint(seq);
-  writer.varint(tsMs);
-  if (tieBreak !== undefined) writer.varint(tieBreak);
-  if (shard !== undefined) writer.byte(shard);
-  const names = Object.keys(metrics);
-  writer.varint(names.length);
-  for (const name of names) {
-    writeName(name);
-    writeValue(writer, metrics[name] as MetricValue);
-  }
-  return writer.copy();
-}
 
 /** A shape's encoded site and device, then each of its names. They are Latin-1 strings, which take far less memory than buffers. */
 const TEMPLATES = new Column<Shape, string[]>(Shape);
@@ -86,13 +56,15 @@ function templateOf({ device, series }: Shape): string[] {
   const source = writer.written().toString('latin1');
   const names = series.map(({ name }) => {
     writer.reset();
-    writeName(name);
+    const place = PLACES.get(name) ?? 0;
+    writer.varint(place);
+    if (place === 0) writer.text(name);
     return writer.written().toString('latin1');
   });
   return [source].concat(names);
 }
 
-/** Writes the bytes of `encodeReading` for a reading of a batch, whose timestamp must not be before 1970. */
+/** The reading's timestamp must not be before 1970. */
 export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: number): void {
   const shape = batch.shapes[index] as Shape;
   const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));
@@ -117,7 +89,11 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   for (let field = 0; field < kinds.length; field++) {
     into.ascii(template[field + 1] as string);
     if (kinds[field] === 'number') writeNumber(into, batch.values, first + field);
-    else writeValue(into, batch.value(index, field));
+    else if (kinds[field] === 'boolean') into.byte(batch.value(index, field) ? VALUE.true : VALUE.false);
+    else {
+      into.byte(VALUE.text);
+      into.text(batch.value(index, field) as string);
+    }
   }
 }
 
@@ -187,20 +163,6 @@ export function decodeGap(bytes: Buffer): DeclaredGap {
   const cause = reader.text(TEXT_BYTES_MAX);
   reader.expectEnd();
   return { site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(count > 0 && { count }) } };
-}
-
-function writeName(name: string): void {
-  const place = PLACES.get(name) ?? 0;
-  writer.varint(place);
-  if (place === 0) writer.text(name);
-}
-
-function writeValue(into: ByteWriter, value: MetricValue): void {
-  if (typeof value === 'string') {
-    into.byte(VALUE.text);
-    into.text(value);
-  } else if (typeof value === 'boolean') into.byte(value ? VALUE.true : VALUE.false);
-  else writeNumber(into, ONE_NUMBER.fill(value), 0);
 }
 
 /** Takes the number by its index, since V8 allocates a double that is passed to a function. */

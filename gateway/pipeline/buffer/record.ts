@@ -13,16 +13,8 @@ import {
   TIME_QUALITIES,
 } from '../../../core/protocol/index.ts';
 import type { RecordRun } from '../../../core/wal/index.ts';
-import type { ReadingBatch } from '../../series/index.ts';
-import {
-  decodeGap,
-  decodeReading,
-  encodeGap,
-  encodeReading,
-  GAP_MARK,
-  READING_MARK,
-  writeReadingAt,
-} from './compact.ts';
+import { DeviceRow, ReadingBatch } from '../../series/index.ts';
+import { decodeGap, decodeReading, encodeGap, GAP_MARK, READING_MARK, writeReadingAt } from './compact.ts';
 
 /** What a gateway keeps on disk until the store has it: readings, declared gaps, and the mesh's own health and gaps. */
 export type BufferRecord =
@@ -61,14 +53,17 @@ const stored = z.union([
 
 /** The form on disk: compact for readings and gaps, of which there are many, and JSON for the rest. */
 export function encodeRecord(record: Readable): Uint8Array {
-  const compact =
-    record.type === 'reading' ? encodeReading(record.reading) : record.type === 'gap' ? encodeGap(record) : undefined;
-  return compact ?? Buffer.from(recordText(record));
+  if (record.type === 'gap') return encodeGap(record);
+  if (record.type !== 'reading' || record.reading.tsMs < 0) return Buffer.from(recordText(record));
+  const { reading } = record;
+  const batch = new ReadingBatch();
+  batch.append(new DeviceRow(reading.site, reading.device).shapeOf(reading.metrics), reading);
+  return encodeRecords(batch, []).bytes;
 }
 
 const writer = new ByteWriter();
 
-/** The readings of a batch and then `others`, each as `encodeRecord` gives it. */
+/** The readings of a batch and then `others`, which must not be readings. */
 export function encodeRecords(batch: ReadingBatch, others: readonly Readable[]): RecordRun {
   const offsets = new Uint32Array(batch.count + others.length + 1);
   writer.reset();

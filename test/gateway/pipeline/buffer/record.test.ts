@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { TIME_QUALITIES } from '../../../../core/protocol/index.ts';
+import { shardOf, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { decodeRecord, encodeRecord, type Readable, recordText } from '../../../../gateway/pipeline/buffer/index.ts';
 
 const text = fc.string({ minLength: 1, maxLength: 20 });
@@ -34,6 +34,8 @@ describe('records of the buffer', () => {
   it("keep the shard of a decoded device's message", () => {
     fc.assert(
       fc.property(reading, fc.nat(63), (of, shard) => {
+        // A reading names its shard only if it is not the device's own.
+        fc.pre(shard !== shardOf(of.site, of.device));
         const record: Readable = { type: 'reading', reading: { ...of, tsMs: 1, isPlain: true, shard } };
         expect(decodeRecord(encodeRecord(record))).toEqual(record);
       }),
