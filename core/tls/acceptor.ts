@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import type { TlsConfig } from './config.ts';
@@ -9,6 +9,7 @@ import { readCas, readPem } from './trust.ts';
 
 /** A TLS connection starts with a handshake record (RFC 8446, 5.1). Neither an MQTT CONNECT nor an HTTP method starts with this byte. */
 const HANDSHAKE_RECORD = 0x16;
+const HELLO_PIECE_BYTES = 512;
 
 export const isTlsHello = (chunk: Buffer): boolean => chunk[0] === HANDSHAKE_RECORD;
 
@@ -63,6 +64,7 @@ export class TlsAcceptor {
     // Node caches the address on first use, and cannot look it up once a failed handshake has closed the socket.
     void socket.remoteAddress;
     socket.pause().unshift(hello);
+    socket.read = readPiece;
     this.#choose(socket.localAddress?.replace(/^::ffff:(?=.*\.)/, '') ?? '').emit('connection', socket);
   }
 
@@ -102,6 +104,14 @@ export class TlsAcceptor {
       socket.destroy();
     });
   }
+}
+
+/**
+ * Node.js passes the bytes that were read before the handshake to OpenSSL through a 1 KiB buffer. If they fill it, as a hello with a
+ * post-quantum key share does, it adds one of 16 KiB and keeps that for as long as the connection lasts.
+ */
+function readPiece(this: Socket, bytes?: number): unknown {
+  return Socket.prototype.read.call(this, bytes ?? Math.min(HELLO_PIECE_BYTES, this.readableLength));
 }
 
 function versionOf(file: string): string {
