@@ -13,6 +13,7 @@ import { RunningQueries } from '../../../store/influxql/index.ts';
 import { serveLocally } from '../../../store/local/index.ts';
 import { RowPrinter } from '../../../store/local/row-printer.ts';
 import { batchOf } from '../../gateway/series/batch-of.ts';
+import { siteCertificates } from '../../support/certificates.ts';
 import { FailingDisk } from '../../support/failing-disk.ts';
 import { freePort } from '../../support/free-port.ts';
 import { openHere } from '../engine/engine-support.ts';
@@ -173,6 +174,15 @@ describe('a store in the same process', () => {
     await client.write(readings.slice(1_500).map((each) => new ReadingPoint(each)));
     expect((await client.query('SELECT t, note_text FROM reading'))[0]?.values).toHaveLength(3_000);
     expect(sockets).toBe(0);
+  });
+
+  test('is reached when it requires TLS, which its listener still does', async () => {
+    const { siteDir } = await siteCertificates();
+    const { url } = await started(startLocal(folder(), { tls: { required: true, siteDir } }));
+    expect(url).toMatch(/^https:/);
+    await write(clientOf(url), [reading('d1', 1)]);
+    expect(await countOf(clientOf(url))).toBe(1);
+    expect((await fetch(`${url.replace('https', 'http')}/ping`)).status).toBe(426);
   });
 
   test('checks the password and the permission to write', async () => {
