@@ -1,9 +1,12 @@
+import { performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 /** The share of a check interval in which the event loop had work. */
 const BUSY_SHARE_MIN = 0.3;
+/** A burst, such as a fleet that reconnects, must not leave a large heap behind. */
+const BUSY_CHECKS_MIN = 5;
 /** How far the old generation may grow between two full collections: by this share, or under load by this much if that is more. */
 const QUIET_PERCENT = 30;
 const BUSY_BYTES = 48 * 1024 * 1024;
@@ -27,9 +30,11 @@ export function growHeapWhenBusy({
   setFlags = setFlagsFromString,
 }: HeapGrowthPorts): Timer {
   let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), isBusy: false };
+  let busyChecks = 0;
   return repeat(clock, CHECK_INTERVAL_MS, () => {
     const now = { atMs: clock.monotonicMs(), activeMs: activeMs() };
-    const isBusy = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs);
+    busyChecks = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs) ? busyChecks + 1 : 0;
+    const isBusy = busyChecks >= BUSY_CHECKS_MIN;
     if (isBusy || last.isBusy) {
       const percent = Math.max(QUIET_PERCENT, isBusy ? Math.round((100 * BUSY_BYTES) / heapBytes()) : 0);
       setFlags(`--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`);
