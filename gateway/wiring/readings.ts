@@ -59,6 +59,7 @@ const PACES = {
   normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
   low: { fetchMs: 2_000, promptMs: 10_000, checkpointMs: 60_000, retainStatesMs: 600_000 },
 };
+const SHARED_SYNC_MS = 50;
 const LATENCY_PERIOD_MS = 60_000;
 const BEHIND_INTERVAL_MS = 5_000;
 
@@ -125,6 +126,8 @@ export class Readings {
       log: options.buffer,
       clock,
       ...syncOptionsOf(config.buffer),
+      // Other gateways resume at this one's cursors, and count from them if a journal is lost, so these must not lag.
+      ...(config.members.length > 1 && { syncMs: SHARED_SYNC_MS }),
       onSync: () => this.retimer.flush(),
     });
     this.buffer = buffer;
