@@ -163,6 +163,10 @@ class Gateway {
         const isUnwanted = qos === 0 && !retain && this.#client.localFeed?.hasSubscribers(topic) === false;
         if (!isUnwanted) await this.#client.publish(topic, payload, { qos, retain });
       },
+      isInUse: (topic) => {
+        const { localFeed } = this.#client;
+        return localFeed === undefined || localFeed.hasSubscribers(topic) || localFeed.hasRetained(topic);
+      },
       devices: this.#fleet,
       inputs: createInputs(
         config.inputs,

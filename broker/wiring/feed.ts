@@ -92,6 +92,7 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
       onChange: () => {},
       hasSubscribers: (topic) =>
         connection.identity?.role !== 'gateway' || deps.isSubscribed(topic) || federation.isWanted(topic),
+      hasRetained: (topic) => connection.identity?.role !== 'gateway' || store.state.retained.has(topic),
       async request(request) {
         const { identity, stream } = connection;
         if (identity === undefined || !stream.isAccepted || stream.destroyed)

@@ -65,6 +65,12 @@ export function entityStateTopic(site: string, device: string): string {
   return `homeassistant/lattice/${objectId(site, device)}/state`;
 }
 
+/** A topic that subscribers to the device's discovery messages match. */
+export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm): string {
+  const id = objectId(site, device);
+  return form === 'openhab' ? `homeassistant/sensor/${id}/value/config` : `homeassistant/device/${id}/config`;
+}
+
 /** Filters that match a device's discovery topics in either form, and its latest values. */
 export function discoveryFilters(site: string, device: string): string[] {
   const id = objectId(site, device);

@@ -131,6 +131,7 @@ export {
   type DiscoveryForm,
   discoveryFilters,
   discoveryMessages,
+  discoveryTopicLike,
   entityStateTopic,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';

@@ -17,7 +17,7 @@ import type { DurableLog } from '../../core/wal/index.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import { DecodedPublisher, DeviceRegistry, Discovery, type DiscoveryOptions } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
 import { isCounted, type Readable, RecordBuffer, type Slice, syncOptionsOf } from '../pipeline/buffer/index.ts';
@@ -83,6 +83,7 @@ export interface ReadingsOptions {
   letters: DeadLetterStore;
   /** QoS 1 by default; rejects while the broker is away. */
   publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
+  isInUse?: DiscoveryOptions['isInUse'];
   /** Told what devices say that this gateway owns. */
   devices: DeviceNotes;
   /** Decodes topics outside `mesh/v1`. */
@@ -159,6 +160,7 @@ export class Readings {
     this.discovery = new Discovery({
       ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
       publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
+      isInUse: options.isInUse,
       retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
       shared: {
         get: (site, device) => devices.state?.devices.get(site, device),

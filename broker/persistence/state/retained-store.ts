@@ -119,6 +119,10 @@ export class RetainedStore {
     return () => this.#listeners.delete(listener);
   }
 
+  has(topic: string): boolean {
+    return this.#bytesAt(topic) > 0;
+  }
+
   /** Whether an entry would win over what is there. */
   wins(entry: Pick<Retained, 'topic' | 'stampMs' | 'stampBroker'>): boolean {
     const present = this.#entries.get(entry.topic);
@@ -189,6 +193,9 @@ export class RetainedStore {
       return false;
     }
     this.#bytes += chargedBytes(entry) - this.#bytesAt(entry.topic);
+    // A view would keep its whole record, or Node's 8 KiB pool, in memory.
+    if (entry.payload.buffer.byteLength > 2 * entry.payload.length)
+      entry.payload = Buffer.from(new Uint8Array(entry.payload).buffer);
     // Deletions stand in their order, by which a restart finds the oldest.
     if (!isLive) this.#entries.delete(entry.topic);
     this.#entries.set(entry.topic, entry);

@@ -16,6 +16,8 @@ export interface LocalFeed {
   request(request: FeedRequest): Promise<FeedResult>;
   /** False if a message on the topic would reach only gateways' shard subscriptions here. Always true for a client that is no gateway. */
   hasSubscribers(topic: string): boolean;
+  /** Always true for a client that is no gateway. */
+  hasRetained(topic: string): boolean;
   /** Set by the client. Called when the reachable brokers or this broker's clock eras change. */
   onChange: () => void;
 }

@@ -1,7 +1,7 @@
 import type { LiveDevice } from './live-device.ts';
 
 /** Each queue's bit in `LiveDevice.queues`. */
-const BITS = { announce: 1, state: 2, stale: 4, save: 8 } as const;
+const BITS = { announce: 1, state: 2, stale: 4, save: 8, deferred: 16 } as const;
 /** Twice the registry's limit. At this length, devices that have left the registry are dropped. */
 const LENGTH_MAX = 40_000;
 

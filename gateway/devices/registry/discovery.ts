@@ -1,4 +1,9 @@
-import { type DiscoveryForm, discoveryMessages, entityStateTopic } from '../../../core/protocol/index.ts';
+import {
+  type DiscoveryForm,
+  discoveryMessages,
+  discoveryTopicLike,
+  entityStateTopic,
+} from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { DeviceRegistry } from './device-registry.ts';
@@ -9,6 +14,8 @@ import { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
 const GATHER_MS = 500;
 /** Devices announced per round, so that a thousand at once do not crowd out readings. */
 const PER_ROUND_MAX = 200;
+/** A larger fleet is announced only on demand, since each device costs every broker about 3 KB of retained messages. */
+const UNASKED_DEVICES_MAX = 1_000;
 
 export interface DiscoveryOptions extends EntityStatesOptions {
   registry: DeviceRegistry;
@@ -16,6 +23,8 @@ export interface DiscoveryOptions extends EntityStatesOptions {
   shared?: { get(site: string, device: string): DeviceEntry | undefined; owned(): DeviceEntry[] };
   softwareVersion: string;
   form: DiscoveryForm;
+  /** Whether the topic has a subscriber or a retained message. Default: always. */
+  isInUse?: ((topic: string) => boolean) | undefined;
 }
 
 /**
@@ -25,6 +34,8 @@ export interface DiscoveryOptions extends EntityStatesOptions {
 export class Discovery {
   readonly #options: DiscoveryOptions;
   readonly #pending = new DeviceQueue('announce');
+  /** Devices that wait for a subscriber; each round checks some of them. */
+  readonly #deferred = new DeviceQueue('deferred');
   /** Devices whose messages are to be cleared. */
   readonly #removed: LiveDevice[] = [];
   readonly #states: EntityStates;
@@ -42,8 +53,8 @@ export class Discovery {
   }
 
   noteDescribed(device: LiveDevice): void {
-    if (!isAnnounced(device)) return;
-    this.#pending.add(device);
+    if (!isAnnounced(device) || this.#deferred.has(device)) return;
+    (this.#isWanted(device) ? this.#pending : this.#deferred).add(device);
     this.#timer.arm();
   }
 
@@ -54,7 +65,7 @@ export class Discovery {
 
   /** `change` has the CHANGE bits. */
   noteValues(device: LiveDevice, change: number): void {
-    if (change === 0 || !isAnnounced(device)) return;
+    if (change === 0 || !isAnnounced(device) || this.#deferred.has(device)) return;
     this.#states.schedule(device, (change & CHANGE.toggle) !== 0);
   }
 
@@ -79,13 +90,20 @@ export class Discovery {
   /** What changes meanwhile, or could not be published, is left for the next round. */
   async #round(): Promise<void> {
     const removed = this.#removed.splice(0, PER_ROUND_MAX);
+    for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.noteDescribed(device);
     const changed = this.#pending.take(PER_ROUND_MAX - removed.length);
-    if (this.#removed.length + this.#pending.size > 0) this.#timer.arm();
+    if (this.#removed.length + this.#pending.size + this.#deferred.size > 0) this.#timer.arm();
     await Promise.all([
       ...removed.map((device) => this.#clear(device).catch(() => this.noteRemoved(device))),
       ...changed.map((device) => this.#announce(device).catch(() => this.noteDescribed(device))),
     ]);
     await this.#states.flush();
+  }
+
+  #isWanted({ row }: LiveDevice): boolean {
+    const { registry, isInUse, form } = this.#options;
+    if (isInUse === undefined || registry.size <= UNASKED_DEVICES_MAX) return true;
+    return isInUse(entityStateTopic(row.site, row.device)) || isInUse(discoveryTopicLike(row.site, row.device, form));
   }
 
   async #announce(device: LiveDevice): Promise<void> {

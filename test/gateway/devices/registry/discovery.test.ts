@@ -5,7 +5,7 @@ import { liveRegistry } from './live-registry.ts';
 
 const STATE = 'homeassistant/lattice/lattice_home_d1/state';
 
-function setUp() {
+function setUp(isInUse?: (topic: string) => boolean) {
   const clock = new VirtualClock();
   const published: { topic: string; payload: Record<string, unknown> }[] = [];
   const states: [values: unknown, retain: boolean][] = [];
@@ -20,6 +20,7 @@ function setUp() {
     registry,
     softwareVersion: '1.2.3',
     form: 'home-assistant',
+    isInUse,
     publish: async (topic, payload, retain) => {
       if (failures-- > 0) throw new Error('not connected');
       if (topic === STATE) states.push([JSON.parse(payload), retain]);
@@ -41,6 +42,21 @@ let stop = (): void => {};
 afterEach(() => stop());
 
 describe('Discovery', () => {
+  it('announces the devices of a large fleet once their topics are in use, with their latest values', async () => {
+    let isSubscribed = false;
+    const { note, published, states, round } = setUp((topic) => isSubscribed && topic.endsWith('/config'));
+    for (let at = 0; at < 1_000; at++) note({ temperature: 20 }, { device: `early-${at}` });
+    note({ temperature: 21 });
+    const configs = () => published.filter(({ topic }) => topic.endsWith('/config')).length;
+    for (let rounds = 0; rounds < 8; rounds++) await round();
+    note({ temperature: 22 }, { atMs: 2 });
+    await round();
+    expect([configs(), states]).toEqual([1_000, []]);
+    isSubscribed = true;
+    await round();
+    expect([configs(), states]).toEqual([1_001, [[{ temperature: 22 }, true]]]);
+  });
+
   it('announces a device once for all metrics that come together, and again when there is a new one', async () => {
     const { note, published, round } = setUp();
     note({ temperature: 20 });

@@ -17,6 +17,7 @@ async function startConsumer(isOnlyGateway: boolean) {
     brokerId: 'b1',
     onChange: () => {},
     hasSubscribers: () => true,
+    hasRetained: () => true,
     async request(request) {
       seen.requests.push(request.type);
       const result = origin.answer(request);
