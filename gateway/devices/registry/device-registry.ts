@@ -64,15 +64,12 @@ export class DeviceRegistry {
       if (flags & FLAGS.removed) continue;
       const device = this.#deviceOf((batch.shapes[index] as Shape).device);
       const seenMs = (flags & FLAGS.history ? batch.tsMs : batch.receivedMs)[index] as number;
-      let change: number;
       // What a standby kept arrives behind newer readings. A live reading is the newest even if the clock was set back.
-      if (!(flags & FLAGS.live) && device.wasSeenAfter(seenMs)) change = device.fill(batch, index);
-      else {
-        if (device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
-        change = device.update(batch, index, seenMs);
-        listener.onNewest?.(device, change, batch, index);
-      }
+      const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
+      if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
+      const change = isNewest ? device.update(batch, index, seenMs) : device.fill(batch, index);
       if (change & CHANGE.names) listener.onDescribed?.(device);
+      if (isNewest) listener.onNewest?.(device, change, batch, index);
     }
     this.#limit();
   }
