@@ -297,6 +297,7 @@ class Gateway {
       }),
       devices: () => this.#fleet.devices(registry.entries()),
       device: (site, device) => this.#fleet.device(site, device, registry.get(site, device)),
+      timestampOf: (entry) => registry.timestampOf(entry),
       shared: this.#fleet.shared,
       query: (text) => this.#fleet.query(text),
       agreement: this.#site.agreement,

@@ -35,6 +35,8 @@ export interface ApiOptions {
   health: () => Pick<GatewayStatus, 'id' | 'brokerUp' | 'storeUp' | 'problems'>;
   devices: () => Iterable<DeviceEntry>;
   device: (site: string, device: string) => DeviceEntry | undefined;
+  /** Of an entry's last reading, where this gateway knows it. */
+  timestampOf?: (entry: DeviceEntry) => number | undefined;
   /** The state that the gateways share, whose versions clients get and hand back. */
   shared?: SessionState | undefined;
   /** Answers a question about the whole fleet. Throws QUERY_INVALID. */
@@ -97,7 +99,9 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (options.shared !== undefined) keepSessions(app, options.shared);
   app.get('/status', () => options.status());
   app.get<{ Querystring: { all?: string } }>('/devices', ({ query }) =>
-    [...options.devices()].slice(0, query.all === 'true' ? undefined : DEVICES_MAX),
+    query.all === 'true'
+      ? Array.from(options.devices(), (entry) => ({ ...entry, tsMs: options.timestampOf?.(entry) }))
+      : [...options.devices()].slice(0, DEVICES_MAX),
   );
   app.get<{ Params: { site: string; device: string } }>('/devices/:site/:device', async (request, reply) => {
     const { site, device } = request.params;

@@ -14,6 +14,7 @@ const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: 
   site: z.string(),
   device: z.string(),
   lastSeenMs: z.number().optional(),
+  tsMs: z.number().optional(),
   input: z.string().optional(),
   metrics: decodedSchema.shape.values,
 });

@@ -36,6 +36,7 @@ export interface DeviceDetails {
 /** What the gateways remember of a device. */
 export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta'> {
   lastSeenMs?: number | undefined;
+  tsMs?: number | undefined;
 }
 
 interface Device {
@@ -49,8 +50,9 @@ interface Device {
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
-  /** Whether a reading, or an availability or meta, has arrived since the console last subscribed to readings. */
-  hasLiveReading: boolean;
+  /** The metrics that have arrived since the console last subscribed to readings; undefined before the first reading. */
+  liveMetrics: Set<string> | undefined;
+  /** Whether an availability or meta has arrived since then. */
   hasLiveReport: boolean;
   values: Record<string, MetricValue | null>;
   /** The values of the last reading alone. */
@@ -94,7 +96,7 @@ export class DeviceTable {
   resume(): void {
     this.#rate = new RateMeter();
     for (const device of this.#devices.values()) {
-      device.hasLiveReading = false;
+      device.liveMetrics = undefined;
       device.hasLiveReport = false;
       device.spark = new Spark();
     }
@@ -111,21 +113,22 @@ export class DeviceTable {
     const device = this.#device(id, now);
     this.#rate.add(now.monotonicMs, readings);
     // The time since a restored reading may span readings that the console missed.
-    if (device.seen !== undefined && device.hasLiveReading)
+    if (device.seen !== undefined && device.liveMetrics !== undefined)
       device.intervalMs = meanInterval(device.intervalMs, now.monotonicMs - device.seen.monotonicMs);
-    device.hasLiveReading = true;
     device.seen = now;
     device.tsMs = ts;
     device.lastValues = values;
     device.readings += readings;
     mergeValues(device, values, units);
+    device.liveMetrics ??= new Set();
+    for (const name in values) if (Object.hasOwn(device.values, name)) device.liveMetrics.add(name);
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
     const sparkValue = device.sparkMetric === undefined ? undefined : values[device.sparkMetric];
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
   }
 
   /** Adds what the console has not seen itself; live messages take precedence. */
-  restore(id: string, { lastSeenMs, values, units, availability, meta }: LastReading, now: Instant): void {
+  restore(id: string, { lastSeenMs, tsMs, values, units, availability, meta }: LastReading, now: Instant): void {
     if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
     const device = this.#device(id, now);
     device.meta = device.hasLiveReport ? (device.meta ?? meta) : (meta ?? device.meta);
@@ -134,14 +137,17 @@ export class DeviceTable {
       : (availability ?? device.availability);
     this.#renamed(device);
     if (lastSeenMs === undefined) return;
-    const isNewer = !device.hasLiveReading && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
+    const { liveMetrics } = device;
+    const isNewer = liveMetrics === undefined && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
     if (isNewer) {
       device.seen = { wallMs: lastSeenMs, monotonicMs: now.monotonicMs - Math.max(0, now.wallMs - lastSeenMs) };
-      device.tsMs = undefined;
+      device.tsMs = tsMs;
       device.lastValues = {};
     }
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
-    const added = Object.entries(values).filter(([name]) => isNewer || !Object.hasOwn(device.values, name));
+    // A live reading may omit a metric that changed while the console was paused.
+    const isOutdated = (name: string): boolean => (liveMetrics === undefined ? isNewer : !liveMetrics.has(name));
+    const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
     device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
@@ -249,7 +255,7 @@ export class DeviceTable {
         tsMs: undefined,
         intervalMs: undefined,
         readings: 0,
-        hasLiveReading: false,
+        liveMetrics: undefined,
         hasLiveReport: false,
         values: {},
         lastValues: {},

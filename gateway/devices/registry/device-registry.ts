@@ -56,6 +56,12 @@ export class DeviceRegistry {
     return this.find(site, device)?.entry();
   }
 
+  /** The timestamp of the entry's last reading; undefined unless this process ingested it. */
+  timestampOf({ site, device, lastSeenMs }: DeviceEntry): number | undefined {
+    const known = this.find(site, device);
+    return lastSeenMs !== undefined && known?.wasSeenAfter(lastSeenMs - 1) ? known.tsMs : undefined;
+  }
+
   /** Throws READING_SCHEMA for a new shape that brings more metric names than a device may have. */
   noteBatch(batch: ReadingBatch, from: number, to: number): void {
     const listener = this.#listener;

@@ -53,6 +53,8 @@ export class LiveDevice {
   queues = 0;
   /** When its values were last written to the CRDT state, by the monotonic clock. */
   savedMs = Number.NEGATIVE_INFINITY;
+  /** The timestamp of its newest reading. */
+  tsMs = Number.NaN;
   // A field that is always a number is updated without an allocation.
   #seenMs = Number.NEGATIVE_INFINITY;
   // These grow by `concat`, since `push` would reserve 16 more elements in each device.
@@ -87,6 +89,7 @@ export class LiveDevice {
     const at = batch.valueAt[index] as number;
     let change = 0;
     this.#seenMs = seenMs;
+    this.tsMs = batch.tsMs[index] as number;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
       if (shape.kinds[field] !== 'number' || ((bits[slot] as number) | UNSAVED) !== NEW_NUMBER) {

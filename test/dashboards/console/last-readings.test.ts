@@ -84,3 +84,21 @@ it('replaces what the console saw before it paused', async () => {
   expect(devices.row('a', now())).toMatchObject({ state: 'online', tsMs: null, values: { t: 1, h: 2 } });
   expect(devices.row('plug', now())).toMatchObject({ state: 'offline', lastSeenMs: null });
 });
+
+it('replaces an outdated metric that the first live readings omit', async () => {
+  const { devices, read, now, pass, entry } = started();
+  devices.decoded('a', { readings: 1, values: { t: 5, door: 'closed' } }, now());
+  devices.resume();
+  devices.decoded('a', { readings: 1, values: { t: 6 } }, now());
+  devices.decoded('a', { readings: 1, values: { h: 7 } }, now());
+  read.mockResolvedValue([{ ...entry('a'), metrics: { t: 1, h: 2, door: 'open' } }]);
+  await pass(0);
+  expect(devices.row('a', now())?.values).toEqual({ t: 6, h: 7, door: 'open' });
+});
+
+it('takes the timestamp of a missed reading from the gateway', async () => {
+  const { devices, read, now, pass, entry } = started();
+  read.mockResolvedValue([{ ...entry('a'), tsMs: 77 }]);
+  await pass(0);
+  expect(devices.row('a', now())?.tsMs).toBe(77);
+});

@@ -98,7 +98,8 @@ export const GATEWAY: Api = {
     },
     'GET /metrics': METRICS_ROUTE,
     'GET /devices': {
-      summary: 'List devices with their latest values: the first 1,000, unless `all=true`.',
+      summary:
+        'List devices with their latest values: the first 1,000, unless `all=true`, which also adds `tsMs` where known.',
       query: z.object({ all: z.boolean().optional() }),
       response: z.array(device),
     },

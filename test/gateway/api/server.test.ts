@@ -50,7 +50,8 @@ beforeEach(async () => {
     },
     health: () => ({ id: status.id, brokerUp: status.brokerUp, storeUp: status.storeUp, ...health }),
     gaps: { gaps: async () => [], acknowledgeGaps: async (ids) => [...ids] },
-    devices: () => [],
+    devices: () => [{ site: 'home', device: 'd', availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} }],
+    timestampOf: () => 7,
     device: () => undefined,
     agreement: undefined,
     clock: new VirtualClock(),
@@ -72,6 +73,11 @@ describe('the API of a gateway', () => {
       expect(response.statusCode).toBe(problems.length === 0 ? 200 : 503);
     },
   );
+
+  it('lists all devices with the timestamp of their last reading', async () => {
+    const response = await api.inject({ url: '/devices?all=true', headers: as('console', 'console') });
+    expect(response.json()).toMatchObject([{ device: 'd', lastSeenMs: 9, tsMs: 7 }]);
+  });
 
   it('lets only an operator acknowledge gaps', async () => {
     const post = (headers: Record<string, string>, ids: unknown) =>

@@ -82,3 +82,12 @@ it.each([1, 2, 3])('holds what merging the readings as objects gives, seed %i', 
     expect({ values, seenMs }).toEqual(model);
   }
 });
+
+it('gives the timestamp of a last reading only if it ingested that reading', () => {
+  const { registry, note } = liveRegistry();
+  note({ n: 1 }, { atMs: 500 });
+  const entry = registry.get('home', 'd1')!;
+  expect(registry.timestampOf(entry)).toBe(500);
+  expect(registry.timestampOf({ ...entry, lastSeenMs: 501 })).toBeUndefined();
+  expect(registry.timestampOf({ ...entry, device: 'other' })).toBeUndefined();
+});
