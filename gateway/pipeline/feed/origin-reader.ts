@@ -22,6 +22,8 @@ export interface OriginReaderOptions {
   buffer: Pick<RecordBuffer, 'end'>;
   /** Between two fetches once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
+  /** No other gateway commits cursors or waits for sequence numbers. */
+  isOnlyGateway: boolean;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
@@ -124,14 +126,15 @@ export class OriginReader {
   }
 
   async #follow(journal: Journal, signal: AbortSignal, stopped: AbortSignal): Promise<void> {
-    const { client, clock, owns, intervalMs } = this.#options;
+    const { client, clock, owns, intervalMs, isOnlyGateway } = this.#options;
     const owned = journal.partitions.filter(({ shard }) => owns(shard));
     for (const partition of owned) this.#attach(partition);
     const pacer = new FetchPacer(clock, intervalMs);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
-      const waitMs = client.localOrigin === this.#origin ? FEED_WAIT_MS_MAX : WAIT_MS;
+      // Alerting needs a recent `caughtUpMs`. Health reports end a lone gateway's poll; with peers they may be in a peer's shards.
+      const waitMs = isOnlyGateway && client.localOrigin === this.#origin ? FEED_WAIT_MS_MAX : WAIT_MS;
       const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs } as const;
       const requestedMs = Math.round(clock.wallMs());
       const batch = await client.request(request, waitMs + this.#timeoutMs, signal);

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import type { LocalFeed } from '../../../../core/net/mqtt/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock, waitAtMost } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
 import { MemoryLog } from '../../../broker/support/memory-log.ts';
@@ -21,8 +21,8 @@ async function startConsumer(isOnlyGateway: boolean) {
     async request(request) {
       seen.requests.push(request.type);
       const result = origin.answer(request);
-      if (result.type !== 'batch' || result.messages.length > 0) return result;
-      await published.promise;
+      if (request.type !== 'fetch' || result.type !== 'batch' || result.messages.length > 0) return result;
+      await waitAtMost(clock, request.waitMs, published.promise);
       return origin.answer(request);
     },
   };
@@ -30,6 +30,7 @@ async function startConsumer(isOnlyGateway: boolean) {
   const takeBatch = async (): Promise<void> => {
     buffer.end++;
   };
+  const delivery = new Delivery();
   const consumer = new FeedConsumer({
     site: 'home',
     gateway: 'g1',
@@ -38,7 +39,7 @@ async function startConsumer(isOnlyGateway: boolean) {
     isOnlyGateway,
     intervalMs: 500,
     log: pino({ level: 'silent' }),
-    delivery: new Delivery(),
+    delivery,
     client: new FeedClient(
       clock,
       () => Promise.reject(new Error('published')),
@@ -69,7 +70,7 @@ async function startConsumer(isOnlyGateway: boolean) {
     published = Promise.withResolvers();
   };
   await run(2);
-  return { origin, local, seen, run, publish };
+  return { clock, delivery, origin, local, seen, run, publish };
 }
 
 it('a lone gateway rests until a message arrives, and again once that is committed', async () => {
@@ -91,5 +92,16 @@ it('a resting gateway reloads the origins and their state when the broker report
 
 it('a gateway with peers keeps its rounds, which send them sequence numbers', async () => {
   const { run } = await startConsumer(false);
-  expect(await run(10)).toEqual({ requests: ['origins', 'state'], rounds: 20 });
+  const { requests, rounds } = await run(10);
+  expect(requests.filter((type) => type !== 'fetch')).toEqual(['origins', 'state']);
+  expect(rounds).toBe(20);
+});
+
+it('a gateway with peers stays caught up while its own broker has nothing for its shards', async () => {
+  const { clock, delivery, run } = await startConsumer(false);
+  for (let second = 0; second < 30; second++) {
+    await run(1);
+    // Beyond this, alerting takes its shards for unread.
+    expect(clock.wallMs() - (delivery.journals.current('b1')?.caughtUpMs ?? 0)).toBeLessThan(12_000);
+  }
 });
