@@ -2,13 +2,12 @@ import { statfs } from 'node:fs/promises';
 import { SHARD_COUNT } from '../../core/protocol/index.ts';
 import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import { isCaughtUp } from '../pipeline/accounting/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { FleetParts } from './fleet.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
 
-/** Two long polls of an idle feed. */
-const CAUGHT_UP_MS = 12_000;
 const LOW_WEAR_FACTOR = 10;
 /** For the feed's fetch and the replication of the shared state. */
 const SEEN_SLACK_MS = 2_000;
@@ -38,14 +37,13 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     report: async () => {
       const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');
       const read = journals.filter(({ state }) => state === 'up');
-      const isCaughtUp =
-        read.length > 0 && read.every(({ caughtUpMs = 0 }) => clock.wallMs() - caughtUpMs < CAUGHT_UP_MS);
+      const isCurrent = read.length > 0 && read.every((journal) => isCaughtUp(journal, clock.wallMs()));
       const gaps = delivery
         .status(owns)
         .gaps.sort((a, b) => b.toMs - a.toMs)
         .slice(0, LOSSES_MAX);
       return {
-        currentShards: isCaughtUp ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
+        currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
         isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
         diskPercent: await diskPercent(config.dataDir),

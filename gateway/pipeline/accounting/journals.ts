@@ -20,7 +20,17 @@ export interface Journal {
   state: OriginDelivery['state'];
   /** When this gateway last read to the end, or else first saw it. If the journal is lost, the gap starts here. */
   caughtUpMs: number | undefined;
+  /** When a poll at the end of a journal in this process ended, or is due to. A new message ends it at once. */
+  polledMs?: number;
   readonly partitions: readonly Partition[];
+}
+
+/** Two long polls of another node's idle feed. */
+const CAUGHT_UP_MS = 12_000;
+
+/** Whether no backlog waits in the journal. */
+export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: number): boolean {
+  return nowMs - Math.max(caughtUpMs, polledMs) < CAUGHT_UP_MS;
 }
 
 /** Beyond this the oldest lost journal is forgotten, with its counts. */

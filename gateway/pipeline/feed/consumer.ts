@@ -7,6 +7,8 @@ import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
 export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited' | 'onBatch'> {
   client: FeedClient;
+  /** No other gateway commits cursors or waits for sequence numbers. */
+  isOnlyGateway: boolean;
   buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
   /** Every buffer record below this position is settled in the store, and durable in the buffer. */
   settledPosition: () => number;

@@ -22,8 +22,6 @@ export interface OriginReaderOptions {
   buffer: Pick<RecordBuffer, 'end'>;
   /** Between two fetches once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
-  /** No other gateway commits cursors or waits for sequence numbers. */
-  isOnlyGateway: boolean;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
@@ -126,18 +124,22 @@ export class OriginReader {
   }
 
   async #follow(journal: Journal, signal: AbortSignal, stopped: AbortSignal): Promise<void> {
-    const { client, clock, owns, intervalMs, isOnlyGateway } = this.#options;
+    const { client, clock, owns, intervalMs } = this.#options;
     const owned = journal.partitions.filter(({ shard }) => owns(shard));
     for (const partition of owned) this.#attach(partition);
     const pacer = new FetchPacer(clock, intervalMs);
+    let hasMore = owned.some(({ received, offset }) => received > offset);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
-      // Alerting needs a recent `caughtUpMs`. Health reports end a lone gateway's poll; with peers they may be in a peer's shards.
-      const waitMs = isOnlyGateway && client.localOrigin === this.#origin ? FEED_WAIT_MS_MAX : WAIT_MS;
+      const isLocal = client.localOrigin === this.#origin;
+      const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
       const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs } as const;
       const requestedMs = Math.round(clock.wallMs());
+      const isAtEnd: boolean = isLocal && !hasMore;
+      if (isAtEnd) journal.polledMs = requestedMs + waitMs;
       const batch = await client.request(request, waitMs + this.#timeoutMs, signal);
+      if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted) return;
       // The journal also trims what another owner has committed, which is no loss.
@@ -146,7 +148,8 @@ export class OriginReader {
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;
       pacer.note(batch.messages);
-      if (batch.hasMore) continue;
+      hasMore = batch.hasMore;
+      if (hasMore) continue;
       journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
       await delay(clock, pacer.pauseMs(), signal);

@@ -2,8 +2,8 @@ import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import type { LocalFeed } from '../../../../core/net/mqtt/index.ts';
-import { VirtualClock, waitAtMost } from '../../../../core/time/index.ts';
-import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
+import { Delivery, isCaughtUp, type Journal } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
 import { MemoryLog } from '../../../broker/support/memory-log.ts';
 import { TestOrigin } from './support.ts';
@@ -11,7 +11,7 @@ import { TestOrigin } from './support.ts';
 /** A consumer whose broker is in the same process, once its start is over. */
 async function startConsumer(isOnlyGateway: boolean) {
   const [clock, origin] = [new VirtualClock(), new TestOrigin()];
-  const seen = { requests: [] as string[], rounds: 0, settledPosition: 0 };
+  const seen = { requests: [] as string[], rounds: 0, settledPosition: 0, ingested: Promise.resolve() };
   let published = Promise.withResolvers<void>();
   const local: LocalFeed = {
     brokerId: 'b1',
@@ -21,13 +21,14 @@ async function startConsumer(isOnlyGateway: boolean) {
     async request(request) {
       seen.requests.push(request.type);
       const result = origin.answer(request);
-      if (request.type !== 'fetch' || result.type !== 'batch' || result.messages.length > 0) return result;
-      await waitAtMost(clock, request.waitMs, published.promise);
+      if (result.type !== 'batch' || result.messages.length > 0) return result;
+      await published.promise;
       return origin.answer(request);
     },
   };
   const buffer = { end: 0, log: new MemoryLog(), sync: async () => {} };
   const takeBatch = async (): Promise<void> => {
+    await seen.ingested;
     buffer.end++;
   };
   const delivery = new Delivery();
@@ -70,7 +71,8 @@ async function startConsumer(isOnlyGateway: boolean) {
     published = Promise.withResolvers();
   };
   await run(2);
-  return { clock, delivery, origin, local, seen, run, publish };
+  const isCurrent = (): boolean => isCaughtUp(delivery.journals.current('b1') as Journal, clock.wallMs());
+  return { origin, local, seen, run, publish, isCurrent };
 }
 
 it('a lone gateway rests until a message arrives, and again once that is committed', async () => {
@@ -92,16 +94,22 @@ it('a resting gateway reloads the origins and their state when the broker report
 
 it('a gateway with peers keeps its rounds, which send them sequence numbers', async () => {
   const { run } = await startConsumer(false);
-  const { requests, rounds } = await run(10);
-  expect(requests.filter((type) => type !== 'fetch')).toEqual(['origins', 'state']);
-  expect(rounds).toBe(20);
+  expect(await run(10)).toEqual({ requests: ['origins', 'state'], rounds: 20 });
 });
 
-it('a gateway with peers stays caught up while its own broker has nothing for its shards', async () => {
-  const { clock, delivery, run } = await startConsumer(false);
-  for (let second = 0; second < 30; second++) {
-    await run(1);
-    // Beyond this, alerting takes its shards for unread.
-    expect(clock.wallMs() - (delivery.journals.current('b1')?.caughtUpMs ?? 0)).toBeLessThan(12_000);
-  }
+it('a resting gateway counts as caught up, and one that cannot ingest does not', async () => {
+  const { seen, run, publish, isCurrent } = await startConsumer(true);
+  await run(40);
+  expect(isCurrent()).toBe(true);
+  const stall = Promise.withResolvers<void>();
+  onTestFinished(() => stall.resolve());
+  seen.ingested = stall.promise;
+  publish();
+  await run(1);
+  expect(isCurrent()).toBe(true);
+  await run(12);
+  expect(isCurrent()).toBe(false);
+  stall.resolve();
+  await run(2);
+  expect(isCurrent()).toBe(true);
 });
