@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 
 const MARKER = '--heap-growing-percent=30';
 /** With so small a young generation, waking helper threads costs more CPU than they save. */
-const SERIAL_SCAVENGE = '--no-parallel-scavenge';
+const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
 /** glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). */
 const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576' };
 
@@ -19,6 +19,6 @@ export function execWithSmallMemory() {
   const young = env['NODE_OPTIONS']?.includes('semi-space')
     ? []
     : ['--min-semi-space-size=2', '--max-semi-space-size=8'];
-  const flags = [MARKER, ...young, SERIAL_SCAVENGE, '--disable-warning=ExperimentalWarning', ...execArgv];
+  const flags = [MARKER, ...young, ...FEW_THREADS, '--disable-warning=ExperimentalWarning', ...execArgv];
   process.execve?.(execPath, [execPath, ...flags, ...argv.slice(1)], { ...MALLOC, ...env });
 }

@@ -7,9 +7,9 @@ const CHECK_INTERVAL_MS = 1_000;
 const BUSY_SHARE_MIN = 0.3;
 /** A burst, such as a fleet that reconnects, must not leave a large heap behind. */
 const BUSY_CHECKS_MIN = 5;
-/** How far the old generation may grow between two full collections: by this share, or under load by this much if that is more. */
-const QUIET_PERCENT = 30;
-const BUSY_BYTES = 48 * 1024 * 1024;
+/** How far the old generation may grow between two full collections. V8 takes a share of its size. */
+const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
+const PERCENT_MIN = 8;
 
 export interface HeapGrowthPorts {
   clock: Clock;
@@ -29,16 +29,15 @@ export function growHeapWhenBusy({
   heapBytes = () => getHeapStatistics().used_heap_size,
   setFlags = setFlagsFromString,
 }: HeapGrowthPorts): Timer {
-  let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), isBusy: false };
+  let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), flags: '' };
   let busyChecks = 0;
   return repeat(clock, CHECK_INTERVAL_MS, () => {
     const now = { atMs: clock.monotonicMs(), activeMs: activeMs() };
     busyChecks = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs) ? busyChecks + 1 : 0;
     const isBusy = busyChecks >= BUSY_CHECKS_MIN;
-    if (isBusy || last.isBusy) {
-      const percent = Math.max(QUIET_PERCENT, isBusy ? Math.round((100 * BUSY_BYTES) / heapBytes()) : 0);
-      setFlags(`--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`);
-    }
-    last = { ...now, isBusy };
+    const percent = Math.max(PERCENT_MIN, Math.round((100 * GROWTH_BYTES[isBusy ? 'busy' : 'quiet']) / heapBytes()));
+    const flags = `--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`;
+    if (flags !== last.flags) setFlags(flags);
+    last = { ...now, flags };
   });
 }

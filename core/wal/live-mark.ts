@@ -14,6 +14,7 @@ export class LiveMark {
   readonly #stopped = new AbortController();
   #file: LogFile | undefined;
   #pendingEnd: number | undefined;
+  #writtenMs = Number.NEGATIVE_INFINITY;
   #writing: Promise<void> | undefined;
 
   constructor(options: { fs: LogFs; directory: string; clock: Clock; machineBoot: string }) {
@@ -37,6 +38,9 @@ export class LiveMark {
   async #write(): Promise<void> {
     const { fs, directory, clock, machineBoot } = this.#options;
     while (this.#pendingEnd !== undefined) {
+      const waitMs = this.#writtenMs + INTERVAL_MS - clock.monotonicMs();
+      if (waitMs > 0) await delay(clock, waitMs, this.#stopped.signal);
+      this.#writtenMs = clock.monotonicMs();
       const mark = encodeEndMark({ state: 'open', end: this.#pendingEnd, machineBoot });
       this.#pendingEnd = undefined;
       try {
@@ -45,7 +49,6 @@ export class LiveMark {
       } catch {
         // An older mark only detects less.
       }
-      await delay(clock, INTERVAL_MS, this.#stopped.signal);
     }
     this.#writing = undefined;
   }

@@ -62,7 +62,7 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
 
 /** For `RecordBuffer`. A group is a fraction of a segment, so that the limits can act between two. */
 export const syncOptionsOf = (config: BufferConfig): { syncMs: number; groupBytesMax: number } => ({
-  syncMs: config.wear === 'low' ? 10_000 : 2_000,
+  syncMs: config.wear === 'low' ? 10_000 : 5_000,
   groupBytesMax: segmentBytesOf(config) / 4,
 });
 

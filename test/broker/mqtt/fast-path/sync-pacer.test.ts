@@ -31,7 +31,7 @@ describe('readings at sensor pace', () => {
   it('share one record per interval, and are acknowledged only after its sync', async () => {
     const { clock, journal, first, second, recordsWith, gather } = await fleet();
     await gather(first, 0);
-    clock.advance(199);
+    clock.advance(249);
     await gather(second, 1);
     expect(recordsWith('paced')).toBe(0);
     journal.hold();
@@ -73,7 +73,7 @@ describe('readings at sensor pace', () => {
     const page = await PacketClient.open(port, { ...V4, ...login, password: Buffer.from(password) });
     await page.subscribe(topicOf(0));
     await gather(first, 0);
-    clock.advance(200);
+    clock.advance(250);
     expect((await page.message()).payload).toBe('paced');
   });
 });
