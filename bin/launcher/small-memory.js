@@ -18,7 +18,7 @@ export function execWithSmallMemory() {
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
   const young = env['NODE_OPTIONS']?.includes('semi-space')
     ? []
-    : ['--min-semi-space-size=2', '--max-semi-space-size=8'];
+    : ['--min-semi-space-size=2', '--max-semi-space-size=4'];
   const flags = [MARKER, ...young, ...FEW_THREADS, '--disable-warning=ExperimentalWarning', ...execArgv];
   process.execve?.(execPath, [execPath, ...flags, ...argv.slice(1)], { ...MALLOC, ...env });
 }

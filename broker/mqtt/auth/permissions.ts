@@ -6,6 +6,8 @@ import { isAwayFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
+/** The fast path remembers its decisions, so a sensor needs its ACL only a few times. Keeping it would cost 700 bytes a connection. */
+const UNCACHED_BUILDS = 3;
 
 export interface AccessPolicy {
   site: string;
@@ -20,6 +22,7 @@ export class Permissions {
   readonly #clientId: string;
   /** The user whose ACL narrows that of a console's connection. */
   readonly #viewer: Permissions | undefined;
+  #builds = 0;
   #built: { acl: Acl; version: number } | undefined;
 
   constructor(policy: AccessPolicy, identity: Identity, clientId: string) {
@@ -95,8 +98,9 @@ export class Permissions {
     const { site, acl: rules, directory } = this.#policy;
     const identity = this.#identity;
     const grants = directory.records.get(identity.username)?.acl ?? NO_GRANTS;
-    this.#built = { version, acl: buildAcl({ site, rules, identity, clientId: this.#clientId, grants }) };
-    return this.#built.acl;
+    const acl = buildAcl({ site, rules, identity, clientId: this.#clientId, grants });
+    if (++this.#builds > UNCACHED_BUILDS) this.#built = { version, acl };
+    return acl;
   }
 }
 

@@ -91,6 +91,14 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   if (tls === undefined && tlsPort !== undefined)
     throw new LatticeError('CONFIG_INVALID', 'listen.tlsPort needs tls.certFile and tls.keyFile.');
 
+  /** Outside `serveEither`, so that the connection keeps none of its closures alive. */
+  const servePlain = ({ socket, onChunk }: SharedRead, first: Buffer): void => {
+    let take: (chunk: Buffer) => void = () => {};
+    serve(socket, socket, { onChunk: (callback) => (take = callback) });
+    onChunk(take);
+    take(first);
+  };
+
   /** The first byte shows whether the client speaks TLS. */
   const serveEither = (acceptor: TlsAcceptor, { socket, onChunk }: SharedRead, isTlsOnly: boolean): void => {
     const refuse = (code: ErrorCode, message: string): void => {
@@ -100,19 +108,18 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     };
     const timeoutMs = limits.connectTimeoutMs;
     const timer = clock.setTimer(timeoutMs, () => refuse('CONNECT_TIMEOUT', `No CONNECT within ${timeoutMs} ms.`));
-    socket.once('close', () => timer.cancel());
+    const cancel = (): void => timer.cancel();
+    socket.on('close', cancel);
     onChunk((first) => {
-      timer.cancel();
+      cancel();
+      socket.off('close', cancel);
       if (isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), (secure) => serve(secure, secure));
       if (isTlsOnly) {
         const client = { address: socket.remoteAddress ?? 'unknown', ...loginNamesIn(first) };
         observer.loginRefused(client, new LatticeError('TLS_REQUIRED', 'The client connected without TLS.'));
         return refuse('TLS_REQUIRED', 'refused an unencrypted connection');
       }
-      let take: (chunk: Buffer) => void = () => {};
-      serve(socket, socket, { onChunk: (callback) => (take = callback) });
-      onChunk(take);
-      take(first);
+      servePlain({ socket, onChunk }, first);
     });
   };
 
