@@ -48,7 +48,8 @@ export class Trends {
       const source = devices.trendSource(device);
       if (source === undefined) continue;
       for (const { spanMs, bucketMs } of RANGES) {
-        const toMs = Math.ceil(source.lastSeenMs);
+        // The end of a range is exclusive.
+        const toMs = Math.floor(source.lastSeenMs) + 1;
         const range = { site, device, metric: source.metric, fromMs: Math.max(0, toMs - spanMs), toMs };
         const buckets = await store.buckets(range, bucketMs);
         devices.restoreTrend(device, buckets);
