@@ -10,7 +10,7 @@ export const stateConfigSchema = z.strictObject({
     .max(600_000)
     .default(1_000)
     .describe(
-      "Interval for sharing changed last values; ten times as long with `buffer.wear: low`. A lone gateway saves a device's changing numbers once in 30 intervals.",
+      "Interval for sharing changed last values; ten times as long with `buffer.wear: low`. A lone gateway saves a device's changing numbers every 30 s.",
     ),
   metricNamesMax: z
     .int()

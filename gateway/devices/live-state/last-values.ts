@@ -5,8 +5,8 @@ import { metricLeaf, SEEN_LEAF } from './places.ts';
 
 /** Above the registry's limit. At this many, all are written at once. */
 const PENDING_MAX = 25_000;
-/** Without a peer, a device whose numbers keep changing is written only once in this many intervals. */
-const ALONE_INTERVALS = 30;
+/** Without a peer, a device whose numbers keep changing is written only this often. More would cause false `silent` alerts after a crash. */
+const ALONE_MS = 30_000;
 
 export interface LastValuesOptions {
   clock: Clock;
@@ -75,8 +75,8 @@ export class LastValues {
   }
 
   #flushDue(): void {
-    const { clock, intervalMs, isAlone } = this.#options;
-    const dueMs = isAlone() ? clock.monotonicMs() - ALONE_INTERVALS * intervalMs : Number.POSITIVE_INFINITY;
+    const { clock, isAlone } = this.#options;
+    const dueMs = isAlone() ? clock.monotonicMs() - ALONE_MS : Number.POSITIVE_INFINITY;
     this.#write(this.#pending.takeIf(({ savedMs }) => savedMs <= dueMs));
     if (this.#pending.size > 0) this.#timer.arm();
   }
