@@ -41,8 +41,8 @@ const HELP = `npm run bench:fleet [-- OPTIONS]
 
 Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
 written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
-a hard limit of more than 10,100 open files. All of it takes about 20 minutes. Exits with 1 if a goal is missed, and with 2 if it
-cannot run.
+a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. All of it takes about 20 minutes, --quick about 5.
+It prints each goal beside its figure. Exits with 1 if one is missed, and with 2 if it cannot run.
 
 Loads
   peak-40k, peak-120k  1,000 devices on 20 connections, at that many readings a second
