@@ -147,11 +147,12 @@ export class Replica {
     return this.#lead !== NONE;
   }
 
-  /** It leads a group of one, has applied its whole log, and has no lease to expire: ticks would change nothing. */
+  /** It leads a group of one, has applied its whole log, and has no request to retry or lease to expire: ticks would change nothing. */
   get isIdle(): boolean {
     const { applied, book, isTakingCheckpoint } = this.#group;
     const isApplied = applied.index === this.#storage.lastIndex() && !isTakingCheckpoint;
-    return this.#isOnDuty && book.list.length === 1 && isApplied && this.#duties.isIdle === true;
+    const hasWork = this.#requests.size > 0 || this.#duties.isIdle !== true;
+    return this.#isOnDuty && book.list.length === 1 && isApplied && !hasWork;
   }
 
   get term(): number {

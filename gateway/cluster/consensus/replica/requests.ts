@@ -32,6 +32,11 @@ export class Requests {
     return this.#reads.confirmedSinceMs;
   }
 
+  /** Requests that wait, and need ticks to be retried or to time out. */
+  get size(): number {
+    return this.#proposals.size + this.#reads.size;
+  }
+
   propose(requests: readonly ProposedRequest[], tick: number): void {
     const admitted: ProposedRequest[] = [];
     for (const request of requests) if (!this.#hasNoRoom(request.id, admitted.length)) admitted.push(request);
@@ -140,7 +145,7 @@ export class Requests {
   /** `more` are about to be added. */
   #hasNoRoom(id: string, more = 0): boolean {
     const { requestsMax } = this.#options;
-    if (this.#proposals.size + this.#reads.size + more < requestsMax) return false;
+    if (this.size + more < requestsMax) return false;
     this.refuse(
       id,
       'COORDINATION_REJECTED',
