@@ -56,17 +56,18 @@ test('lines that are read slowly, time and again, do not fill the index of keys'
 
 test('a long body does not keep others waiting until all of it is read', async () => {
   const order: string[] = [];
-  const lines = Array.from({ length: 60_000 }, (_, n) => `m,s=${n % 7} a=${n / 3} ${n}`);
+  // Only lines that need the general parser, as these numbers do, are taken in turns.
+  const lines = Array.from({ length: 24_000 }, (_, n) => `m,s=${n % 7} a=${n}e-300 ${n}`);
   const long = write(`${lines.join('\n')}\nbroken\nm a="text" 1`).then((outcome) => {
     order.push('long');
     return outcome;
   });
   await new Promise((resolve) => setImmediate(resolve));
   await write('n a=1 1').then(() => order.push('short'));
-  expect(await long).toMatchObject({ stored: 60_000, malformed: [expect.stringContaining('broken')], dropped: 1 });
+  expect(await long).toMatchObject({ stored: 24_000, malformed: [expect.stringContaining('broken')], dropped: 1 });
   expect(order).toEqual(['short', 'long']);
   const before = contentsOf(engine);
-  expect(pointsIn()).toBe(60_001);
+  expect(pointsIn()).toBe(24_001);
   await engine.close();
   engine = await openHere(join(folder.path, 'data'), { clock });
   expect(contentsOf(engine)).toEqual(before);
