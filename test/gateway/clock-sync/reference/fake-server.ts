@@ -1,6 +1,6 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { systemClock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
@@ -13,21 +13,23 @@ export type Answer = (request: NtpPacket, from: RemoteInfo) => (Partial<NtpPacke
 /** An NTP server that is as wrong, and as rude, as it is told to be. */
 export class FakeServer {
   readonly #socket: Socket;
+  readonly #clock: Clock;
   readonly requests: NtpPacket[] = [];
   answer: Answer = () => [{}];
   /** Its clock minus UTC. */
   aheadMs = 0;
 
-  private constructor(socket: Socket) {
+  private constructor(socket: Socket, clock: Clock) {
     this.#socket = socket;
+    this.#clock = clock;
     socket.on('message', (datagram, from) => this.#onRequest(datagram, from));
   }
 
-  static async open({ port = 0, host = '127.0.0.1', aheadMs = 0 } = {}): Promise<FakeServer> {
+  static async open(clock: Clock, { port = 0, host = '127.0.0.1', aheadMs = 0 } = {}): Promise<FakeServer> {
     const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4');
     socket.bind(port, host);
     await once(socket, 'listening');
-    const server = new FakeServer(socket);
+    const server = new FakeServer(socket, clock);
     server.aheadMs = aheadMs;
     return server;
   }
@@ -38,7 +40,7 @@ export class FakeServer {
 
   /** A reply as an honest server would give it now, but for what is changed. */
   reply(request: NtpPacket, change: Partial<NtpPacket> = {}): Buffer {
-    const now = stampOfMs(systemClock.monotonicMs() + TRUE_OFFSET_MS + this.aheadMs);
+    const now = stampOfMs(this.#clock.monotonicMs() + TRUE_OFFSET_MS + this.aheadMs);
     return encodePacket({
       ...request,
       mode: 4,

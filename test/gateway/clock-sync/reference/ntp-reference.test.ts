@@ -1,9 +1,9 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import pino from 'pino';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
 import { refidOfText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import {
   NtpReference,
@@ -15,15 +15,22 @@ import {
 import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { skipWithoutIpv6 } from '../../../support/ipv6.ts';
+import { SteppedClock } from '../../../support/stepped-clock.ts';
 import { FakeServer, TRUE_OFFSET_MS } from './fake-server.ts';
+
+/** Shared by the servers and the reference. A reply is read before the next poll is due, however long the process stalls. */
+let steppedClock: SteppedClock;
+beforeEach(() => {
+  steppedClock = new SteppedClock();
+});
 
 const closers: (() => Promise<void>)[] = [];
 afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
 
-async function fakeServer(options: Parameters<typeof FakeServer.open>[0] = {}): Promise<FakeServer> {
-  const server = await FakeServer.open(options);
+async function fakeServer(options: Parameters<typeof FakeServer.open>[1] = {}): Promise<FakeServer> {
+  const server = await FakeServer.open(steppedClock, options);
   closers.push(() => server.close());
   return server;
 }
@@ -34,7 +41,7 @@ type Setting = Partial<NtpReferenceOptions['config']> &
 /** Follows those ports, and asks often. */
 async function follow(
   ports: readonly number[],
-  { resolve, clock = systemClock, host = '127.0.0.1', ...config }: Setting = {},
+  { resolve, clock = steppedClock, host = '127.0.0.1', ...config }: Setting = {},
 ) {
   const { kind: _, ...defaults } = ntpReferenceSchema.parse({
     kind: 'ntp',
