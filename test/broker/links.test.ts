@@ -48,6 +48,8 @@ describe('two brokers', () => {
     const atA = await connect(a.port);
     await atA.mqtt.publishAsync('mesh/v1/home/d1/state', 'first', { qos: 1 });
     await eventually(() => expect(kept.payloads('mesh/v1/home/d1/state')).toEqual(['first']));
+    // Its PUBACK is ahead of this on the connection, so 'first' is not delivered again.
+    await kept.mqtt.publishAsync('barrier', '', { qos: 1 });
     const linkPort = b.broker.addresses.linkPort as number;
     await b.stop();
     for (let number = 0; number < 50; number++) {

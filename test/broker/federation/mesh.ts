@@ -8,7 +8,7 @@ import {
   type LinkLimits,
 } from '../../../broker/federation/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';
@@ -65,7 +65,13 @@ export interface NodeOptions extends Partial<FederationConfig> {
 export async function federate(
   bench: Bench,
   broker: FakeBroker,
-  { siteKey = SITE_KEY, limits, clock = systemClock, log = pino({ level: 'silent' }), ...config }: NodeOptions = {},
+  {
+    siteKey = SITE_KEY,
+    limits,
+    clock = new SteppedClock(),
+    log = pino({ level: 'silent' }),
+    ...config
+  }: NodeOptions = {},
 ): Promise<LinkFederation> {
   const federation = createFederation({
     port: broker,

@@ -1,12 +1,14 @@
 import { describe, expect, it } from 'vitest';
+import { delay } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { SteppedClock } from '../../support/stepped-clock.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, pair, portOf } from './mesh.ts';
 
 const bench = newBench();
 
 /** Long enough for a dozen attempts. */
 async function attempts(): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, 400));
+  await delay(new SteppedClock(), 400);
 }
 
 describe('a link that is refused', () => {
@@ -17,8 +19,10 @@ describe('a link that is refused', () => {
     const a = await bench.broker('a');
     const peers = [{ id: 'b', address: at(portOf(fb)) }];
     const fa = await federate(bench, a, { peers, siteKey: 'another key here', log: logA.log });
+    const states = () => [linkOf(fa, 'b').state, linkOf(fb, 'a').state];
+    await eventually(() => expect(states()).toEqual(['refused', 'refused']));
     await attempts();
-    expect([linkOf(fa, 'b').state, linkOf(fb, 'a').state]).toEqual(['refused', 'refused']);
+    expect(states()).toEqual(['refused', 'refused']);
     for (const { lines } of [logA, logB]) {
       const warnings = lines.filter(({ level }) => level >= 40);
       expect(warnings).toEqual([expect.objectContaining({ code: 'LINK_REFUSED' })]);

@@ -2,6 +2,7 @@ import { cp } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
+import { freePort } from '../../support/free-port.ts';
 import { Bench } from './fake-broker.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, portOf } from './mesh.ts';
 
@@ -12,7 +13,7 @@ describe('a broker that ends', () => {
     const folders = [await bench.folder(), await bench.folder()] as const;
     const collected: string[] = [];
     const texts = Array.from({ length: 300 }, (_, i) => `${i}`);
-    let listenPort = 0;
+    const listenPort = await freePort();
     for (let life = 0; life < 3; life++) {
       const inner = new Bench();
       bench.onClose(() => inner.close());
@@ -20,7 +21,6 @@ describe('a broker that ends', () => {
       const b = await inner.broker('b', folders[1], 'life-of-b');
       b.subscribe('t');
       const fb = await federate(inner, b, { peers: [{ id: 'a' }], listen: at(listenPort) });
-      listenPort = portOf(fb);
       const fa = await federate(inner, a, { peers: [{ id: 'b', address: at(listenPort) }] });
       await Promise.all(texts.slice(100 * life, 100 * (life + 1)).map((text) => a.publish('t', text)));
       // In the first two lives it ends with some under way.
@@ -42,8 +42,8 @@ describe('a broker that ends', () => {
     bench.onClose(() => first.close());
     const b1 = await first.broker('b');
     b1.subscribe('t');
-    const fb1 = await federate(first, b1, { peers: [{ id: 'a' }] });
-    const listen = at(portOf(fb1));
+    const listen = at(await freePort());
+    const fb1 = await federate(first, b1, { peers: [{ id: 'a' }], listen });
     const fa = await federate(bench, a, { peers: [{ id: 'b', address: listen }] });
     a.subscribe('u');
     await linked(fa, fb1);
@@ -74,8 +74,8 @@ describe('a broker that ends', () => {
     const first = new Bench();
     bench.onClose(() => first.close());
     const c1 = await first.broker('c');
-    const fc1 = await federate(first, c1, { peers: [{ id: 'b' }] });
-    const listen = at(portOf(fc1));
+    const listen = at(await freePort());
+    const fc1 = await federate(first, c1, { peers: [{ id: 'b' }], listen });
     const fb = await federate(bench, b, { peers: [{ id: 'a' }, { id: 'c', address: listen }] });
     const fa = await federate(bench, a, { peers: [{ id: 'b', address: at(portOf(fb)) }] });
     await linked(fa, fb, fc1);

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
+import { freePort } from '../../support/free-port.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, portOf } from './mesh.ts';
 
@@ -35,8 +36,8 @@ describeWithPeers('a link over', ['openssl'], () => {
   ])('%s carries streams both ways, large messages too, and comes back after a break', async (_name, scheme) => {
     const tls = 'isTls' in scheme ? await certificate() : undefined;
     const [a, b] = [await bench.broker('a'), await bench.broker('b')];
-    const fb = await federate(bench, b, { peers: [{ id: 'a' }], listen: at(0, scheme), tls });
-    const listen = at(portOf(fb), scheme);
+    const listen = at(await freePort(), scheme);
+    const fb = await federate(bench, b, { peers: [{ id: 'a' }], listen, tls });
     const fa = await federate(bench, a, { peers: [{ id: 'b', address: listen }], tls, compresses: true });
     await linked(fa, fb);
     a.subscribe('t');

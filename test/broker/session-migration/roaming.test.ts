@@ -1,7 +1,7 @@
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';
 import { connect, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
@@ -19,7 +19,7 @@ interface Node extends TestBroker {
 async function startMesh(
   ids: string[],
   sessions: Record<string, unknown> = {},
-  clock: Clock = systemClock,
+  clock: Clock = new SteppedClock(),
 ): Promise<{ network: FakeNetwork; nodes: Node[] }> {
   const network = new FakeNetwork(clock, seededRandom('roaming'));
   network.noticeMsMax = 0;
