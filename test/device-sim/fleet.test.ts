@@ -3,6 +3,7 @@ import { deviceMetaSchema, gapSchema } from '../../core/protocol/index.ts';
 import { createFleet, type Fleet, parseScenario } from '../../device-sim/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
+import { SteppedClock } from '../support/stepped-clock.ts';
 
 const DEVICES = 20;
 
@@ -16,7 +17,7 @@ describe('a fleet against a real broker', () => {
     return started;
   };
   const run = async (input: object): Promise<Fleet> => {
-    fleet = await createFleet(parseScenario({ seed: 1, rampUpMs: 100, ...input }));
+    fleet = await createFleet(parseScenario({ seed: 1, rampUpMs: 100, ...input }), { clock: new SteppedClock() });
     fleet.start();
     return fleet;
   };

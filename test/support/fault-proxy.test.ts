@@ -129,7 +129,8 @@ describe('FaultProxy', () => {
     const [whole, wholeTarget] = await pair();
     proxy.stall();
     holed.socket.write('lost');
-    await delay(systemClock, 50);
+    // The proxy has read those bytes by the time it has passed on a later connection.
+    await pair();
     proxy.mend();
     holed.socket.write('after');
     whole.socket.write('after');

@@ -31,12 +31,14 @@ describe('firstWriteMs', () => {
     const startMs = performance.now();
     const good = (response: ServerResponse): unknown => response.end('{"header":{}}');
     const refusing = await member((response) => response.writeHead(503).end());
+    let firstAttemptMs: number | undefined;
     const recovering = await member((response) => {
+      firstAttemptMs ??= performance.now();
       // The early ones are never answered.
-      if (performance.now() - startMs > OUTAGE_MS) good(response);
+      if (performance.now() - firstAttemptMs > OUTAGE_MS) good(response);
     });
     const outageMs = await firstWriteMs(client, [refusing, recovering]);
-    expect(outageMs).toBeGreaterThan(OUTAGE_MS - 50);
+    expect(outageMs).toBeGreaterThan(OUTAGE_MS);
     expect(performance.now() - startMs).toBeGreaterThanOrEqual(outageMs);
   });
 

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, WriteStream } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { LogFile } from '../../../core/process/log-file.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -16,9 +16,11 @@ describe('LogFile', () => {
   it('goes on after a failure, at most one try every 10 s', async () => {
     const clock = new VirtualClock();
     const path = join(directory, 'logs', 'it.log');
+    const emit = vi.spyOn(WriteStream.prototype, 'emit');
+    onTestFinished(() => emit.mockRestore());
     // There is no such folder, so that the first try fails.
     const log = new LogFile(path, clock);
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await eventually(() => expect(emit).toHaveBeenCalledWith('error', expect.objectContaining({ path })));
     mkdirSync(join(directory, 'logs'));
     log.write(Buffer.from('too early\n'));
     clock.advance(9_999);

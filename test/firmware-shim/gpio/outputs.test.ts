@@ -2,8 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
 import { GpioOutputs, gpioLineSchema } from '../../../firmware-shim/gpio/index.ts';
+import { eventually } from '../../support/eventually.ts';
 import { FakeGpioTools } from './fake-tools.ts';
 
 let folder: string;
@@ -16,9 +17,24 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
   it('keep their value until they are set anew, one process at a line', async () => {
     const tools = await FakeGpioTools.create(folder, version);
     const lines = { fan: gpioLineSchema.parse({ line: 18, activeLow: true, bias: 'pull-up' }) };
-    const outputs = new GpioOutputs({ lines, clock: systemClock, folder: tools.folder });
-    await outputs.set('fan', true, undefined);
-    await outputs.set('fan', false, 20);
+    const clock = new VirtualClock();
+    const outputs = new GpioOutputs({ lines, clock, folder: tools.folder });
+    const elapse = async (delayMs: number): Promise<void> => {
+      await eventually(() => expect(clock.nextDueMs()).toBe(clock.monotonicMs() + delayMs));
+      clock.advance(delayMs);
+    };
+    // Version 1 confirms nothing, so a timer stands in. It fires only after the program has set the line.
+    const confirm = async (entries: number): Promise<void> => {
+      if (version === 2) return;
+      await eventually(async () => expect(await tools.log()).toHaveLength(entries));
+      await elapse(150);
+    };
+    await Promise.all([outputs.set('fan', true, undefined), confirm(1)]);
+    const pulse = outputs.set('fan', false, 20);
+    await confirm(3);
+    await elapse(20);
+    await confirm(5);
+    await pulse;
     const all = ['18=1', '18 released', '18=0', '18 released', '18=1'];
     expect(await tools.log()).toEqual(all);
     await outputs.stop();
@@ -28,12 +44,12 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
   it('say what is wrong', async () => {
     const lines = { fan: gpioLineSchema.parse({ line: 18, chip: 'gpiochip9', bias: 'pull-down' }) };
     const tools = await FakeGpioTools.create(folder, version);
-    const outputs = new GpioOutputs({ lines, clock: systemClock, folder: tools.folder });
+    const outputs = new GpioOutputs({ lines, clock: new VirtualClock(), folder: tools.folder });
     await expect(outputs.set('pump', true, undefined)).rejects.toMatchObject({
       ...{ code: 'DEVICE_ARGUMENTS_INVALID', message: 'Unknown output "pump"; configured outputs: fan.' },
     });
     await expect(outputs.set('fan', true, undefined)).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED' });
-    const missing = new GpioOutputs({ lines, clock: systemClock, folder: '/nowhere/' });
+    const missing = new GpioOutputs({ lines, clock: new VirtualClock(), folder: '/nowhere/' });
     await expect(missing.set('fan', true, undefined)).rejects.toThrow('Debian');
   });
 });

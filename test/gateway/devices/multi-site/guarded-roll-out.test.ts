@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { delay } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import {
   preparedKey,
@@ -14,11 +14,13 @@ import {
 import { Fleet, unchanged } from '../../../../gateway/devices/desired-config/index.ts';
 import { rollOut } from '../../../../gateway/devices/multi-site/roll-out.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
+import { SteppedClock } from '../../../support/stepped-clock.ts';
 
 const LIMITS = { prepareWithinMs: 300, finishWithinMs: 600, requestTimeoutMs: 100, decideWithinMs: 700 };
 const PROGRESS = 'lattice/rollouts/pump-1/progress';
 
 test('a roll-out to another site can be halted though that site goes away in the middle', async () => {
+  const clock = new SteppedClock();
   const random = seededRandom(1);
   const own = new MemorySite();
   const other = new MemorySite();
@@ -47,7 +49,7 @@ test('a roll-out to another site can be halted though that site goes away in the
   const recovery = new Recovery({ site: 'own', sites, clock, random, ...LIMITS, onTrouble: () => {} });
   for (let round = 0; round < 3; round++) {
     await recovery.sweep();
-    await new Promise((resolve) => setTimeout(resolve, 400));
+    await delay(clock, 400);
   }
   // Halting writes the progress, which it may not while a change over several sites holds it.
   expect(await readCommitted(group, [PROGRESS]).then(() => 'free', codeOf)).toBe('free');
