@@ -111,7 +111,7 @@ describe('after a correction of the clock', () => {
     site.step(-2 * HOUR_MS);
     await has('1@1');
     await eventually(async () => expect((await gateway.status()).counts).toMatchObject({ stored: 1, rejected: 1 }));
-    expect(gateway.readings.letters.size).toBe(1);
+    await eventually(() => expect(gateway.readings.letters.size).toBe(1));
   });
 
   it('readings that a store’s retention rejected are stored', async () => {
