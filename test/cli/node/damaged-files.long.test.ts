@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { readRetained } from '../../../core/accounts/index.ts';
+import { type CachedMessages, readAccountCache, readRetained } from '../../../core/accounts/index.ts';
+import { accountTopic } from '../../../core/auth/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
@@ -117,8 +118,12 @@ it('loses nothing to a flipped bit in the checkpoint, the secrets and every othe
 });
 
 it('keeps a rotation whose journal segment is emptied, and reports the loss', async () => {
+  const copied = () => (readAccountCache(at('broker-1')) as CachedMessages).get(accountTopic('home', 'tank'));
+  const before = copied();
   revoked.tank = valid.tank;
   valid.tank = await json(node, 'device rotate tank');
+  // The command waits only for the journal. The broker writes its copy in the background.
+  await expect.poll(copied).not.toEqual(before);
   await kill(node);
   truncateSync(at(`broker-1/journal/${segments().at(-1)}`));
   await node.up();
