@@ -66,8 +66,11 @@ describe('alerts in a mesh', () => {
     await expect
       .poll(() => published)
       .toEqual(['firing', 'resolved'].map((state) => `lattice/alerts/home/freezer ${state}`));
-    const [series] = await queryStore(mesh.endpoints, 'SELECT active, value, state, rule, device FROM alert');
-    expect(series?.values.map((row) => row.slice(1))).toEqual([
+    const stored = async (): Promise<unknown> => {
+      const [series] = await queryStore(mesh.endpoints, 'SELECT active, value, state, rule, device FROM alert');
+      return series?.values.map((row) => row.slice(1));
+    };
+    await expect.poll(stored).toEqual([
       [1, -10, 'firing', 'freezer', 'freezer'],
       [0, -20, 'resolved', 'freezer', 'freezer'],
     ]);
