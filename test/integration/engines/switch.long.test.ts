@@ -37,7 +37,8 @@ describeWithPeers(
       await node.up('--encryption-key-file', keyFile);
       await readings.publish(node, 10);
       await readings.balanced(node);
-      await command(node, 'jobs run rollups');
+      // Refused while the scheduled run of each minute is in progress.
+      await eventually(() => command(node, 'jobs run rollups'));
       // All that is left of expired readings.
       const file = join(keys.dataDir, 'old.txt');
       const line = `reading,device=tank-0,site=home level_sum=84,level_count=2i ${longAgoMs}000000`;
