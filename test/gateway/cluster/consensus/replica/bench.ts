@@ -116,6 +116,7 @@ export class BenchMember {
       begin: () => void this.dutyCalls.push('begin'),
       end: () => void this.dutyCalls.push('end'),
       due: () => [],
+      isIdle: true,
     };
     const random = seededRandom(`${seed} ${options.id}`);
     this.replica = new Replica(options, { machine: this.machine, duties, random, tickMs: TICK_MS }, recovered);
