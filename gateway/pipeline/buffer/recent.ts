@@ -1,5 +1,5 @@
 import { type RecordRun, runBytes } from '../../../core/wal/index.ts';
-import type { ReadingBatch } from '../../series/index.ts';
+import { ReadingBatch } from '../../series/index.ts';
 import type { Readable } from './record.ts';
 import { emptySlice, type Slice, type Span } from './slice.ts';
 
@@ -26,7 +26,8 @@ export class RecentRecords {
   readonly #blocks: Kept[] = [];
   #bytes = 0;
 
-  note(position: number, { run, batch, from, others }: Block): void {
+  note(position: number, block: Block): void {
+    const { run, batch, from, others } = compacted(block);
     const { offsets } = run;
     const span = { from: position, to: position + offsets.length - 1 };
     this.#blocks.push({ batch, from, others, offsets, span, bytes: runBytes(run) });
@@ -67,6 +68,16 @@ export class RecentRecords {
   #dropOldest(): void {
     this.#bytes -= this.#blocks.shift()?.bytes ?? 0;
   }
+}
+
+/** The limit counts only records, so a batch is copied if much of its memory went to duplicates or to messages without readings. */
+function compacted(block: Block): Block {
+  const { run, batch, from, others } = block;
+  if (batch.tsMs.length <= 2 * batch.count + 1 && batch.strings.length <= batch.count + batch.valueCount) return block;
+  const count = run.offsets.length - 1 - others.length;
+  const copy = new ReadingBatch(count);
+  copy.appendRange(batch, from, from + count);
+  return { run, batch: copy, from: 0, others };
 }
 
 /** Copies the readings into a new batch, unless they are exactly one batch already. */
