@@ -237,6 +237,7 @@ export class Readings {
     this.#progress = new ProgressSaver({
       ...{ path: progressFileOf(config), buffer, log, clock },
       current: () => this.#currentProgress(),
+      isCheckpointAhead: recovered.isCheckpointAhead,
     });
     this.#care = new BufferCare({
       ...{ config, log: buffer.log, buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
@@ -334,7 +335,7 @@ export class Readings {
 
   /** The error behind `refusal`. */
   get fault(): unknown {
-    return this.#care.bounds.fault ?? this.intake.fault;
+    return this.#care.bounds.fault ?? this.buffer.refusal ?? this.intake.fault;
   }
 
   delivery(): DeliveryStatus {

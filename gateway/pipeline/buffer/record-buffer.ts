@@ -39,6 +39,8 @@ export class RecordBuffer {
   readonly groupBytesMax: number;
   /** Why lazy appends are still unsynced after the last sync. */
   fault: unknown;
+  /** While set, appends reject with it. */
+  refusal: unknown;
   readonly #options: RecordBufferOptions;
   readonly #waiters = new Waiters();
   /** Those with a position come first. */
@@ -109,6 +111,7 @@ export class RecordBuffer {
   }
 
   async #add(run: RecordRun, isLazy: boolean, onPlaced: (position: number) => void): Promise<void> {
+    if (this.refusal !== undefined) throw this.refusal;
     const place = (): void => {
       const position = this.#end;
       unsynced.place = undefined;

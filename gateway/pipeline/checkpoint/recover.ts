@@ -24,6 +24,8 @@ interface Folded {
 
 export interface Recovered extends Folded {
   delivery: Delivery;
+  /** Whether the checkpoint on disk covers positions that the buffer has lost, and will assign again. */
+  isCheckpointAhead: boolean;
 }
 
 interface Replayed extends Folded {
@@ -47,7 +49,7 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   for (const { state, partitions } of delivery.journals.all) {
     if (hasUncheckedTail && state !== 'lost') for (const partition of partitions) partition.noteUncheckedTail();
   }
-  return { ...folded, delivery };
+  return { ...folded, delivery, isCheckpointAhead: (progress?.takenPosition ?? 0) > buffer.durablePosition };
 }
 
 function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> {

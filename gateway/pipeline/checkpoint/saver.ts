@@ -24,6 +24,7 @@ export class ProgressSaver {
   #saving: Promise<void> = Promise.resolve();
   /** What changed last, as text. */
   #saved: string | undefined;
+  #isCheckpointAhead: boolean;
 
   constructor(options: {
     path: string;
@@ -31,7 +32,10 @@ export class ProgressSaver {
     current: () => GatewayProgress;
     log: Logger;
     clock: Pick<Clock, 'monotonicMs'>;
+    /** See Recovered. If so, save before the first append. */
+    isCheckpointAhead?: boolean;
   }) {
+    this.#isCheckpointAhead = options.isCheckpointAhead ?? false;
     this.#clock = options.clock;
     this.#path = options.path;
     this.#reserve = new Reserve(`${options.path}.reserve`);
@@ -68,12 +72,16 @@ export class ProgressSaver {
       await this.#buffer.sync();
       const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));
       this.#saved = state;
+      this.#isCheckpointAhead = false;
+      this.#buffer.refusal = undefined;
       const endMs = this.#clock.monotonicMs();
       this.#nextMs = endMs + (endMs - startMs) / COST_SHARE_MAX;
       const floors = Object.values(replication.targets).map(({ floor }) => floor);
       await this.#buffer.log.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
       await this.#reserve.keep(bytes);
     } catch (error) {
+      // After another crash, the old checkpoint would skip the new records at those positions.
+      if (this.#isCheckpointAhead) this.#buffer.refusal = error;
       this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the checkpoint');
     }
   }

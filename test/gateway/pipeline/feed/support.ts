@@ -14,8 +14,8 @@ import {
   shardOf,
 } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { type Clock, systemClock as clock } from '../../../../core/time/index.ts';
-import { openLog } from '../../../../core/wal/index.ts';
+import { type Clock, systemClock } from '../../../../core/time/index.ts';
+import { type LogFs, nodeLogFs, openLog } from '../../../../core/wal/index.ts';
 import { gatewayConfigSchema } from '../../../../gateway/config.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import { logOptionsOf } from '../../../../gateway/pipeline/buffer/index.ts';
@@ -99,13 +99,17 @@ export function testSite() {
 
 export interface GatewayOptions {
   config?: object;
+  clock?: Clock;
   meshClock?: Clock;
+  /** The buffer's disk. */
+  fs?: LogFs;
   dataDir?: string;
   buffer?: object;
-  prepare?: (readings: Readings) => void;
+  prepare?: (readings: Readings) => unknown;
 }
 
 export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[], options: GatewayOptions) {
+  const { clock = systemClock, fs = nodeLogFs } = options;
   const dataDir = options.dataDir ?? (await scratchFolder());
   const config = gatewayConfigSchema.parse({
     ...{ id: 'g1', site: 'home', dataDir, members: ['g1'], siteKey: 'k'.repeat(16), http: { port: 0 } },
@@ -114,7 +118,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     ...options.config,
   });
   const deps = { clock, random: seededRandom(1), log: pino({ level: 'silent' }) };
-  const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock });
+  const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock, fs });
   const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
     const request = decodeFeedRequest(payload);
     const result = origin.answer(request);
@@ -130,7 +134,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
     devices: { noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
   });
-  options.prepare?.(readings);
+  await options.prepare?.(readings);
   await readings.retimer.open();
   readings.start();
   readings.feed.start();
