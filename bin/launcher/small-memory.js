@@ -3,6 +3,11 @@ import { setFlagsFromString } from 'node:v8';
 const MARKER = '--heap-growing-percent=30';
 /** With so small a young generation, waking helper threads costs more CPU than they save. */
 const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
+/**
+ * V8 13 (Node.js 24) otherwise suspends young collections while it marks the old generation, so a rollup of a large fleet can grow
+ * the young generation by tens of MB. Node.js exits on a flag that its V8 lacks, so other versions do not get it.
+ */
+const BOUNDED_YOUNG = process.versions.v8.startsWith('13.') ? ['--no-separate-gc-phases'] : [];
 /** glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). */
 const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576' };
 
@@ -19,6 +24,6 @@ export function execWithSmallMemory() {
   const young = env['NODE_OPTIONS']?.includes('semi-space')
     ? []
     : ['--min-semi-space-size=2', '--max-semi-space-size=4'];
-  const flags = [MARKER, ...young, ...FEW_THREADS, '--disable-warning=ExperimentalWarning', ...execArgv];
-  process.execve?.(execPath, [execPath, ...flags, ...argv.slice(1)], { ...MALLOC, ...env });
+  const flags = [MARKER, ...young, ...BOUNDED_YOUNG, ...FEW_THREADS, '--disable-warning=ExperimentalWarning'];
+  process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...MALLOC, ...env });
 }
