@@ -19,7 +19,7 @@ const LOADS = {
   'peak-120k': { ...PEAK, perSecond: 120_000 },
   overload: { ...PEAK, perSecond: 400_000 },
   busy: { ...LARGE, perSecond: 10_000, warmUpS: 8, measureS: 15, latencyS: 8 },
-  slow: { ...LARGE, perSecond: 1_000, warmUpS: 30, measureS: 30 },
+  slow: { ...LARGE, perSecond: 1_000, warmUpS: 45, measureS: 30 },
   home: { devices: 25, connections: 25, perSecond: 25, warmUpS: 12, measureS: 20 },
 } satisfies Record<string, Omit<Run, 'isTasmota'>>;
 const QUICK_SHARE = 0.4;
@@ -61,7 +61,7 @@ Systems
   --quick         shorter runs, of serve and lean only
   --case LOAD     only this load; repeatable
   --system NAME   only this system; repeatable
-  --minutes N     instead: the busy load on serve for this long, to see whether its memory stays level
+  --minutes N     run serve alone for this long, to see whether its memory stays level (default load: busy)
   --data DIR      a folder on the disk to measure (default: ${tmpdir()})
   --json          end with one line of JSON
   --help          show this text
@@ -81,7 +81,7 @@ const options = readOptions(HELP, {
 checkCases(options.case, Object.keys(LOADS));
 checkCases(options.system, Object.keys(SYSTEMS));
 const soakS = 60 * wholeNumber('minutes', options.minutes, 0);
-const loads = soakS > 0 ? ['busy'] : (options.case ?? Object.keys(LOADS));
+const loads = options.case ?? (soakS > 0 ? ['busy'] : Object.keys(LOADS));
 const systems = soakS > 0 ? ['serve'] : (options.system ?? (options.quick ? ['serve', 'lean'] : Object.keys(SYSTEMS)));
 if (systems.some((system) => PEERS.includes(system)) && !(isInstalled('mosquitto') && isInstalled('influxd'))) {
   refuse('The peers need mosquitto and influxd: see CONTRIBUTING.md, or choose other systems with --system.');
@@ -101,9 +101,9 @@ await runIn(options.data, 'bench-fleet', async (parent) => {
     }
   }
   const figures = goalsOf(results, LOADS.busy.perSecond);
-  if (soakS > 0) {
-    const cost = results['busy']?.['serve'] as Cost;
-    say(`Memory in MB, at even intervals: ${cost.memoriesMb.join(' ')}`);
+  for (const load of soakS > 0 ? loads : []) {
+    const cost = results[load]?.['serve'] as Cost;
+    say(`${load}: memory in MB, at even intervals: ${cost.memoriesMb.join(' ')}`);
     figures.push(memoryGrowth(cost));
   }
   say('');
