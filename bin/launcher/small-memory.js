@@ -8,8 +8,11 @@ const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
  * the young generation by tens of MB. Node.js exits on a flag that its V8 lacks, so other versions do not get it.
  */
 const BOUNDED_YOUNG = process.versions.v8.startsWith('13.') ? ['--no-separate-gc-phases'] : [];
-/** glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). */
-const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576' };
+/**
+ * glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). The threshold lies
+ * below the store's decoded columns (up to 64 KiB), which fragment the heap with each compaction, and above OpenSSL's buffers (17 KiB).
+ */
+const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '32768', MALLOC_TRIM_THRESHOLD_: '1048576' };
 
 /**
  * Replaces this process with one whose V8 and malloc favour low memory; both read their options only at startup. The pid stays.
