@@ -14,7 +14,7 @@ export interface StoreUnderTest {
   open(config: StoreConfig): TimeSeriesStore;
   /** Asks the server itself, past the driver; stamps in ns. The text of its JSON, so that no digit is lost. */
   askExact(statement: string, database: string): Promise<string>;
-  /** Whether the server may lose sight of points when the first ones of a shard come at once; see contract.test.ts. */
+  /** Whether the server may lose sight of points when the first ones of a shard come at once; see contract.long.test.ts. */
   needsShardFirst?: boolean;
   stop(): Promise<void>;
 }
