@@ -3,7 +3,7 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALERT_RULES_MAX, type AlertSilenceRequest, type alertRuleRequestSchema } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
+import { type Act, type AuditAuthor, auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import { describeDestinations, encryptDestinations } from './channels/index.ts';
 import { isInForce, type RuleRecord, settingsOf } from './core/index.ts';
@@ -90,11 +90,13 @@ export class RuleBook {
     { act, details }: Act,
     next: (known: RuleRecord | undefined) => T,
   ): Promise<T> {
-    const { group, mirror, author, clock } = this.#options;
+    const { group, mirror, author, keys, clock } = this.#options;
     const key = ruleKey(name);
     for (;;) {
       const stored = await group.get(key);
       const rule = next(stored && (JSON.parse(stored.value) as RuleRecord));
+      // A new gateway answers requests before it has enrolled. If this fails, the transaction reports the reason.
+      await enrolAuthor({ group, clock }, keys.siteKey, author).catch(() => {});
       const result = await auditedTransaction(
         { group, clock, author },
         { act, details: { name, ...details } },

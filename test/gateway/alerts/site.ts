@@ -57,10 +57,10 @@ export class Site {
   #boots = 0;
   #names = NAMES;
 
-  static async start(names = NAMES): Promise<Site> {
+  static async start(names = NAMES, { hasAuditLog = true } = {}): Promise<Site> {
     const site = new Site();
     site.#names = names;
-    await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
+    if (hasAuditLog) await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
     shiftLastSeenOnSteps({
       trust: site.#trust,
       clock: site.clock,
