@@ -5,9 +5,9 @@ import type { ClockNote } from './core/index.ts';
 import type { GatewayProbes } from './probe/index.ts';
 
 const REFUSALS_LOOK_MS = 5_000;
-/** Notes of refusals are told so often at most; the counters tell the rest. */
+/** Minimum interval between log lines for the same rejection; counters cover the rest. */
 const REFUSAL_LOG_MS = 60_000;
-/** Senders and reasons that are remembered as told. */
+/** Maximum sender and reason pairs tracked for log throttling. */
 const REFUSALS_TOLD_MAX = 1_000;
 
 export interface ClockNotesOptions {
@@ -17,10 +17,10 @@ export interface ClockNotesOptions {
   probes: Pick<GatewayProbes, 'refusals'>;
 }
 
-/** Tells people, in the log, what happens to the time of the mesh, and who sends what is refused. */
+/** Logs mesh time events and rejected messages. */
 export class ClockNotes {
   readonly #options: ClockNotesOptions;
-  /** By sender and reason, when it was told last. */
+  /** Time of the last log line, by sender and reason. */
   readonly #refusalsTold = new Map<string, number>();
   #looking: Timer | undefined;
 
@@ -63,7 +63,7 @@ export class ClockNotes {
     }
   }
 
-  /** Probes are refused in their own thread, which keeps who sent them. */
+  /** Polls the rejections that the probe thread has recorded. */
   #tellRefusedProbes(): void {
     const { clock, probes } = this.#options;
     const sinceMs = clock.monotonicMs() - 2 * REFUSALS_LOOK_MS;
@@ -72,7 +72,7 @@ export class ClockNotes {
     }
   }
 
-  /** Of each sender and reason once a minute. */
+  /** Logs at most once a minute per sender and reason. */
   #tellRefusal(from: string, reason: string, details: object): void {
     const { log, clock } = this.#options;
     const key = `${from} ${reason}`;

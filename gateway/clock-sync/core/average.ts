@@ -1,28 +1,27 @@
 /*
- * The fault-tolerant averages of Berkeley clock synchronisation, behind one name.
+ * The fault-tolerant averages of Berkeley clock synchronisation.
  *
- * `cluster` is that of Gusella and Zatti (1989, section 4): the largest set of clocks that lie within gamma of each other; a faulty clock
- * alone somewhere far away has no say. `median` is that of later versions of timed: machines of one model share an error, so the
- * commonest clock may be wrong. It takes the median of the trusted hosts (of all, when none are named) and averages what lies
- * within gamma of it.
+ * `cluster` (Gusella and Zatti 1989, section 4) averages the largest set of clocks within gamma of each other, so a faulty
+ * outlier is ignored. `median` comes from later versions of timed: machines of one model share an error, so the commonest time
+ * may be wrong. It averages the clocks within gamma of the median of the trusted hosts (of all hosts if none are named).
  */
 
-/** What the master knows of one clock, its own among them. */
+/** The master's reading of one clock, which may be its own. */
 export interface ClockReading {
   name: string;
-  /** How far it is ahead of the master's, in ms. */
+  /** This clock minus the master's clock. */
   offsetMs: number;
 }
 
 export interface AverageOptions {
-  /** How far clocks that agree may be apart, in ms. */
+  /** Maximum spread between clocks that count as agreeing. */
   gammaMs: number;
-  /** Names of clocks that are believed rather than others; empty: all alike. Only `median` looks at it. */
+  /** Names of the trusted clocks; empty means all. Only `median` uses this. */
   trusted: readonly string[];
 }
 
 export interface Averaged {
-  /** Of those that were accepted, ahead of the master's clock, in ms. */
+  /** Mean offset of the accepted clocks from the master's clock. */
   offsetMs: number;
   accepted: string[];
   rejected: string[];
@@ -31,10 +30,7 @@ export interface Averaged {
 export const AVERAGE_NAMES = ['cluster', 'median'] as const;
 export type AverageName = (typeof AVERAGE_NAMES)[number];
 
-/**
- * The average of the clocks that agree. Undefined when no majority does (for `median`: of the trusted ones that were read), since then
- * nobody can tell who is right.
- */
+/** Averages the clocks that agree. Undefined if no majority agrees (for `median`: no majority of the trusted clocks that were read). */
 export function faultTolerantAverage(
   name: AverageName,
   readings: readonly ClockReading[],
@@ -48,7 +44,7 @@ export function faultTolerantAverage(
   return { offsetMs, accepted: names, rejected: readings.map((one) => one.name).filter((one) => !names.includes(one)) };
 }
 
-/** The middle of the offsets, for want of a majority that agrees. NaN of none. */
+/** Fallback for when no majority agrees. NaN for an empty list. */
 export function medianOf(offsets: readonly number[]): number {
   const sorted = offsets.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;

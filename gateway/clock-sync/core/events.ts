@@ -4,23 +4,23 @@ import type { ProbePath } from './member-view.ts';
 import type { ClockMessage } from './messages.ts';
 import type { SavedClock } from './saved-clock.ts';
 
-/** What happens to a node. Times are of its monotonic clock. */
+/** Input to a ClockNode. Times are on the node's monotonic clock. */
 export type ClockEvent =
-  /** Who leads the site, as far as is known, and which gateways take part. */
+  /** The site's current leader and member gateways. */
   | { type: 'role'; term: number; isMaster: boolean; leader: string | undefined; members: readonly string[] }
-  /** A probe came back. */
+  /** A probe reply arrived. */
   | { type: 'exchange'; peer: string; boot: string; path: ProbePath; exchange: Exchange }
-  /** Undefined: what came could not be read. */
+  /** `message` is undefined if it could not be decoded. */
   | { type: 'message'; from: string; message: ClockMessage | undefined }
-  /** The reference outside: at atMs it was utcMs, give or take. */
+  /** A sample from the external reference: UTC was utcMs at monotonic time atMs. */
   | { type: 'reference'; atMs: number; utcMs: number; uncertaintyMs: number }
-  /** An operator sets mesh time, at the master. A relative time stays against the system clocks, unless it is taken from one. */
+  /** An operator sets mesh time on the master. A relative time overrides the system clocks, unless it was taken from one. */
   | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute'; isSystemTime?: boolean }
   /** The system clock has jumped to wallMs. */
   | { type: 'system'; wallMs: number; isSuspend: boolean }
-  /** The machine has slept for so long, and its monotonic clock stood still. */
+  /** The machine was suspended for forMs, during which its monotonic clock did not advance. */
   | { type: 'slept'; forMs: number }
-  /** nextDueMs has come. */
+  /** `nextDueMs` was reached. */
   | { type: 'tick' };
 
 export type ClockEffect =
@@ -30,7 +30,7 @@ export type ClockEffect =
   | { type: 'step'; step: ClockStep }
   | { type: 'note'; note: ClockNote };
 
-/** What a person may want to know. */
+/** Events to log for the operator. */
 export type ClockNote =
   | { kind: 'synchronised'; master: string; steppedByMs: number }
   | { kind: 'set'; byMs: number; master: string; cause: ClockStep['cause'] }

@@ -33,15 +33,16 @@ import type { OwnSystemClock } from './own-system-clock.ts';
 import { SYSTEM_TOLERANCE_MS, type SystemClock, systemDoubt, votedOffsetMs } from './system-clocks.ts';
 
 /*
- * The master's part of Berkeley clock synchronisation (Gusella and Zatti 1989), while this gateway leads its site.
+ * The master role of Berkeley clock synchronisation (Gusella and Zatti 1989), run by the site's leader.
  *
- * In each round it measures the members' monotonic clocks by probes and asks how their mesh clocks go over these. The mesh's time is a
- * line over the master's own monotonic clock. Without a reference outside it goes by the median of the members' rates, and the
- * fault-tolerant average of their clocks pulls it gently. With one it follows the reference. Each member is then told the line in terms
- * of its own monotonic clock: its correction. What is told is absolute and not a difference, so that it may be late, repeated or lost.
+ * Each round, the master probes the members' monotonic clocks and asks how their mesh clocks map onto them. Mesh time is a linear
+ * function of the master's monotonic clock. It follows the external reference if there is one. Otherwise it runs at the median of
+ * the members' rates and is pulled gently towards the fault-tolerant average of their clocks. Each member then receives that
+ * function in terms of its own monotonic clock. This correction is absolute, not a delta, so it may safely be late, repeated or
+ * lost.
  *
- * A new master goes on with the line that it followed as a member, so nothing jumps. What it did not know of its predecessor's time it adds
- * to what it tells, until all members follow it: then it is the time.
+ * A new master continues the function that it followed as a member, so time does not jump. It adds its inherited uncertainty to
+ * its corrections until all members follow it.
  */
 
 export interface Correction {
@@ -69,7 +70,7 @@ export interface MasterStart {
   stepCount: number;
   isPinned: boolean;
   system: OwnSystemClock;
-  /** Of the time that this gateway followed until now; undefined when it followed none. */
+  /** Epoch of the mesh time that this gateway followed so far, if any. */
   epoch: string | undefined;
 }
 
@@ -80,9 +81,9 @@ export class Master {
   readonly #reference: LineTracker;
   readonly #system: OwnSystemClock;
   readonly #views = new Map<string, MemberView>();
-  /** The mesh's time over our monotonic clock; undefined until the first round of a mesh that has none. */
+  /** Mesh time as a function of our monotonic clock; undefined until the first round establishes it. */
   #time: Line | undefined;
-  /** What is not known of it, as of then. */
+  /** The quality of `#time` as of atMs. */
   #basis: { atMs: number; quality: Quality } | undefined;
   #isSettled: boolean;
   #settledRounds = 0;
@@ -90,10 +91,10 @@ export class Master {
   #stepCause: StepCause | undefined;
   /** Whether an operator set the time. */
   isPinned: boolean;
-  /** Why the system clocks do not confirm the time, as of the last round. */
+  /** Why the system clocks did not confirm mesh time in the last round. */
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
-  /** Of the time that it tells; undefined before the first. */
+  /** Epoch of the mesh time that this master distributes; undefined until it has one. */
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
@@ -136,7 +137,7 @@ export class Master {
     }
   }
 
-  /** Measures all members anew. */
+  /** Discards all measurements of the members. */
   forgetClocks(): void {
     const names = [...this.#views.keys()];
     this.#views.clear();
@@ -147,7 +148,7 @@ export class Master {
     this.round += 1;
   }
 
-  /** Settles what the time is now; our own clock follows it, and so do the members that the corrections go to. */
+  /** Computes mesh time, applies it to our own clock and returns the members' corrections. */
   endRound(nowMs: number): Correction[] {
     const measured = this.#measure(nowMs);
     const isFirst = this.#time === undefined;
@@ -157,7 +158,7 @@ export class Master {
     this.#time = reanchored(this.#time as Line, nowMs);
     const isJustSet = this.round <= this.#setInRound + SET_ROUNDS;
     const reference = isJustSet ? undefined : this.#freshReference(nowMs);
-    // A reference that is far away is left to `dueStep`, unless the time is only just beginning.
+    // A large offset from the reference is left to `dueStep`, unless mesh time is only now being established.
     const isBeginning = this.#own.kind === 'none' && !this.isPinned;
     const isFollowed = reference !== undefined && (isBeginning || !this.#isFar(reference, this.#time.shownMs));
     if (isFollowed) this.#followReference(reference, isFirst);
@@ -181,8 +182,8 @@ export class Master {
   }
 
   /**
-   * The step that a wrong mesh time needs: machines without a real-time clock start before the network, with whatever time they have.
-   * A reference overrules the system clocks, and an operator both. To be called once a round.
+   * Returns the step needed to fix a wrong mesh time: machines without a real-time clock boot with an arbitrary time before the
+   * network is up. A reference overrules the system clocks, and an operator overrules both. Call once per round.
    */
   dueStep(nowMs: number): Step | undefined {
     if (this.#time === undefined || this.isPinned) return undefined;
@@ -193,7 +194,7 @@ export class Master {
       if (!this.#isFar(reference, meshMs)) return undefined;
       return { shownMs: line.shownMs, uncertaintyMs, kind: 'absolute', cause: 'reference' };
     }
-    // A time that a reference gave is held while that is unreachable.
+    // Holdover: keep a time that came from a reference while the reference is unreachable.
     if (this.#basis?.quality.kind !== 'relative') return undefined;
     const votedMs = votedOffsetMs(this.#systemClocks(nowMs), this.#electorate(nowMs)) ?? 0;
     this.#outvotedRounds = Math.abs(votedMs) > SYSTEM_TOLERANCE_MS ? this.#outvotedRounds + 1 : 0;
@@ -201,13 +202,13 @@ export class Master {
     return { shownMs: meshMs + votedMs, uncertaintyMs: 0, kind: 'relative', cause: 'correction' };
   }
 
-  /** UTC by the reference outside, if there is one that was heard lately. */
+  /** UTC according to the external reference, if it has a recent sample. */
   referenceNow(nowMs: number): { ms: number; uncertaintyMs: number } | undefined {
     const estimate = this.#freshReference(nowMs);
     return estimate && { ms: estimate.line.shownMs, uncertaintyMs: estimate.uncertaintyMs };
   }
 
-  /** The system clocks that were reported lately, and our own, against mesh time. */
+  /** Offsets from mesh time of our system clock and the recently reported ones. */
   #systemClocks(nowMs: number, meshMs = shownAt(this.#time as Line, nowMs)): SystemClock[] {
     const { name, roundMs } = this.#options;
     const own = { name, offsetMs: this.#system.at(nowMs) - meshMs, isSuspect: this.#system.isSuspect(nowMs) };
@@ -218,7 +219,7 @@ export class Master {
     return [own, ...others];
   }
 
-  /** Of two members, one decides alone while the other is offline: no majority can form. */
+  /** In a two-member site, one member decides alone while the other is offline, because no majority can form. */
   #electorate(nowMs: number) {
     const { name, average, trusted, roundMs } = this.#options;
     const { views } = this;
@@ -240,19 +241,19 @@ export class Master {
     return measured;
   }
 
-  /** Where the time of the mesh comes from when this master has none yet. False while it waits for more clocks. */
+  /** Establishes mesh time when this master has none yet. Returns false while waiting for more clocks. */
   #begin(measured: Measured[], nowMs: number): boolean {
     const own = this.#own.at(nowMs);
     const { rate } = this.#own.target;
     if (this.#own.kind !== 'none') {
-      // It goes on with what it followed as a member, and with what it does not know of it.
+      // Continue the time followed as a member, and inherit its uncertainty.
       const target = reanchored(this.#own.target, nowMs);
       const uncertaintyMs = this.#own.targetUncertaintyMs(nowMs);
       this.#time = target;
       this.#basis = { atMs: nowMs, quality: { ...this.#own.quality, uncertaintyMs } };
       return true;
     }
-    // Before there is a time, what a member said in an earlier round is as good: the time of a mesh that runs is not to be missed.
+    // Accept reports from earlier rounds too, so that the time of an already running mesh is not missed.
     const clocks = measured
       .map(({ view, estimate }) => ({ view, estimate, clock: view.clock(estimate) }))
       .filter(({ clock }) => clock !== undefined);
@@ -260,7 +261,7 @@ export class Master {
     if (!isMajority || (clocks.length < this.#views.size && this.round < COLD_ROUNDS)) return false;
     const running = this.#runningOf(clocks);
     if (running.length > 0) this.isPinned = running.some(({ clock }) => clock?.isPinned);
-    // The wall clock of this machine counts only where the others have nothing better either.
+    // Start from the wall clocks only if no member already has a mesh time.
     const readings = running.length > 0 ? clocksOf(running, own.ms) : this.#coldReadings(clocks, own.ms, nowMs);
     const offsetMs = this.#average(readings)?.offsetMs ?? middleOf(readings);
     this.#time = { atMs: nowMs, shownMs: own.ms + offsetMs, rate };
@@ -272,7 +273,7 @@ export class Master {
     return true;
   }
 
-  /** The clocks that a new mesh time starts from: those an operator set, if half of them were, or else those that are not suspect. */
+  /** The clocks that seed a new mesh time: the operator-set ones if they are at least half, otherwise those that are not suspect. */
   #coldReadings(clocks: Measured[], ownMs: number, nowMs: number): ClockReading[] {
     const own = { name: this.#options.name, offsetMs: 0 };
     const all = [...clocksOf(clocks, ownMs), own];
@@ -287,7 +288,7 @@ export class Master {
     return credible.length > 0 ? credible : all;
   }
 
-  /** Those that follow a time: of several times the one that most follow. */
+  /** The largest group of members that follow the same epoch. */
   #runningOf(clocks: Measured[]): Measured[] {
     const byEpoch = Map.groupBy(
       clocks.filter(({ clock }) => clock !== undefined && clock.kind !== 'none'),
@@ -315,7 +316,7 @@ export class Master {
     };
   }
 
-  /** The average of the clocks pulls the time of a mesh without a reference, and their rates are its rate. */
+  /** Without a reference, pulls mesh time towards the members' average and takes its rate from their rates. */
   #followMembers(measured: Measured[], nowMs: number): void {
     const time = this.#time as Line;
     const running = measured.filter(({ clock }) => clock?.epoch !== undefined && clock.epoch === this.epoch);
@@ -327,9 +328,9 @@ export class Master {
       view.behindMs = time.shownMs - clock.shownMs;
       if (averaged !== undefined && !averaged.accepted.includes(view.name)) view.verdict = 'apart';
     }
-    // Without a majority nobody knows what the others follow meanwhile: then it is less certain by the second.
+    // Without a majority, the others may be following another master, so let the uncertainty keep growing.
     if ((running.length + 1) * 2 <= this.#views.size + 1) return;
-    // What was once told against UTC is held as well as this machine can, and not pulled about.
+    // A time once synchronised to UTC stays in holdover and is not pulled by the average.
     if (this.#basis?.quality.kind !== 'relative') return;
     const { roundMs } = this.#options;
     const pullMs = PULL_PPM_MAX * PPM * roundMs;
@@ -372,7 +373,7 @@ export class Master {
     const time = this.#time as Line;
     const quality = this.#quality(nowMs);
     const measuredRate = time.rate / estimate.line.rate;
-    // Until its rate is measured well, what it knows of it from earlier masters is better than nothing.
+    // Until the member's rate is measured well, prefer the rate that it learned from earlier masters.
     const isRateMeasured = estimate.rateUncertaintyPpm <= RATE_UNKNOWN_PPM || estimate.slots >= RATE_SLOTS_MIN;
     const rate = isRateMeasured ? measuredRate : (view.knownRate() ?? measuredRate);
     const target = { atMs: estimate.line.shownMs, shownMs: time.shownMs, rate };
@@ -400,7 +401,7 @@ export class Master {
     return { to: view.name, adjust };
   }
 
-  /** Of the time as it is told now. */
+  /** The quality of mesh time now, with uncertainty grown since the last update. */
   #quality(nowMs: number): Quality {
     const { atMs, quality } = this.#basis ?? { atMs: nowMs, quality: this.#relativeQuality() };
     const ageMs = nowMs - atMs;

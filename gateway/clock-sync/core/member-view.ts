@@ -10,7 +10,7 @@ import type { SystemClock } from './system-clocks.ts';
 
 export type ProbePath = 'udp' | 'tcp' | 'mqtt';
 
-/** What a member's mesh clock shows, as far as its master can tell. */
+/** The master's estimate of a member's mesh clock. */
 export interface MemberClock {
   shownMs: number;
   uncertaintyMs: number;
@@ -19,16 +19,16 @@ export interface MemberClock {
   isPinned: boolean;
 }
 
-/** What the master knows of one member: its monotonic clock by probes, and how its mesh clock goes by its own report. */
+/** The master's view of one member: its monotonic clock, measured by probes, and its mesh clock, as it reports it. */
 export class MemberView {
   readonly name: string;
   readonly #tracker: LineTracker;
   #boot: string | undefined;
   #report: Report | undefined;
   path: ProbePath | undefined;
-  /** What the last average made of it. */
+  /** The member's outcome in the last averaging round. */
   verdict: MemberVerdict = 'unmeasured';
-  /** What its clock was behind, and what is not known of that, at the last round in which it reported. */
+  /** How far the member's clock was behind mesh time in the last round in which it reported. */
   behindMs: number | undefined;
 
   constructor(name: string, tracker: TrackerOptions) {
@@ -59,18 +59,18 @@ export class MemberView {
     return this.#tracker.contradictions;
   }
 
-  /** Whether it follows the master of this term. */
+  /** The term of the master that the member follows; -1 if none. */
   followedTerm(): number {
     return this.#report?.followedTerm ?? -1;
   }
 
-  /** Its monotonic clock over ours; undefined when it was not measured lately. */
+  /** The member's monotonic clock as a function of ours; undefined without a recent measurement. */
   estimate(nowMs: number, staleMs: number): Estimate | undefined {
     const estimate = this.#tracker.estimate(nowMs);
     return estimate !== undefined && estimate.sampledAtMs >= nowMs - staleMs ? estimate : undefined;
   }
 
-  /** What its mesh clock shows now by its report, of this round if one is named; undefined when it has not sent one. */
+  /** The member's mesh clock now, extrapolated from its report. Undefined without a report (from `round`, if given). */
   clock(estimate: Estimate, round?: number): MemberClock | undefined {
     const report = this.#report;
     if (report === undefined || (round !== undefined && report.round !== round)) return undefined;
@@ -80,7 +80,7 @@ export class MemberView {
     return { shownMs, uncertaintyMs: ownMs + estimate.uncertaintyMs, kind, epoch, isPinned };
   }
 
-  /** Its system clock against meshMs, by a report of that round or a later one. */
+  /** The member's system clock relative to meshMs, from a report no older than sinceRound. */
   systemClock(estimate: Estimate, meshMs: number, sinceRound: number): SystemClock | undefined {
     const report = this.#report;
     if (report?.system === undefined || report.round < sinceRound) return undefined;
@@ -88,12 +88,12 @@ export class MemberView {
     return { name: this.name, offsetMs: estimate.line.shownMs + aheadMs - meshMs, isSuspect };
   }
 
-  /** The rate of the mesh's time over its monotonic clock as it knows it from its masters; undefined while it follows none. */
+  /** The rate of mesh time over the member's monotonic clock, as learned from its masters; undefined while it follows none. */
   knownRate(): number | undefined {
     return this.#report === undefined || this.#report.kind === 'none' ? undefined : this.#report.stretch.rate;
   }
 
-  /** Another life has another monotonic clock. */
+  /** Resets the view when the member restarts: monotonic clocks of different boots are not comparable. */
   #live(boot: string): void {
     if (boot === this.#boot) return;
     this.#boot = boot;
@@ -102,5 +102,5 @@ export class MemberView {
   }
 }
 
-/** unmeasured: no probe came back; silent: it did not say how its clock goes; joining: it was not set yet; apart: it disagrees. */
+/** unmeasured: no probe reply; silent: no report; joining: not synchronised yet; apart: rejected as an outlier. */
 export type MemberVerdict = 'unmeasured' | 'silent' | 'joining' | 'accepted' | 'apart';

@@ -25,8 +25,8 @@ import { type ClockNodeStatus, memberStatusOf } from './status.ts';
 const SAVE_INTERVAL_MS = 60_000;
 
 /**
- * The clock of one gateway: a member that follows its master, or the master itself. A pure machine: events in, effects out, every moment
- * passed in by the monotonic clock of the machine.
+ * The clock of one gateway, as member or master. A pure state machine: events in, effects out, with monotonic time passed as an
+ * argument.
  */
 export class ClockNode {
   readonly clock: SlewedClock;
@@ -38,18 +38,18 @@ export class ClockNode {
   #master: Master | undefined;
   #members: readonly string[] = [];
   #leader: string | undefined;
-  /** The highest term heard of, and that of the master whose word is followed. */
+  /** The highest term seen. */
   #term = -1;
   #followed: { master: string; term: number } | undefined;
   #round = 0;
   #correctionMs: number | undefined;
   #epoch: string | undefined;
   #isSettled: boolean;
-  /** As the master counts it; -1 before the first adjust. */
+  /** The master's step count; -1 before the first adjust. */
   #stepCount = -1;
-  /** The machine slept for so long, and its master may still go by what it knew of its clock before for so many rounds. */
+  /** Length of the last suspend, and the number of rounds for which the master may still use measurements from before it. */
   #slept = { forMs: 0, rounds: 0 };
-  /** Whether an operator set the time, and what the system clocks say about it; both as the master has it. */
+  /** Whether an operator set the time. Comes from the master, like `#systemDoubt`. */
   #isPinned: boolean;
   #systemDoubt: Adjust['doubt'];
   #isAlarmed = false;
@@ -75,7 +75,7 @@ export class ClockNode {
     this.#saveDueMs = start.monotonicMs + SAVE_INTERVAL_MS;
   }
 
-  /** When it wants its next tick. */
+  /** When the next tick is due. */
   get nextDueMs(): number {
     return this.#dueMs;
   }
@@ -115,12 +115,12 @@ export class ClockNode {
     return this.#effects;
   }
 
-  /** UTC by the reference of this gateway, if it has one and heard of it lately. */
+  /** UTC according to this gateway's reference, if it has a recent sample. */
   referenceNow(nowMs: number): { ms: number; uncertaintyMs: number } | undefined {
     return this.#master?.referenceNow(nowMs);
   }
 
-  /** Names the beginning of the time that it follows; undefined while it follows none. */
+  /** Epoch of the mesh time that this node follows, if any. */
   get epoch(): string | undefined {
     return this.#epoch;
   }
@@ -252,7 +252,7 @@ export class ClockNode {
       this.#note({ kind: 'refused', from, reason });
       return;
     }
-    // Of one term there is one leader, whose word may come before the agreement tells of it.
+    // A term has one leader, and its messages may arrive before the election result does.
     if (message !== undefined && message.term > this.#term) this.#leader = from;
     switch (message?.type) {
       case 'ask':
@@ -320,7 +320,10 @@ export class ClockNode {
     this.#stepped(cause, beforeMs, from, nowMs);
   }
 
-  /** Undefined if a member should slew. One that kept running through a restart of the others may not share the error they corrected. */
+  /**
+   * Undefined if the member should slew instead. A member that kept running while the others restarted may not share the error
+   * they corrected.
+   */
   #causeToStep(target: Line, uncertaintyMs: number, told: StepCause | undefined, nowMs: number): StepCause | undefined {
     if (this.#isBehindBySleep(target, nowMs)) return 'suspend';
     if (told === 'operator' || told === 'suspend') return told;
@@ -328,7 +331,7 @@ export class ClockNode {
     return offMs > SLEWED_MS_MAX + (told === undefined ? uncertaintyMs : 0) ? (told ?? 'mesh') : undefined;
   }
 
-  /** Whether the target is where this clock would be if it had not stood still while the machine slept. */
+  /** Whether this clock lags the target because it stopped during a suspend. */
   #isBehindBySleep(target: Line, nowMs: number): boolean {
     if (this.#slept.rounds === 0) return false;
     this.#slept.rounds -= 1;
@@ -337,9 +340,9 @@ export class ClockNode {
     return isBehind;
   }
 
-  /** A master moves the time of the mesh on by as much; the others, and devices, follow as when a person sets it. */
+  /** A master steps mesh time forward by the length of the suspend; members and devices follow as for an operator's step. */
   #onSlept(forMs: number, nowMs: number): void {
-    // What was learnt of other clocks over the one that stood still holds no more.
+    // Measurements against our monotonic clock are invalid now that it has paused.
     this.#reference.forget();
     this.#master?.forgetClocks();
     this.#slept = { forMs, rounds: STALE_ROUNDS };
@@ -388,7 +391,7 @@ export class ClockNode {
     this.#save(nowMs);
   }
 
-  /** The time that this gateway's timestamps have. */
+  /** The time used for this gateway's timestamps. */
   #shownMs(nowMs: number): number {
     return this.clock.kind === 'none' ? this.#system.at(nowMs) : this.clock.at(nowMs).ms;
   }
@@ -407,7 +410,7 @@ export class ClockNode {
     if (this.clock.kind === 'none') return;
     const isSettled = this.#master?.isSettled ?? this.#isSettled;
     const { ms } = this.clock.at(nowMs);
-    // The evidence against a clock that is behind must outlast another restart.
+    // Keep the later saved time, so that a lagging system clock is still detected after another restart.
     const lastMs = (this.doubt(nowMs) === undefined ? undefined : this.#system.recordAheadMs(nowMs)) ?? Math.round(ms);
     const saved: SavedClock = { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled, lastMs };
     if (this.#isPinned) saved.pin = { aheadMs: ms - this.#system.at(nowMs), systemAheadMs: this.#system.aheadMs };

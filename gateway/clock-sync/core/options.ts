@@ -10,19 +10,19 @@ import type { AverageName } from './average.ts';
 export interface ClockNodeOptions {
   /** Name of this gateway. */
   name: string;
-  /** Which life of this process: its monotonic clock and that of another life are not to be compared. */
+  /** Boot id of this process. Monotonic clocks of different boots are not comparable. */
   boot: string;
-  /** Between two rounds of the master. */
+  /** Interval between the master's rounds. */
   roundMs: number;
-  /** Probes that each member gets in a round, one soon after the other: code and processor are warm then. */
+  /** Probes per member and round, sent in a quick burst so that the code and CPU are warm. */
   probesPerRound: number;
   probeSpacingMs: number;
   average: AverageName;
-  /** How far clocks that agree may be apart. */
+  /** Maximum spread between clocks that count as agreeing. */
   gammaMs: number;
-  /** Members that `median` believes rather than others. */
+  /** Members whose clocks define the `median`. */
   trusted: readonly string[];
-  /** An error beyond this makes an alarm. */
+  /** Greater uncertainty raises an alarm. */
   uncertaintyMsMax: number;
   /** A system clock that shows an earlier time has no vote. */
   plausibleSinceMs: number;
@@ -43,39 +43,39 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
   tracker: TRACKER_DEFAULTS,
 };
 
-/** References are asked seldom: their samples are kept for six minutes, in which a crystal may warm up. */
+/** References are polled rarely. Samples are kept for six minutes, during which a crystal may warm up and drift. */
 export const REFERENCE_TRACKER = { slotMs: 16_000, slots: 24, wanderPpm: 2 };
-/** A reference outside that was not heard of for so long is held over from. */
+/** The clock enters holdover when the external reference has been silent this long. */
 export const REFERENCE_STALE_MS = 300_000;
-/** A member that was not measured for so many rounds is away. */
+/** A member counts as offline after this many rounds without a measurement. */
 export const STALE_ROUNDS = 10;
-/** How well it is known how long the machine slept. */
+/** Uncertainty of the measured length of a suspend. */
 export const SLEEP_UNCERTAINTY_MS = 50;
-/** Answers are gathered for this part of a round. */
+/** Fraction of a round spent collecting responses. */
 export const COLLECT_SHARE = 0.5;
-/** A first master waits for the clocks of all members for so many rounds. */
+/** The first master waits this many rounds for the clocks of all members. */
 export const COLD_ROUNDS = 3;
 /**
- * Without a reference outside, the mesh's time goes by the average of the members' rates, and may be pulled by their average at most so
- * fast: what a member that hears nothing has to allow for.
+ * Without an external reference, the members' average pulls mesh time at most this fast. A disconnected member must allow for
+ * this drift.
  */
 export const PULL_PPM_MAX = 10;
-/** The same before the rate is settled: it may change by what two crystals differ. */
+/** The drift to allow for before the rate has settled: the difference between two crystals. */
 export const UNSETTLED_PPM = 200;
-/** Once settled, the rate follows its average no faster; so that a member in holdover knows how fast it may change. */
+/** Limits how fast a settled rate changes, so that a member in holdover can bound its error. */
 export const RATE_WANDER_PPM_PER_S = 0.002;
-/** A member's rate counts once it is known to this. */
+/** A member's rate enters the average once its uncertainty is within this. */
 export const RATE_KNOWN_PPM = 5;
-/** And it is told to it once it is known to this, or was measured for so many slots of time. */
+/** A member is sent its measured rate once the uncertainty is within this, or after RATE_SLOTS_MIN slots of measurement. */
 export const RATE_UNKNOWN_PPM = 50;
 export const RATE_SLOTS_MIN = 16;
 /** A clock that is further from its master or its reference is stepped: to slew a second takes half an hour. */
 export const SLEWED_MS_MAX = 1_000;
-/** The system clocks must outvote mesh time in so many rounds in a row. */
+/** The system clocks must outvote mesh time in this many consecutive rounds. */
 export const OUTVOTED_ROUNDS = 3;
-/** A time that was set is told as it is for so many rounds: all members are to have it before it goes towards the reference outside. */
+/** After a step, the reference is ignored for this many rounds, so that all members receive the new time first. */
 export const SET_ROUNDS = 3;
-/** The rate is settled after so many rounds in which a majority's was known. */
+/** The rate is settled after this many rounds in which a majority's rates were known. */
 export const SETTLED_ROUNDS = 30;
-/** Share of the distance to the reference outside that the time of the mesh goes in a round: references are noisier than it is. */
+/** Fraction of the offset from the reference that is corrected per round. References are noisier than mesh time. */
 export const REFERENCE_GAIN = 0.1;

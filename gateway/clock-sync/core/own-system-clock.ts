@@ -3,10 +3,10 @@ import { SYSTEM_TOLERANCE_MS } from './system-clocks.ts';
 
 /** A system clock may start this much before the recorded time. */
 const BEHIND_MS_MIN = 60_000;
-/** A record that is further ahead more likely comes from a run with a wrong clock than this clock is wrong. */
+/** A saved time further ahead than this probably comes from a run with a wrong clock, and is ignored. */
 const BEHIND_MS_MAX = 30 * 86_400_000;
 
-/** The system clock of this machine, as a line over its monotonic clock, and the evidence against it. */
+/** This machine's system clock as an offset from its monotonic clock, with checks for whether it is wrong. */
 export class OwnSystemClock {
   /** System time minus monotonic time. */
   aheadMs: number;
@@ -34,7 +34,7 @@ export class OwnSystemClock {
     return this.at(monotonicMs) < this.#plausibleSinceMs || this.recordAheadMs(monotonicMs) !== undefined;
   }
 
-  /** NTP or an operator has set the clock, or vouched for it: that outweighs the record. */
+  /** Call when NTP or an operator has set or confirmed the clock, which overrides the saved time. */
   confirm(): void {
     this.#recordedMs = undefined;
   }

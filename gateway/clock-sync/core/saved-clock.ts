@@ -1,11 +1,11 @@
 import { z } from 'zod';
 
-/** What a node keeps of its clock on disk: its frequency above all, for the time until others tell it better. */
+/** Clock state persisted across restarts, mainly the frequency, which is used until a master supplies a better one. */
 export const savedClockSchema = z.object({
   version: z.literal(1),
-  /** How much faster than the monotonic clock the mesh's time goes, in ppm. */
+  /** How much faster mesh time runs than the monotonic clock. */
   frequencyPpm: z.number().min(-1_000).max(1_000),
-  /** Whether the frequency was the settled one of its mesh. */
+  /** Whether the mesh's frequency had settled. */
   isSettled: z.boolean(),
   /** The mesh time of the last save. A system clock that starts before it is suspect. */
   lastMs: z.number().optional(),

@@ -6,14 +6,13 @@ export interface ClockNodeStatus {
   kind: TimeKind;
   ms: number;
   uncertaintyMs: number;
-  /** Followed by this node: itself when it is the master. */
+  /** The master that this node follows; its own name on the master. */
   master: string | undefined;
   term: number;
   round: number;
   frequencyPpm: number;
-  /** What it is behind the line that it follows. */
+  /** How far the clock lags its target. */
   behindMs: number;
-  /** What the last correction was, in ms. */
   correctionMs: number | undefined;
   steps: number;
   isSettled: boolean;
@@ -21,7 +20,7 @@ export interface ClockNodeStatus {
   /** Whether an operator set the time. */
   isPinned: boolean;
   refused: Record<RefusalReason, number>;
-  /** Of the master alone. */
+  /** Filled only on the master. */
   members: ClockMemberStatus[];
   disagreements: number;
 }
@@ -39,7 +38,7 @@ export interface ClockMemberStatus {
   contradictions: number;
 }
 
-/** What the master can tell of one member, however long ago it was measured. */
+/** A member's status from the master's last measurement, however old. */
 export function memberStatusOf(view: MemberView, nowMs: number): ClockMemberStatus {
   const estimate = view.estimate(nowMs, Number.POSITIVE_INFINITY);
   const { name, verdict, path, behindMs, impossible, contradictions } = view;

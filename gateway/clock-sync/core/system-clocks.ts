@@ -11,7 +11,7 @@ export const SYSTEM_TOLERANCE_MS = 2_000;
 
 /** A system clock. Its offset is against mesh time. */
 export interface SystemClock extends ClockReading {
-  /** It shows a time before this release, or before the one that its node recorded last. */
+  /** The clock shows a time before this release, or before the last time that its node saved. */
   isSuspect: boolean;
 }
 

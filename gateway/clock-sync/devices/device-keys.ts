@@ -4,7 +4,7 @@ import { timePacketKey } from '../../../core/clock-sync/mesh-time/index.ts';
 
 const KEYS_MAX = 4_096;
 
-/** The keys of devices that have proven theirs, since a key takes three hashes; whoever has not costs no memory. */
+/** Caches device keys, since deriving one takes three hashes. Only authenticated devices are cached, so others cost no memory. */
 export class DeviceKeys {
   readonly #siteKey: string;
   readonly #proven = new Map<string, KeyObject>();

@@ -7,15 +7,15 @@ import { SeenRequests } from './seen-requests.ts';
 export interface MqttResponderOptions {
   /** Name of this gateway. */
   name: string;
-  /** Every gateway of the site: on their `time` topics they measure each other, see gateway/clock-sync/probe. */
+  /** All gateways of the site. Their `time` topics carry probes (see ../probe), not device requests. */
   gateways: readonly string[];
   clock: Pick<Clock, 'monotonicMs'>;
   meshAt: MeshAt;
 }
 
 /**
- * Answers devices over MQTT. A question comes with the shard of its device, so the gateway that owns the shard answers it. The broker
- * lets a device publish on its own topics alone, and nobody but gateways and operators on its `now`.
+ * Answers devices' time requests over MQTT. A request is routed to its device's shard, so the shard's owner answers. The broker
+ * ACL lets a device publish only on its own topics, and only gateways and operators on its `now` topic.
  */
 export class MqttResponder {
   readonly #options: MqttResponderOptions;
@@ -29,15 +29,15 @@ export class MqttResponder {
   }
 
   /**
-   * What is to be published at once, at QoS 0, for a message that came in at arrivedMs of monotonic time; undefined when it is no
-   * question. Looks at whatever a gateway gets, inside a shard's space or not.
+   * Returns the response to publish immediately at QoS 0, or undefined if the message is not a time request. arrivedMs is
+   * monotonic. Accepts topics with or without a shard prefix.
    */
   answer(
     deliveredTopic: string,
     payload: Uint8Array,
     arrivedMs: number,
   ): { topic: string; payload: string } | undefined {
-    // Nearly all that comes is readings.
+    // Fast exit: nearly all messages are readings.
     if (!deliveredTopic.endsWith('/time')) return undefined;
     const asked = parseMeshTopic(parseShardTopic(deliveredTopic)?.topic ?? deliveredTopic);
     if (asked?.kind !== 'time' || this.#gateways.has(asked.device)) return undefined;

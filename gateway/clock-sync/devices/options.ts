@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { MeshTime, TimeKind } from '../../../core/clock-sync/mesh-time/index.ts';
 
-/** `time.devices` of a gateway's configuration. Over MQTT devices are answered without it. */
+/** `time.devices` in a gateway's configuration. Time is served over MQTT even without it. */
 export const deviceTimeSchema = z.strictObject({
   listen: z
     .strictObject({
@@ -12,16 +12,16 @@ export const deviceTimeSchema = z.strictObject({
     .describe('UDP listener. Default: time is served over MQTT only.'),
 });
 
-/** Mesh time at a moment of the machine's monotonic clock; of kind `none` while this gateway has none. */
+/** Converts monotonic time to mesh time. The kind is `none` while this gateway has no mesh time. */
 export type MeshAt = (monotonicMs: number) => MeshTime & { kind: TimeKind };
 
 export interface DeviceTimeCounts {
   answered: number;
-  /** What was no question, by its form or its fields. */
+  /** Requests with an invalid format or fields. */
   malformed: number;
-  /** Datagrams whose tag does not fit the name that they claim. */
+  /** Datagrams whose authentication tag does not match the claimed device. */
   forged: number;
-  /** Questions that came a second time; they are not answered again. */
+  /** Duplicate requests, which are not answered again. */
   replayed: number;
 }
 

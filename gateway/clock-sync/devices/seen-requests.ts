@@ -1,13 +1,13 @@
 const QUESTIONS_MAX = 8_192;
 
 /**
- * The latest questions, so that one that comes again is known. Beyond the bound the oldest is forgotten, and would be answered again: with
- * the time of then, which its asker has no use for, and in no more bytes than it came in.
+ * Remembers recent requests to detect replays. When full, it evicts the oldest, whose replay is then answered. That is harmless:
+ * the device has no use for the response, which is no larger than the request.
  */
 export class SeenRequests {
   readonly #seen = new Set<string>();
 
-  /** Whether it is new; from now on it is not. */
+  /** Records the request and returns whether it is new. */
   admit(device: string, id: string): boolean {
     const name = `${device}/${id}`;
     if (this.#seen.has(name)) return false;

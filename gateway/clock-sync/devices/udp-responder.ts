@@ -21,9 +21,8 @@ export interface UdpResponderOptions {
 }
 
 /**
- * Answers devices and brokers over UDP, on the main thread: a question that waits for the event loop is stamped late, which shows in the
- * width of what the asker learns and never as an error beyond it. A datagram of somebody who does not hold the key of the device that it
- * names gets no answer.
+ * Answers time requests from devices and brokers over UDP, on the main thread. Event loop delay only widens the client's
+ * uncertainty interval and never causes an error beyond it. Datagrams not authenticated with the named device's key are ignored.
  */
 export class UdpResponder {
   readonly #options: UdpResponderOptions;
@@ -39,7 +38,7 @@ export class UdpResponder {
     this.#previous = (options.previousSiteKeys ?? []).map((key) => ({ ...key, keys: new DeviceKeys(key.siteKey) }));
   }
 
-  /** Where it listens, once it does. */
+  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#socket?.address().port;
   }
@@ -56,12 +55,12 @@ export class UdpResponder {
       socket.close();
       throw listenError(error, host, port);
     }
-    // What comes back for an answer that could not be delivered; the asker asks again.
+    // Ignore errors from undeliverable responses: the client retries.
     socket.on('error', () => {});
     this.#socket = socket;
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;
@@ -69,7 +68,7 @@ export class UdpResponder {
   }
 
   #take(socket: Socket, bytes: Buffer, from: RemoteInfo): void {
-    // A datagram may claim to come from port 0, which Node throws at.
+    // A datagram can have source port 0, and Node throws when sending to it.
     if (from.port === 0) return;
     const { name, clock, meshAt } = this.#options;
     const arrivedMs = clock.monotonicMs();

@@ -3,17 +3,16 @@ import type { GatewayIdentity, Transport, Unsubscribe } from '../../cluster/tran
 import { type ClockMessage, decodeClockMessage, encodeClockMessage } from '../core/index.ts';
 import { isSealed, messageKey, seal, unseal } from './sealed.ts';
 
-/** Brings the messages of master and members. Undefined in place of a message: what came was none. */
+/** Carries messages between master and members. Listeners receive undefined for an undecodable message. */
 export interface ClockCarrier {
   send(to: string, message: ClockMessage): void;
   onMessage(listener: (from: string, message: ClockMessage | undefined) => void): Unsubscribe;
 }
 
-/** MQTT as far as the clock needs it. */
+/** The subset of an MQTT client that clock sync needs. */
 export interface TimeTopics {
-  /** QoS 0; false when it was not sent, as without a connection. */
+  /** Publishes at QoS 0. Returns false if not sent, e.g. while disconnected. */
   publish(topic: string, payload: Uint8Array): boolean;
-  /** All that comes for a topic. */
   onMessage(topic: string, listener: (payload: Uint8Array) => void): Unsubscribe;
 }
 
@@ -26,7 +25,7 @@ export interface ClockCarrierOptions {
   topics: TimeTopics;
 }
 
-/** Over the connection with another gateway, which proves who sent what; sealed, through the brokers, while there is none. */
+/** Uses the authenticated gateway connection if it is up, and otherwise HMAC-signed messages through the brokers. */
 export function clockCarrier({ own: { site, name }, siteKey, transport, topics }: ClockCarrierOptions): ClockCarrier {
   const key = messageKey(siteKey);
   return {

@@ -4,8 +4,8 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { type ClockMessage, clockMessageSchema } from '../core/index.ts';
 
 /*
- * Messages between master and members for a path that does not say who sent what: "LCM", 16 bytes of HMAC-SHA256 over the rest, and
- * JSON with sender and receiver. Probes on the same path begin with "LCP". What is repeated is refused by its round.
+ * Clock messages for unauthenticated paths: "LCM", 16 bytes of HMAC-SHA256 over the rest, then JSON that names sender and
+ * receiver. Probes on the same path begin with "LCP". Replays are rejected by their round number.
  */
 const MAGIC = Buffer.from('LCM');
 const TAG_BYTES = 16;
@@ -26,7 +26,7 @@ export interface Sealed {
   message: ClockMessage;
 }
 
-/** The key of all such messages of a site, HKDF-SHA256 (RFC 5869) of the site key, so that it is of no other use. */
+/** Derives the site's clock message key with HKDF-SHA256 (RFC 5869), to keep it separate from other uses of the site key. */
 export function messageKey(siteKey: string): Buffer {
   return Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice/clock-message/v1', 32));
 }
@@ -40,7 +40,7 @@ export function seal(key: Buffer, envelope: Sealed): Buffer {
   return Buffer.concat([MAGIC, tagOf(key, body), body]);
 }
 
-/** Undefined when it is no such message, or not of this site's key. */
+/** Undefined if the message is malformed or fails authentication. */
 export function unseal(key: Buffer, bytes: Uint8Array): Sealed | undefined {
   if (!isSealed(bytes) || bytes.length < HEAD_BYTES || bytes.length > SEALED_BYTES_MAX) return undefined;
   const body = bytes.subarray(HEAD_BYTES);

@@ -13,28 +13,28 @@ import { PendingRequests } from './pending-requests.ts';
 import { refidText } from './refid.ts';
 import { NO_STAMP, stampToMs } from './timestamp.ts';
 
-/** The slowest that kisses of RATE make us: 2^10 s, RFC 5905's usual maximum. */
+/** Limit of the backoff after RATE kiss-o'-death packets: 2^10 s, RFC 5905's usual maximum. */
 const POLL_MS_MAX = 1_024_000;
-/** Of a reading of the monotonic clock, with what a double of a present stamp cannot hold. */
+/** Precision of a monotonic clock reading, including the rounding of a current timestamp to a double. */
 const OWN_PRECISION_MS = 0.001;
 
 export interface AssociationOptions {
-  /** A number of 64 bits that nobody can guess; never 0. */
+  /** Returns an unpredictable, nonzero 64-bit number. */
   nonce(): bigint;
-  /** 4 unless told. */
+  /** Default: 4. */
   version: 3 | 4;
   /** Requests at the start that do not wait for the poll interval (iburst). */
   burstPackets: number;
   burstSpacingMs: number;
-  /** Between two requests, until a server asks for more time. */
+  /** Poll interval, until the server requests a longer one. */
   pollMs: number;
   /** Samples and estimates that may be further from UTC are not used (RFC 5905, MAXDIST). */
   rootDistanceMsMax: number;
-  /** How far the monotonic clock may run wrong (RFC 5905, PHI). */
+  /** Maximum frequency error of the monotonic clock (RFC 5905, PHI). */
   frequencyTolerancePpm: number;
 }
 
-/** RFC 5905 where it gives a number. Its 15 ppm hold for a clock that the system disciplines; a bare crystal may need 100. */
+/** Values from RFC 5905 where it gives one. Its 15 ppm assume a disciplined clock; a bare crystal may need 100. */
 export const ASSOCIATION_DEFAULTS: Omit<AssociationOptions, 'nonce'> = {
   version: 4,
   burstPackets: 4,
@@ -44,7 +44,7 @@ export const ASSOCIATION_DEFAULTS: Omit<AssociationOptions, 'nonce'> = {
   frequencyTolerancePpm: 15,
 };
 
-/** Why a datagram gave no sample. The first group is not from the server that was asked, or is no answer at all. */
+/** Why a datagram yielded no sample. The first group covers datagrams that are not a response to our request. */
 export type Rejection =
   | PacketFault
   | 'wrongMode'
@@ -52,7 +52,7 @@ export type Rejection =
   | 'unsolicited'
   | 'bogusOrigin'
   | 'replay'
-  // what the server itself answered
+  // Genuine responses that are unusable:
   | 'kissRate'
   | 'kissDeny'
   | 'kissOther'
@@ -64,19 +64,19 @@ export type Rejection =
 
 export type Reception = { sample: NtpSample; rejected?: never } | { rejected: Rejection };
 
-/** UTC as one server tells it. */
+/** UTC according to one server. */
 export interface NtpEstimate {
   /** UTC minus monotonic. */
   offsetMs: number;
   atMonotonicMs: number;
-  /** Root distance: the truth lies within so much, if the server tells the truth about itself. */
+  /** Root distance: the maximum error, provided that the server reports its own error correctly. */
   uncertaintyMs: number;
   delayMs: number;
   stratum: number;
   refid: string;
 }
 
-/** The client's side of one server (RFC 5905, sections 8 to 10), without the network. */
+/** Client state for one NTP server (RFC 5905, sections 8 to 10). Does no I/O. */
 export class Association {
   readonly #options: AssociationOptions;
   readonly #filter: ClockFilter;
@@ -97,7 +97,7 @@ export class Association {
     this.#pollMs = options.pollMs;
   }
 
-  /** The server does not want us (DENY, RSTR): it must not be asked again. */
+  /** The server denied access (DENY, RSTR) and must not be polled again. */
   get isEnded(): boolean {
     return this.#isEnded;
   }
@@ -107,7 +107,7 @@ export class Association {
     return this.#reach;
   }
 
-  /** Requests of the first burst are still to come. */
+  /** Whether the initial burst is still in progress. */
   get isInBurst(): boolean {
     return this.#burstLeft > 0;
   }
@@ -122,17 +122,17 @@ export class Association {
     return this.#kissCode;
   }
 
-  /** Why the server's last answer was of no use, until it gives a better one or none. */
+  /** Why the server's last response was unusable. Cleared by a usable response or an unanswered poll. */
   get lastRefusal(): Rejection | undefined {
     return this.#lastRefusal;
   }
 
-  /** Counted by name. */
+  /** Counts by reason. */
   get rejected(): Readonly<Partial<Record<Rejection, number>>> {
     return this.#rejected;
   }
 
-  /** Samples that a later one contradicted, since a clock was set. */
+  /** Samples dropped because a later one contradicted them after a clock step. */
   get samplesDropped(): number {
     return this.#samplesDropped;
   }
@@ -160,14 +160,14 @@ export class Association {
     });
   }
 
-  /** A poll begins and has no answer yet; on its own, for one whose request could not even be sent. */
+  /** Shifts the reach register for a new poll. Call it directly if the request could not be sent. */
   missed(): void {
     if (!this.#requests.isLastAnswered) this.#lastRefusal = undefined;
     this.#reach = (this.#reach << 1) & 0xff;
     if (this.#reach === 0) this.#filter.clear();
   }
 
-  /** A datagram from the server's address. */
+  /** Handles a datagram from the server's address. */
   receive(datagram: Uint8Array, receivedMonotonicMs: number): Reception {
     const decoded = decodePacket(datagram);
     if (decoded.fault !== undefined) return this.#reject(decoded.fault);
@@ -188,7 +188,7 @@ export class Association {
     return { sample: answer };
   }
 
-  /** Undefined while the server has not been reached in eight polls, or cannot be trusted to rootDistanceMsMax. */
+  /** Undefined if the last eight polls failed, or the root distance exceeds rootDistanceMsMax. */
   estimate(nowMs: number): NtpEstimate | undefined {
     const best = this.#isEnded ? undefined : this.#filter.best(nowMs);
     if (best === undefined || best.rootDistanceMs > this.#options.rootDistanceMsMax) return undefined;
@@ -216,7 +216,7 @@ export class Association {
     const roundTripMs = receivedMs - sentMs;
     const delayMs = roundTripMs - (serverSentMs - serverReceivedMs);
     const driftMs = (roundTripMs * this.#options.frequencyTolerancePpm) / 1e6;
-    // The server cannot have had the question for longer than we had none of its answer.
+    // The server's processing time cannot exceed our round trip.
     if (serverSentMs < serverReceivedMs || delayMs < -precisionMs - driftMs) return 'impossibleTimes';
 
     const sample = {
@@ -232,7 +232,7 @@ export class Association {
     return isFar ? 'rootDistanceTooLarge' : sample;
   }
 
-  /** RFC 5905, section 7.4. */
+  /** Handles a kiss-o'-death packet (RFC 5905, section 7.4). */
   #kissed(code: string): Rejection {
     this.#kissCode = code;
     switch (code) {

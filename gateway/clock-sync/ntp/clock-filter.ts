@@ -7,42 +7,37 @@ export interface NtpSample {
   atMonotonicMs: number;
   /** UTC minus monotonic. */
   offsetMs: number;
-  /** Round trip without what the server took; at least the precision of the two clocks. */
+  /** Round trip minus the server's processing time; at least the precision of the two clocks. */
   delayMs: number;
-  /** What precision and drift during the exchange add. */
+  /** Error from clock precision and from drift during the exchange. */
   dispersionMs: number;
-  /** The server's own distance from UTC, as it says: half its root delay plus its root dispersion. */
+  /** The server's reported distance from UTC: half its root delay plus its root dispersion. */
   serverDistanceMs: number;
   stratum: number;
   refid: number;
 }
 
 /**
- * The clock filter (RFC 5905, section 10): of the last eight samples the one with the shortest root distance now. A short round trip
- * leaves little room for asymmetry and has queued nowhere; a sample that ages loses by the drift that it may not have seen.
+ * The clock filter (RFC 5905, section 10): picks the sample with the smallest current root distance among the last eight. A short
+ * round trip limits asymmetry and queueing error; older samples are penalised for possible drift.
  */
 export class ClockFilter {
   readonly #frequencyTolerancePpm: number;
   #samples: NtpSample[] = [];
 
-  /** How far the monotonic clock may run wrong. RFC 5905 says 15 (PHI). */
+  /** The tolerance is the maximum frequency error of the monotonic clock. RFC 5905 uses 15 (PHI). */
   constructor(frequencyTolerancePpm: number) {
     this.#frequencyTolerancePpm = frequencyTolerancePpm;
   }
 
-  /**
-   * Half the round trip, the server's distance, and dispersion with its age: as far as the sample's offset may be from the truth at
-   * nowMs, if the server tells the truth about itself.
-   */
+  /** The maximum error of the sample's offset at nowMs, provided that the server reports its own error correctly. */
   rootDistanceMs(sample: NtpSample, nowMs: number): number {
     const ageMs = Math.max(0, nowMs - sample.atMonotonicMs);
     const driftMs = (ageMs * this.#frequencyTolerancePpm) / 1e6;
     return sample.delayMs / 2 + sample.dispersionMs + sample.serverDistanceMs + driftMs;
   }
 
-  /**
-   * Samples that cannot be true if this one is are dropped, since the server's clock or ours has been set meanwhile; returns how many.
-   */
+  /** Adds a sample and drops older ones that contradict it, which happens after either clock is stepped. Returns the number dropped. */
   add(sample: NtpSample): number {
     const nowMs = sample.atMonotonicMs;
     const reachMs = this.rootDistanceMs(sample, nowMs);

@@ -5,7 +5,7 @@ export const PACKET_BYTES = 48;
 
 export const LEAP_UNSYNCHRONISED = 3;
 export const STRATUM_UNSYNCHRONISED = 16;
-/** Of a packet whose reference id is a kiss code. */
+/** Marks a packet whose reference id is a kiss code. */
 export const STRATUM_KISS = 0;
 export const MODE = { client: 3, server: 4 } as const;
 
@@ -19,7 +19,7 @@ export interface NtpPacket {
   version: number;
   /** 0 to 7. */
   mode: number;
-  /** 0 to 255: 1 has a clock of its own, 16 and above are not synchronised. */
+  /** 0 to 255: 1 is a primary server, 16 and above mean unsynchronised. */
   stratum: number;
   /** log2 of seconds, -128 to 127. */
   pollLog2S: number;
@@ -30,7 +30,7 @@ export interface NtpPacket {
   rootDispersionMs: number;
   /** See refidText. */
   refid: number;
-  /** When the clock was last set. This and the others are 64-bit stamps, see stampToMs. */
+  /** When the clock was last set. This and the next three are 64-bit NTP timestamps: see stampToMs. */
   reference: bigint;
   origin: bigint;
   receive: bigint;
@@ -57,8 +57,8 @@ export function encodePacket(packet: NtpPacket): Buffer {
 }
 
 /**
- * Any bytes; never throws. Extension fields and a MAC may follow and are not looked at. Version 3 lets the root delay be negative:
- * it is read as 4 has it, as a very long one.
+ * Never throws. Trailing extension fields and MAC are ignored. A negative root delay, which version 3 allows, is read as unsigned
+ * like in version 4, and so as very large.
  */
 export function decodePacket(datagram: Uint8Array): Decoded {
   if (datagram.length < PACKET_BYTES) return { fault: 'tooShort' };

@@ -1,4 +1,4 @@
-/** More than can be under way: late replies to the last few are still good samples, only poor ones. */
+/** More than can be in flight, because late replies to recent requests are still valid, if imprecise, samples. */
 const QUESTIONS_MAX = 8;
 
 interface Question {
@@ -8,8 +8,9 @@ interface Question {
 }
 
 /**
- * The last few requests to one server. Each carries a random transmit stamp, which says nothing of our clock (draft-ietf-ntp-data-
- * minimization, section 4) and which a reply has to bring back as its origin stamp; each is answered once.
+ * The last few requests to one server. Each has a random transmit timestamp, which hides our clock
+ * (draft-ietf-ntp-data-minimization, section 4) and which the reply must echo as its origin timestamp. Only one reply per request
+ * is accepted.
  */
 export class PendingRequests {
   #asked: Question[] = [];
@@ -18,12 +19,12 @@ export class PendingRequests {
     this.#asked = [...this.#asked, { nonce, sentMonotonicMs, isAnswered: false }].slice(-QUESTIONS_MAX);
   }
 
-  /** The last one, if there is one, has got its answer. */
+  /** Also true if nothing was sent yet. */
   get isLastAnswered(): boolean {
     return this.#asked.at(-1)?.isAnswered ?? true;
   }
 
-  /** When the question that this origin stamp answers was sent; it is used up by this. */
+  /** Returns the send time of the request that matches this origin timestamp, and marks it answered. */
   take(origin: bigint): { sentMonotonicMs: number } | { refused: 'unsolicited' | 'replay' | 'bogusOrigin' } {
     const question = this.#asked.find(({ nonce }) => nonce === origin);
     if (question === undefined) {

@@ -1,9 +1,9 @@
 export interface RateLimits {
-  /** Requests of one address that may come at once. */
+  /** Bucket size: requests allowed at once from one address. */
   burst: number;
-  /** One more every so often. */
+  /** One token is added per interval. */
   intervalMs: number;
-  /** Addresses that are remembered; the one that was silent longest is forgotten for a new one. */
+  /** Maximum addresses tracked; the least recently seen is evicted. */
   addressesMax: number;
 }
 
@@ -16,12 +16,12 @@ interface Bucket {
 }
 
 /**
- * A token bucket for each address. Who goes beyond it is told so once, and then ignored until there is a token again: a source
- * address can be forged, and then nobody who reads the answers has asked.
+ * A token bucket per address. A client over the limit is notified once, then ignored until it has a token again, because source
+ * addresses can be spoofed to reflect traffic.
  */
 export class RateLimit {
   readonly #limits: RateLimits;
-  /** In the order in which they were last heard of. */
+  /** In least recently seen order. */
   readonly #buckets = new Map<string, Bucket>();
   #addressesForgotten = 0;
 

@@ -1,17 +1,17 @@
 /*
- * Reference ids (RFC 5905, section 7.3): 32 bits that name what a server follows. At stratum 1 up to four ASCII letters name a kind of
- * clock, at stratum 0 they are a kiss code (section 7.4), and from stratum 2 on there is the IPv4 address of the server above, or
- * a hash of its IPv6 address.
+ * Reference ids (RFC 5905, section 7.3): 32 bits that identify a server's time source. At stratum 1 they are up to four ASCII
+ * letters naming a kind of clock, at stratum 0 a kiss code (section 7.4), and from stratum 2 on the upstream server's IPv4
+ * address or a hash of its IPv6 address.
  */
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
 
-/** Of one to four ASCII letters. */
+/** `text` is one to four ASCII letters. */
 export function refidOfText(text: string): number {
   return Buffer.from(text.padEnd(4, '\0'), 'latin1').readUInt32BE(0);
 }
 
-/** For a person: `GPS`, `RATE`, `192.0.2.1`; hexadecimal where a server of stratum 0 or 1 sends what is no text. */
+/** Formats a reference id for display: `GPS`, `RATE`, `192.0.2.1`, or hexadecimal if a stratum 0 or 1 id is not printable. */
 export function refidText(refid: number, stratum: number): string {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(refid);

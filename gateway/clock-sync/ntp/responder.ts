@@ -12,20 +12,20 @@ import { RATE_LIMITS, RateLimit, type RateLimits } from './rate-limit.ts';
 import { refidOfText } from './refid.ts';
 import { stampOfMs } from './timestamp.ts';
 
-/** What the mesh's clock said at some moment, and what it hangs on. */
+/** A reading of the mesh clock and what it is synchronised to. */
 export type MeshReading =
   | { kind: 'none' }
-  /** The gateways agree with each other, and follow nothing outside. */
+  /** The gateways are synchronised with each other, without an external reference. */
   | { kind: 'relative'; ms: number; uncertaintyMs: number }
-  /** They follow a reference of this stratum. */
+  /** The gateways follow an external reference of this stratum. */
   | { kind: 'absolute'; ms: number; uncertaintyMs: number; referenceStratum: number };
 
-/** What a clock on its own is given by custom, as in chrony's `local`: any server with a reference is preferred to it. */
+/** The customary stratum of a free-running clock, as in chrony's `local`, so that clients prefer any server with a reference. */
 const RELATIVE_STRATUM = 10;
 const STRATUM_MAX = 15;
 const REFID = refidOfText('LATT');
 const KISS_RATE = refidOfText('RATE');
-/** About 4 µs: what it takes to read the clock and to reckon with doubles. */
+/** About 4 µs: the time to read the clock plus floating-point rounding. */
 const PRECISION_LOG2_S = -18;
 
 export interface ResponderCounters extends Record<PacketFault, number> {
@@ -33,11 +33,11 @@ export interface ResponderCounters extends Record<PacketFault, number> {
   answered: number;
   /** Answered with "not synchronised", as there is no mesh time. */
   answeredUnsynchronised: number;
-  /** Not from a client, as the answers of other servers are. */
+  /** Packets not in client mode, such as other servers' responses. */
   wrongMode: number;
-  /** Told that they ask too often. */
+  /** Requests answered with a RATE kiss-o'-death. */
   kissedRate: number;
-  /** Ignored, as they had been told. */
+  /** Requests dropped because the client had already received a RATE kiss. */
   droppedRate: number;
 }
 
@@ -49,8 +49,8 @@ export interface ResponderOptions {
 }
 
 /**
- * The server's side of NTP (RFC 5905, section 14; RFC 4330, section 6), without the network: a request gives at most one reply, of 48
- * bytes, which is never longer than the request.
+ * NTP server logic (RFC 5905, section 14; RFC 4330, section 6), without I/O. A request yields at most one 48-byte reply, never
+ * longer than the request.
  */
 export class Responder {
   readonly #options: ResponderOptions;
@@ -118,7 +118,7 @@ export class Responder {
       stratum: now.kind === 'absolute' ? Math.min(STRATUM_MAX, now.referenceStratum + 1) : RELATIVE_STRATUM,
       rootDispersionMs: now.uncertaintyMs,
       refid: REFID,
-      // Mesh time is corrected all the time.
+      // Mesh time is corrected continuously, so it was last set just now.
       reference: receive,
       receive,
       transmit: stampOfMs(now.ms),
@@ -126,7 +126,7 @@ export class Responder {
   }
 }
 
-/** Tells that we are not synchronised. As ntpd does, it brings the client's own stamp back where a time would be. */
+/** Builds an "unsynchronised" reply. Like ntpd, it echoes the client's timestamp in place of a time. */
 function timeless(request: NtpPacket): NtpPacket {
   return {
     leap: LEAP_UNSYNCHRONISED,

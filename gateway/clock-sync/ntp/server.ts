@@ -8,9 +8,9 @@ import type { RateLimits } from './rate-limit.ts';
 import { type MeshReading, Responder, type ResponderCounters } from './responder.ts';
 
 export interface NtpServerOptions {
-  /** 127.0.0.1 unless told; an IPv6 address of none (`::`) takes IPv4 too. */
+  /** Default: 127.0.0.1. The IPv6 wildcard `::` also accepts IPv4. */
   host?: string;
-  /** 0 takes any. NTP's own is 123. */
+  /** 0 picks a free port. The standard NTP port is 123. */
   port: number;
   meshAt(monotonicMs: number): MeshReading;
   clock: Clock;
@@ -19,15 +19,14 @@ export interface NtpServerOptions {
 }
 
 export interface NtpServerCounters extends ResponderCounters {
-  /** Addresses that were forgotten for new ones. */
+  /** Addresses evicted from the rate limiter. */
   addressesForgotten: number;
-  /** Replies that the system did not send. */
   sendFailed: number;
-  /** Faults of the socket; it goes on. */
+  /** Socket errors; the server keeps running. */
   socketErrors: number;
 }
 
-/** A small SNTP server, by which any NTP client of the site can follow mesh time. */
+/** A small SNTP server that lets any NTP client follow mesh time. */
 export class NtpServer {
   readonly #options: NtpServerOptions;
   readonly #responder: Responder;
@@ -45,7 +44,7 @@ export class NtpServer {
     });
   }
 
-  /** Where it listens, once started. */
+  /** The bound address. Throws if the server is not started. */
   get address(): { host: string; port: number } {
     if (this.#socket === undefined) throw new LatticeError('INTERNAL', 'The NTP server has not been started.');
     const { address, port } = this.#socket.address();
@@ -56,14 +55,14 @@ export class NtpServer {
     return { ...this.#responder.counters, sendFailed: this.#sendFailed, socketErrors: this.#socketErrors };
   }
 
-  /** Safe twice. Rejects with PORT_TAKEN, or the system's own error. */
+  /** Idempotent. Rejects with PORT_TAKEN or the system's error. */
   async start(): Promise<void> {
     if (this.#socket !== undefined) return;
     const { host = '127.0.0.1', port, clock, log } = this.#options;
     const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4');
     this.#socket = socket;
     socket.on('message', (datagram, from) => {
-      // A datagram may claim to come from port 0, which Node throws at.
+      // A datagram can have source port 0, and Node throws when sending to it.
       if (from.port === 0) return;
       const receivedMonotonicMs = clock.monotonicMs();
       const reply = this.#responder.reply(datagram, from.address, receivedMonotonicMs);
@@ -86,7 +85,7 @@ export class NtpServer {
     });
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;

@@ -1,9 +1,9 @@
 /*
- * NTP's fixed-point numbers (RFC 5905, section 6). A stamp is 64 bits: seconds since 1900 modulo 2^32, and 32 bits of fraction;
- * 0 means "not known". A short is 16 bits of seconds and 16 of fraction.
+ * NTP's fixed-point formats (RFC 5905, section 6). A timestamp has 32 bits of seconds since 1900 and 32 bits of fraction; 0 means
+ * unknown. The short format has 16 bits of seconds and 16 of fraction.
  *
- * The seconds wrap in February 2036. As RFC 4330, section 3, has it, a stamp with its first bit set lies in the era that began in
- * 1900 and any other in the one of 2036, so that a machine that does not know the time yet reads 1968 to 2104 rightly.
+ * The seconds wrap in February 2036. Following RFC 4330, section 3, a timestamp with its top bit set is in the 1900 era and any
+ * other in the 2036 era, so 1968 to 2104 decode correctly without knowing the current time.
  */
 
 /** Seconds from 1900-01-01 to 1970-01-01. */
@@ -13,12 +13,12 @@ const FRACTIONS_PER_MS = 2 ** 32 / 1_000;
 const SHORTS_PER_MS = 2 ** 16 / 1_000;
 const SHORT_MAX = 2 ** 32 - 1;
 
-/** "Not known". */
+/** The timestamp for "unknown". */
 export const NO_STAMP = 0n;
 
 /**
- * ms since 1970-01-01 UTC, from 1968 to 2104 at 2^-32 s. A double of the present resolves 0.24 µs, and comes back unchanged through
- * stampToMs. The instant whose stamp would be NO_STAMP is told one fraction late.
+ * Converts Unix ms (1968 to 2104) to an NTP timestamp. Current times, which a double resolves to 0.24 µs, round-trip exactly
+ * through stampToMs. The instant that would encode as NO_STAMP is moved 2^-32 s later.
  */
 export function stampOfMs(ms: number): bigint {
   const unixS = Math.floor(ms / 1_000);
@@ -27,16 +27,16 @@ export function stampOfMs(ms: number): bigint {
   return stamp === NO_STAMP ? 1n : stamp;
 }
 
-/** ms since 1970-01-01 UTC, from 1968 to 2104. Says nothing of NO_STAMP: that is for the caller to see. */
+/** Converts an NTP timestamp to Unix ms (1968 to 2104). The caller must check for NO_STAMP. */
 export function stampToMs(stamp: bigint): number {
   const seconds = Number(stamp >> 32n);
   const unixS = (seconds >= ERA_S / 2 ? seconds : seconds + ERA_S) - UNIX_EPOCH_S;
   return unixS * 1_000 + Number(stamp & 0xffff_ffffn) / FRACTIONS_PER_MS;
 }
 
-/** An amount of ms from 0 to 65,536 s, rounded up, since shorts tell how far something may be wrong; what is more is told as the most. */
+/** Converts ms to the short format, clamped to 0 to 65,536 s. Rounds up, because these values are error bounds. */
 export function shortOfMs(ms: number): number {
-  // What was a short comes back as it was, whatever the rounding of the way.
+  // The epsilon lets a decoded short round-trip despite floating-point error.
   return Math.min(SHORT_MAX, Math.max(0, Math.ceil(ms * SHORTS_PER_MS - 1e-6)));
 }
 

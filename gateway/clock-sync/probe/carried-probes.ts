@@ -5,12 +5,12 @@ import { ProbeListeners } from './listeners.ts';
 import { probeKey } from './packet.ts';
 import type { ProbeCounters, ProbePathName, ProbePeer, ProbeSource, Refusal } from './types.ts';
 
-/** Something that brings packets to peers by their names, and is there for other things too. */
+/** A shared channel that delivers packets to peers by name. */
 export interface Carrier {
   path: ProbePathName;
   /** False when it was not sent. */
   send(peer: string, bytes: Buffer): boolean;
-  /** The bearer is who brought the packet, where that is known. */
+  /** `bearer` is the peer that delivered the packet, if known. */
   onPacket(listener: (packet: { bytes: Buffer; address: string; bearer?: string }) => void): Unsubscribe;
 }
 
@@ -19,8 +19,8 @@ export interface CarriedProbesOptions extends ProbeEndOptions {
 }
 
 /**
- * Probes over what gateways have besides, where UDP does not pass. Stamps are taken on the main thread: what it does in between
- * shows as a longer round trip, and so as a larger uncertainty.
+ * Probes over the gateways' existing connections, for networks that block UDP. Timestamps are taken on the main thread, so other
+ * work there lengthens the round trip and increases the uncertainty.
  */
 export abstract class CarriedProbes implements ProbeSource {
   readonly #clock: Clock;
@@ -42,7 +42,7 @@ export abstract class CarriedProbes implements ProbeSource {
     });
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   start(): void {
     this.#unsubscribe ??= this.#carrier.onPacket((packet) => {
       const receivedMs = this.#clock.monotonicMs();
@@ -50,7 +50,7 @@ export abstract class CarriedProbes implements ProbeSource {
     });
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   stop(): void {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
@@ -72,7 +72,7 @@ export abstract class CarriedProbes implements ProbeSource {
     return this.#driver.counters();
   }
 
-  /** The last of each kind, the newest first. */
+  /** The latest rejection of each kind, newest first. */
   refusals(): Refusal[] {
     return this.#driver.refusals();
   }

@@ -15,41 +15,41 @@ import type {
   UnansweredListener,
 } from './types.ts';
 
-/** Sequences of a driver that begins a ms later lie so much higher, although both are of one boot. */
+/** The first sequence number grows by this much per ms, so that a driver restarted within the same boot does not reuse numbers. */
 const SEQUENCES_PER_MS = 256;
 const SEQUENCE_MS_MAX = SEQUENCE_END / SEQUENCES_PER_MS / 2;
 
-/** What it takes to send and answer probes, whichever the path. */
+/** Options for sending and answering probes, common to all paths. */
 export interface ProbeEndOptions {
   own: GatewayIdentity;
-  /** Names the life of this process, the same on all paths: randomToken(), once. */
+  /** Boot id of this process, the same on all paths. Generate it once with randomToken(). */
   boot: string;
   clock: Clock;
   limits?: Partial<ProbeLimits>;
-  /** For tests; 8 random bytes in hex when left out. */
+  /** For tests. Default: 8 random bytes in hex. */
   nonce?: () => string;
 }
 
 export interface ProbeDriverOptions extends ProbeEndOptions {
   path: ProbePathName;
   key: KeyObject;
-  /** Sends at once, or not at all: then it returns false. */
+  /** Sends immediately or returns false; never queues. */
   send: (peer: string, bytes: Buffer) => boolean;
   onExchange: ExchangeListener;
   onUnanswered: UnansweredListener;
 }
 
-/** A packet that came in. */
+/** A received packet. */
 export interface Arrival {
   bytes: Buffer;
-  /** For people. */
+  /** For logs and status output. */
   address: string;
-  /** Who brought it, on a path that knows. */
+  /** The peer that delivered the packet, if the path identifies it. */
   bearer?: string;
   receivedMs: number;
-  /** It may have waited so long before that, in ms; 0 when nothing is known. */
+  /** Maximum time that the packet may have waited before receivedMs; 0 if unknown. */
   waitedMsMax: number;
-  /** Sends an answer back to where it came from; to the sender's own address when left out. */
+  /** Replies to the packet's source. Default: send to the sender's configured address. */
   reply?: (bytes: Buffer) => void;
 }
 
@@ -58,7 +58,7 @@ interface Burst {
   timer: Timer | undefined;
 }
 
-/** One end of all exchanges over one path: paces probes, answers those of others, and keeps account of both. */
+/** The local endpoint of one probe path: paces outgoing probes, answers incoming ones and counts both. */
 export class ProbeDriver {
   readonly #options: ProbeDriverOptions;
   readonly #limits: ProbeLimits;
@@ -74,7 +74,7 @@ export class ProbeDriver {
     const { own, boot, clock, nonce = randomToken } = options;
     this.#options = options;
     this.#limits = { ...PROBE_LIMITS, ...options.limits };
-    // A monotonic clock that counts from 1970, as a faked one may, would go beyond what a sequence can be.
+    // The modulo keeps the sequence in range if the monotonic clock counts from 1970, as a fake one may.
     const firstSequence = (Math.floor(clock.monotonicMs()) % SEQUENCE_MS_MAX) * SEQUENCES_PER_MS;
     this.#prober = new Prober({ own, boot, nonce, firstSequence, limits: this.#limits });
     this.#responder = new Responder(this.#limits);
@@ -131,12 +131,12 @@ export class ProbeDriver {
     return { ...this.#counters, refused: this.#refusals.counts() };
   }
 
-  /** The last of each kind, the newest first. */
+  /** The latest rejection of each kind, newest first. */
   refusals(): Refusal[] {
     return this.#refusals.last();
   }
 
-  /** Ends all bursts; what waits for a reply is forgotten. Safe twice. */
+  /** Cancels all bursts and stops waiting for replies. Idempotent. */
   stop(): void {
     for (const { timer } of this.#bursts.values()) timer?.cancel();
     this.#bursts.clear();
@@ -213,7 +213,7 @@ export class ProbeDriver {
     const dueMs = this.#prober.nextExpiryMs();
     this.#expiry = undefined;
     if (dueMs === undefined) return;
-    // A timer may fire a little before its time, and what is due now is not yet beyond its time.
+    // Wait at least 1 ms: timers may fire early, and a probe expires only after its deadline.
     const delayMs = Math.max(1, Math.ceil(dueMs - clock.monotonicMs()));
     this.#expiry = clock.setTimer(delayMs, () => {
       for (const [peer, probes] of this.#prober.expire(clock.monotonicMs())) {

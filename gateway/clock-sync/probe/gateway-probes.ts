@@ -10,15 +10,15 @@ import { ProbeSocket } from './socket/index.ts';
 import { TransportProbes } from './transport-probes.ts';
 import type { ProbeCounters, ProbePeer, Refusal } from './types.ts';
 
-/** By what probes may go; UDP always. */
+/** The paths available to probes. */
 export interface ProbeWays {
-  /** Where those of others are answered over UDP. */
+  /** UDP address on which to answer peers' probes. */
   listen: { host: string; port: number };
   transport: Transport;
   topics: TimeTopics;
 }
 
-/** All the probes of one gateway: it measures each peer by the best path that answers, and answers on every one. */
+/** Probes each peer over the best working path, and answers probes on all paths. */
 export class GatewayProbes {
   readonly #socket: ProbeSocket;
   readonly #carried: (TransportProbes | MqttProbes)[];
@@ -44,7 +44,7 @@ export class GatewayProbes {
     this.#paths = new ProbePaths({ sources, clock: end.clock });
   }
 
-  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. A lone gateway saves the socket's thread until it has a peer. */
+  /** Rejects with PORT_TAKEN or PORT_UNUSABLE. A lone gateway defers starting the socket thread until it has a peer. */
   async start(isAlone = false): Promise<void> {
     this.#isSocketDeferred = isAlone;
     if (!isAlone) await this.#socket.start();
@@ -56,7 +56,7 @@ export class GatewayProbes {
     await this.#socket.stop();
   }
 
-  /** Of UDP, once started. */
+  /** The UDP port, once started. */
   get port(): number | undefined {
     return this.#socket.port;
   }

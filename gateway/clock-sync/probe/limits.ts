@@ -1,22 +1,22 @@
 export interface ProbeLimits {
-  /** A reply that takes longer counts for nothing. */
+  /** Later replies are discarded. */
   timeoutMs: number;
-  /** Probes that wait for their replies, of all peers; one more is not sent. */
+  /** Maximum probes awaiting a reply, across all peers; further probes are not sent. */
   outstandingMax: number;
-  /** Probes that are over and still remembered, so that what comes for them later can be named. */
+  /** Finished probes to remember, so that late or duplicate replies can be classified. */
   settledMax: number;
-  /** Of one burst; what is asked for beyond it is not sent. */
+  /** Maximum probes per burst; the excess is not sent. */
   burstProbesMax: number;
-  /** Lives of peers whose sequences are remembered; the one that was silent longest is forgotten first. */
+  /** Maximum replay windows, one per peer boot; the least recently used is evicted. */
   replayWindowsMax: number;
-  /** A peer's probes that are answered; as many may come at once. */
+  /** Rate limit for answering one peer's probes, and also the burst size. */
   probesPerSMax: number;
   /**
-   * A packet may have waited so long for the event loop before it was stamped, by the loop's own account. Work on one packet takes a
-   * few tenths of a millisecond when its code is cold; probes 2 ms apart lose some percent with 1, a third of those 1 ms apart.
+   * Maximum event loop lag before a packet is timestamped. Handling a packet takes a few tenths of a millisecond with cold code;
+   * a limit of 1 rejects a few percent of probes sent 2 ms apart, and a third of those sent 1 ms apart.
    */
   lagMsMax: number;
-  /** Kinds of refusals that are kept for the status page; the oldest goes first. */
+  /** Kinds of rejection kept for the status page; the oldest is evicted. */
   refusalsKeptMax: number;
 }
 

@@ -1,18 +1,17 @@
-/** epoll may return at once and still be booked as a moment of idleness; after more than this the loop has truly slept. */
+/** epoll may return immediately and still count as idle time. Only longer idle time means that the loop really slept. */
 const SLEEP_MS_MIN = 0.05;
 
 /**
- * How long a datagram may have waited for the event loop before it was stamped.
+ * Bounds how long a datagram waited for the event loop before it was timestamped.
  *
- * Datagrams queue in the kernel while the loop does something else, and do not say since when. But the loop sleeps only while
- * nothing waits: a datagram came after the last sleep began. So it waited at most as long as the loop was busy since that sleep
- * ended, which follows from the loop's own account of its idle time. Every callback of the thread is to be told, at
- * its start and end. What the kernel's scheduler withholds from a thread that sleeps cannot be seen.
+ * Datagrams queue in the kernel, without an arrival time, while the loop is busy. The loop sleeps only when nothing is queued, so
+ * a datagram waited at most since the last sleep ended, which follows from the loop's idle time. Every callback on the thread
+ * must call `enter` and `leave`. Scheduler delay in waking the thread is not visible.
  */
 export class LoopLag {
   #idleMs = 0;
   #leftMs = 0;
-  /** Not before this did the loop wake from its last sleep. */
+  /** The earliest time at which the last sleep can have ended. */
   #wokeMs: number;
 
   constructor(nowMs: number) {
@@ -21,18 +20,18 @@ export class LoopLag {
   }
 
   /**
-   * At the start of a callback: the greatest time, in ms, that what it was called for may have waited. `idleMs` is what the loop
-   * was idle in all (eventLoopUtilization().idle).
+   * Call at the start of a callback. Returns the longest time, in ms, that its event may have waited. `idleMs` is
+   * eventLoopUtilization().idle.
    */
   enter(nowMs: number, idleMs: number): number {
     const sleptMs = idleMs - this.#idleMs;
     this.#idleMs = idleMs;
-    // How the time that it was awake between two callbacks is divided by the sleep is not known: all of it is taken.
+    // Busy time between two callbacks may fall before or after the sleep. Assume the worst case: all of it after.
     if (sleptMs >= SLEEP_MS_MIN) this.#wokeMs = Math.min(nowMs, this.#leftMs + sleptMs);
     return nowMs - this.#wokeMs;
   }
 
-  /** At its end. */
+  /** Call at the end of a callback. */
   leave(nowMs: number): void {
     this.#leftMs = nowMs;
   }
