@@ -1,0 +1,93 @@
+import { converterOf, isUnit, metricOf } from '../protocol/index.ts';
+
+/** One field of an InfluxDB series. */
+export interface InfluxSeries {
+  measurement: string;
+  tags: ReadonlyMap<string, string>;
+  field: string;
+}
+
+export interface SeriesTarget {
+  /** Not yet a valid device id. */
+  device: string;
+  metric: string;
+  /** Empty if the series states none. */
+  unit: string;
+  /** It describes a Home Assistant entity, as its icon does, and is no reading. */
+  isAttribute: boolean;
+}
+
+/** Tags that identify a device by themselves. `sensor` is not one: it is as often a model, such as `dht22`. */
+const DEVICE_TAG = /^(?:(?:device|sensor|node|station)[_-]?(?:id|name)|device|mac|dev_?eui)$/i;
+const METRIC_TAG = /^(?:metric|quantity|measurement|parameter|type)$/i;
+const UNIT_TAG = /^(?:units?|unit_of_measurement)$/i;
+const VALUE_FIELD = /^(?:value|val|payload)$/i;
+/** Topic levels that zigbee2mqtt, Tasmota, ESPHome and Shelly use for every device. */
+const COMMON_LEVEL = /^(?:zigbee2mqtt|tele|stat|shellies|(?:binary_)?sensors?|state|)$/i;
+/** The only likely quantity of each of these units; `%` has several. */
+const BY_UNIT = ['temperature', 'power', 'energy', 'voltage', 'current', 'illuminance'];
+
+/**
+ * The device and metric that a series stands for in the usual layouts. It depends on that series alone, so that every export of a
+ * database maps alike. Two series can get the same target; the caller must keep them apart.
+ */
+export function mapSeries(
+  { measurement, tags, field }: InfluxSeries,
+  chosen: { deviceTags?: readonly string[] | undefined; metricTag?: string | undefined } = {},
+): SeriesTarget {
+  const keyLike = (pattern: RegExp): string | undefined => [...tags.keys()].find((key) => pattern.test(key));
+  const tag = (key: string | undefined): string | undefined => (key === undefined ? undefined : tags.get(key));
+  const device = chosen.deviceTags?.flatMap((key) => tags.get(key) ?? []).join('.');
+  const statedUnit = tag(keyLike(UNIT_TAG)) ?? '';
+  const entity = tags.has('domain') ? tags.get('entity_id') : undefined;
+  if (entity !== undefined) {
+    // Home Assistant names the measurement after the unit, and else after the entity or its device class.
+    const unit = statedUnit || (isUnit(measurement) ? measurement : '');
+    const [owner, named] = splitQuantity(entity);
+    const fits = named !== undefined && (unit === '' || converterOf(named, unit) !== undefined);
+    const quantity = fits
+      ? named
+      : (BY_UNIT.find((name) => converterOf(name, unit)) ?? known(measurement.split('__')[1]));
+    const target = { device: device || (fits ? owner : entity), unit: '', isAttribute: false };
+    if (field === 'value') return { ...target, metric: quantity ?? field, unit };
+    if (field === 'state') return { ...target, metric: quantity ?? field };
+    const measured = tags.get('domain') === 'weather' ? field : /^current_(temperature|humidity)$/.exec(field)?.[1];
+    return { ...target, metric: known(measured) ?? field, isAttribute: known(measured) === undefined };
+  }
+  const isQuantity = known(measurement) !== undefined;
+  const isValue = VALUE_FIELD.test(field) || (isQuantity && isUnit(field));
+  const metricKey = chosen.metricTag ?? (isValue && !isQuantity ? keyLike(METRIC_TAG) : undefined);
+  const others = [...tags].filter(([key]) => key !== metricKey && !UNIT_TAG.test(key)).map(([, value]) => value);
+  const tagged = tag(keyLike(DEVICE_TAG)) ?? (tags.has('topic') ? '' : others.join('.'));
+  // Telegraf has the topic in a tag; Node-RED flows use it, or a name such as hall_temperature, as the measurement.
+  const levels = (tags.get('topic') ?? measurement).split('/').filter((level) => !COMMON_LEVEL.test(level));
+  let metric = tag(metricKey) ?? (isValue && isQuantity ? measurement : undefined);
+  if (metric === undefined && isValue) {
+    if (levels.length > 1 || tagged !== '') metric = levels.pop();
+    else [levels[0], metric] = splitQuantity(levels[0] ?? measurement);
+  } else if (!isValue && (metric !== undefined || (isQuantity && known(field) === undefined))) {
+    metric = `${metric ?? measurement}_${field}`;
+  }
+  metric ??= field;
+  return {
+    device: device || tagged || levels.join('.') || measurement,
+    metric: known(metric) ?? metric,
+    unit: isValue && isUnit(field) ? field : statedUnit,
+    isAttribute: false,
+  };
+}
+
+/** The name in the metric table, whatever its case. */
+function known(name: string | undefined): string | undefined {
+  const lower = name?.toLowerCase() ?? '';
+  return /^\w+$/.test(lower) && metricOf(lower) !== undefined ? lower : undefined;
+}
+
+/** Splits `living_room_dew_point` before its quantity, if it ends in one. */
+function splitQuantity(name: string): [owner: string, quantity: string | undefined] {
+  for (const { index } of name.slice(0, 200).matchAll(/(?<=.)[_. -]/g)) {
+    const quantity = known(name.slice(index + 1));
+    if (quantity !== undefined) return [name.slice(0, index), quantity];
+  }
+  return [name, undefined];
+}
