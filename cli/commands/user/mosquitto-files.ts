@@ -50,8 +50,13 @@ export function parsePasswordFile(text: string, file: string): Map<string, strin
       throw invalid(place, 'a username has at most 128 characters, no control characters and no leading $');
     }
     if (hashes.has(username)) throw invalid(place, `the user ${username} appears twice`);
-    if (!hash.startsWith('$'))
-      throw invalid(place, 'the password is not hashed; convert a plain-text file with `mosquitto_passwd -U`');
+    if (!hash.startsWith('$')) {
+      // -U would hash the hashes too. Nor is the entry imported: Mosquitto refuses that login, and `*` may be meant to.
+      const advice = /\$(6|7|argon2id)\$/.test(text)
+        ? `others are, so set only this one, with \`mosquitto_passwd ${file} ${username}\`, or delete the line`
+        : 'convert a plain-text file with `mosquitto_passwd -U`';
+      throw invalid(place, `the password is not hashed; ${advice}`);
+    }
     if (parseMosquittoHash(hash) === undefined) throw invalid(place, 'not a supported $6$, $7$ or $argon2id$ hash');
     hashes.set(username, hash);
   }

@@ -24,6 +24,18 @@ it.each([
   expect(() => parsePasswordFile(text, 'passwd')).not.toThrow('hunter2');
 });
 
+const HASHED =
+  'hab:$7$101$DCRSKubzZuS1py4c$PXaEZGr+nXzie7LPlc9rK8sm1ybAatw1wC+Mh3yQ4MpS+lvyj+vt0kYSuxTXwAx45tB76Im1YLcZ/S9kBLaRLQ==';
+
+it.each([`${HASHED}\nnewbie:plain-pw\n`, `newbie:plain-pw\n${HASHED}\n`])(
+  'does not advise hashing the hashes of mixed file %#',
+  async (text) => {
+    expect(() => parsePasswordFile(text, 'passwd')).toThrow('`mosquitto_passwd passwd newbie`');
+    expect(() => parsePasswordFile(text, 'passwd')).not.toThrow(/-U|plain-pw/);
+    expect(await verifyPassword('pw-hab', parsePasswordFile(HASHED, 'passwd').get('hab') as string)).toBe(true);
+  },
+);
+
 it.each(['topic', 'user', 'topic raed a', 'topic read a/#/b', 'pattern a+', 'allow a'])(
   'rejects the ACL line %j',
   (line) => {
