@@ -8,13 +8,13 @@ export interface Role {
   isMaster: boolean;
   leader: string | undefined;
   members: string[];
-  /** Where the others answer probes, as far as the agreement knows. */
+  /** The other gateways' probe addresses, as far as the cluster knows them. */
   peers: ProbePeer[];
 }
 
 const LOOK_EVERY_MS = 1_000;
 
-/** Tells who leads the site and who takes part: at once when this gateway begins or ends to lead, and looked up every second. */
+/** Reports the site's leader and members: immediately when this gateway gains or loses leadership, and by polling every second. */
 export class RoleWatch {
   readonly #agreement: Agreement;
   readonly #name: string;
@@ -60,11 +60,11 @@ export class RoleWatch {
   }
 
   async #look(): Promise<void> {
-    // While etcd is away nobody leads, and all else is as it was.
+    // While etcd is unreachable, report no leader and keep the rest unchanged.
     const status = await this.#agreement.status().catch(() => undefined);
     if (this.#isStopped) return;
     const isMaster = this.#token !== undefined;
-    // Terms of Raft are those of the messages; with etcd only the leader itself knows its token.
+    // With Raft, the Raft term is the clock term. With etcd, the term is the fencing token, which only the leader knows.
     const told = status?.driver === 'raft' ? status : undefined;
     this.#lastTerm = Math.max(this.#lastTerm, this.#token ?? told?.term ?? 0);
     if (status !== undefined) {

@@ -4,7 +4,7 @@ import { type SavedClock, savedClockSchema } from './core/index.ts';
 
 const PLAIN = { isPlain: true };
 
-/** What was kept of the clock; undefined when there is nothing, or nothing that can be read: it is learnt again in a minute. */
+/** Undefined if the file is missing or unreadable; the clock state is then relearned within a minute. */
 export async function readSavedClock(path: string): Promise<SavedClock | undefined> {
   try {
     return await loadMirrored(

@@ -29,7 +29,7 @@ export interface ClockServiceOptions {
   siteKey: string;
   previousSiteKeys?: readonly PreviousSiteKey[] | undefined;
   dataDir: string;
-  /** The way through the brokers. */
+  /** The MQTT path to other gateways. */
   topics: TimeTopics;
   clock: Clock;
   random: Random;
@@ -40,7 +40,7 @@ export interface ClockServiceOptions {
   onStep?: (step: ClockStep) => void;
 }
 
-/** Mesh time at some moment, and what it hangs on. */
+/** A reading of mesh time and what it is synchronised to. */
 export interface MeshReading {
   ms: number;
   /** Infinite while the kind is none. */
@@ -48,12 +48,12 @@ export interface MeshReading {
   kind: TimeKind;
 }
 
-/** The lowest that is still a time: another gateway may have been told of the reference. */
+/** The worst usable stratum, for when the reference is configured only on another gateway. */
 const STRATUM_UNKNOWN = 14;
-/** Nothing is sent to it. */
+/** Placeholder address: nothing is sent to port 0. */
 const NO_ADDRESS = { host: '127.0.0.1', port: 0 };
 
-/** Runs the clock of this gateway: its node, the probes, the messages, the reference outside, and what it keeps on disk. */
+/** Runs this gateway's clock: the ClockNode, probes, messages, external reference and saved state. */
 export class ClockService {
   readonly #options: ClockServiceOptions;
   readonly #boot = randomToken();
@@ -129,7 +129,7 @@ export class ClockService {
     this.#arm(clock.monotonicMs());
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -146,7 +146,7 @@ export class ClockService {
     ]);
   }
 
-  /** Where probes are answered, once started. */
+  /** The UDP probe port, once started. */
   get probePort(): number | undefined {
     return this.#probes.port;
   }
@@ -155,7 +155,7 @@ export class ClockService {
     return this.#ntp?.address.port;
   }
 
-  /** The answer to a device's question for the time that came by MQTT; undefined when it was none. */
+  /** The response to a device's MQTT time request; undefined if the message is not one. */
   answer(topic: string, payload: Uint8Array): { topic: string; payload: string } | undefined {
     return this.#requests.answer(topic, payload, this.#options.clock.monotonicMs());
   }
@@ -170,12 +170,12 @@ export class ClockService {
     return { ...node.at(monotonicMs), kind: node.clock.kind };
   }
 
-  /** Whether there is a time of the mesh yet. */
+  /** Whether mesh time is established yet. */
   get isKnown(): boolean {
     return this.#node !== undefined && this.#node.clock.kind !== 'none';
   }
 
-  /** Mesh time now, or the machine's while there is none: for stamps. */
+  /** The time for timestamps: mesh time, or system time until mesh time is established. */
   wallMs(): number {
     const { clock } = this.#options;
     const node = this.#node;
@@ -192,7 +192,7 @@ export class ClockService {
     return this.meshAt(this.#options.clock.monotonicMs()).uncertaintyMs;
   }
 
-  /** A person sets the mesh's time. Throws TIME_NOT_MASTER or TIME_NO_REFERENCE. */
+  /** Sets mesh time for an operator. Throws TIME_NOT_MASTER or TIME_NO_REFERENCE. */
   set(to: TimeTarget): ClockStatus {
     const { clock, log } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -235,14 +235,14 @@ export class ClockService {
     };
   }
 
-  /** What was refused, by reason, of messages and probes of gateways and of questions of devices. */
+  /** Sums rejected gateway messages, probes and device requests by reason. */
   #refusals(messages: Record<string, number>): Record<string, number> {
     const probes = this.#probes.counters();
     const devices = [this.#requests.counts, this.#deviceAnswers?.counts ?? noDeviceTimeCounts()];
     const all: Record<string, number>[] = [
       messages,
       probes.refused,
-      // A receipt that waited for the event loop says nothing about the way.
+      // Samples discarded because event loop lag distorted their round trip.
       { lag: probes.rejectedLag },
       ...devices.map(({ malformed, forged, replayed }) => ({ malformed, forged, replayed })),
     ];
@@ -264,7 +264,7 @@ export class ClockService {
   #onRole({ peers, ...role }: Role): void {
     const { config, own } = this.#options;
     const known = new Map<string, ProbePeer>([...peers, ...config.peers].map((peer) => [peer.name, peer]));
-    // Who has no address that is known yet is still measured by the paths that need none.
+    // A member without a known address can still be probed over the paths that need none.
     const others = role.members.filter((name) => name !== own.name);
     this.#probes.setPeers(others.map((name) => known.get(name) ?? { name, ...NO_ADDRESS }));
     this.#do({ type: 'role', ...role });
@@ -341,7 +341,7 @@ export class ClockService {
   }
 }
 
-/** Without the fields that have no value. */
+/** Drops the undefined fields. */
 function defined<T extends object>(fields: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
   const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as { [Key in keyof T]?: Exclude<T[Key], undefined> };

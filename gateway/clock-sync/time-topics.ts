@@ -7,7 +7,7 @@ export interface GatewayTopicsOptions {
   publish: (topic: string, payload: Uint8Array) => Promise<void>;
 }
 
-/** The messages about time that come and go with all others of a gateway's connection to its broker. */
+/** Clock messages multiplexed over the gateway's broker connection. */
 export class GatewayTopics implements TimeTopics {
   readonly #options: GatewayTopicsOptions;
   readonly #listeners = new Map<string, Set<Listener>>();
@@ -18,7 +18,7 @@ export class GatewayTopics implements TimeTopics {
 
   publish(topic: string, payload: Uint8Array): boolean {
     if (!this.#options.isUp()) return false;
-    // What is lost on the way is asked for again in the next round.
+    // Lost messages are repeated in the next round.
     this.#options.publish(topic, payload).catch(() => {});
     return true;
   }
@@ -30,7 +30,7 @@ export class GatewayTopics implements TimeTopics {
     return () => listeners.delete(listener);
   }
 
-  /** Whether anybody wanted it. */
+  /** Returns whether the topic has listeners. */
   deliver(topic: string, payload: Uint8Array): boolean {
     const listeners = this.#listeners.get(topic);
     for (const listener of listeners ?? []) listener(payload);

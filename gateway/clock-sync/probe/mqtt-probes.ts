@@ -4,13 +4,13 @@ import { isSealed } from '../messages/index.ts';
 import { CarriedProbes, type CarriedProbesOptions } from './carried-probes.ts';
 
 export interface MqttProbesOptions extends CarriedProbesOptions {
-  /** With QoS 0, so that nothing is sent again later. False when it was not sent, as without a connection. */
+  /** Publishes at QoS 0, so nothing is resent late. Returns false if not sent, e.g. while disconnected. */
   publish: (topic: string, payload: Uint8Array) => boolean;
-  /** Calls back with all that comes for the topic, which it subscribes to. */
+  /** Subscribes to the topic. */
   onMessage: (topic: string, listener: (payload: Uint8Array) => void) => Unsubscribe;
 }
 
-/** Probes through the brokers: to a gateway on its topic `mesh/v1/{site}/{gateway}/time`, and the reply on one's own. */
+/** Probes through the brokers. Each gateway receives probes and replies on its topic `mesh/v1/{site}/{gateway}/time`. */
 export class MqttProbes extends CarriedProbes {
   constructor(options: MqttProbesOptions) {
     const { own, publish, onMessage } = options;
@@ -20,7 +20,7 @@ export class MqttProbes extends CarriedProbes {
       send: (peer, bytes) => publish(meshTopic(own.site, peer, 'time'), bytes),
       onPacket: (listener) =>
         onMessage(ownTopic, (payload) => {
-          // What master and members tell each other comes on the same topic.
+          // Skip master and member messages, which share this topic.
           if (isSealed(payload)) return;
           listener({ bytes: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength), address: ownTopic });
         }),

@@ -1,21 +1,21 @@
 /*
- * PROBE and REPLY, one size for both, so that a reply is never longer than what asked for it:
+ * PROBE and REPLY packets have the same size, so a reply cannot amplify traffic:
  *
  *     at   bytes
  *      0       3  "LCP"
  *      3       1  version, 1
  *      4       1  kind: 1 PROBE, 2 REPLY
  *      5       1  flags: 1, the probe may have waited for the peer's event loop; 0 in a PROBE
- *      6     130  sender: site and name, each a byte for its length and 64 bytes that are padded with 0
- *    136     130  receiver, alike
- *    266       8  boot of the sender
+ *      6     130  sender: site and name, each a length byte and 64 zero-padded bytes
+ *    136     130  receiver, same layout
+ *    266       8  boot id of the sender
  *    274       8  nonce of the probe
  *    282       6  sequence of the probe
  *    288       8  t2, float64; 0 in a PROBE
  *    296       8  t3, float64; 0 in a PROBE
- *    304      16  the first half of HMAC-SHA256 over all before it (RFC 2104, section 5)
+ *    304      16  first half of the HMAC-SHA256 of the preceding bytes (RFC 2104, section 5)
  *
- * Numbers are big-endian. t3 stands last so that all before it is hashed before t3 is read from the clock.
+ * Numbers are big-endian. t3 comes last so that the rest can be hashed before t3 is read from the clock.
  */
 import {
   createHmac,
@@ -49,7 +49,7 @@ const AT = {
   tag: 304,
 } as const;
 export const PACKET_BYTES = 320;
-/** Sequences are below it. */
+/** Exclusive upper bound of sequence numbers. */
 export const SEQUENCE_END = 2 ** 48;
 
 interface Head {
@@ -57,7 +57,7 @@ interface Head {
   receiver: GatewayIdentity;
   /** 8 bytes in hex. */
   boot: string;
-  /** 8 bytes in hex, never the same twice. */
+  /** 8 bytes in hex, unique per probe. */
   nonce: string;
   sequence: number;
 }
@@ -76,18 +76,18 @@ export interface Reply extends Head {
 
 export type PacketFault = 'length' | 'magic' | 'version' | 'kind' | 'flags' | 'identity' | 'stamp' | 'tag';
 
-/** A fault says who the packet claims to be from, when it came as far as that. */
+/** A fault includes the claimed sender if decoding got that far. */
 export type Decoded = { packet: Probe | Reply } | { fault: PacketFault; sender?: GatewayIdentity };
 
 /**
- * The key of all probes within a site, HKDF-SHA256 (RFC 5869) of the site key, so that it is of no other use. A KeyObject, since an
- * HMAC begins several times faster with it than with bytes.
+ * Derives the site's probe key with HKDF-SHA256 (RFC 5869), to keep it separate from other uses of the site key. Returns a
+ * KeyObject, with which an HMAC initialises several times faster than with bytes.
  */
 export function probeKey(siteKey: string): KeyObject {
   return createSecretKey(new Uint8Array(hkdfSync('sha256', siteKey, '', 'lattice/clock-probe/v1', 32)));
 }
 
-/** 8 random bytes in hex: a nonce, or the name of a process's life. */
+/** 8 random bytes in hex, for a nonce or a boot id. */
 export function randomToken(): string {
   return randomBytes(TOKEN_BYTES).toString('hex');
 }
@@ -98,7 +98,7 @@ export function encodeProbe(probe: Probe, key: KeyObject): Buffer {
   return finish(bytes, hmacOf(bytes, key, AT.tag));
 }
 
-/** A reply that lacks but the time of its departure, so that little happens between the clock and the network. */
+/** Prepares a reply except for its send time, to minimise the delay between reading the clock and sending. */
 export function draftReply(reply: Omit<Reply, 't3Ms'>, key: KeyObject): (t3Ms: number) => Buffer {
   const bytes = Buffer.alloc(PACKET_BYTES);
   writeHead(bytes, reply);
@@ -111,7 +111,7 @@ export function draftReply(reply: Omit<Reply, 't3Ms'>, key: KeyObject): (t3Ms: n
   };
 }
 
-/** Never throws. Nothing but `sender` may be believed of a packet with a fault, and that not much. */
+/** Never throws. The `sender` of a faulty packet is not to be trusted. */
 export function decodePacket(bytes: Buffer, key: KeyObject): Decoded {
   if (bytes.length !== PACKET_BYTES) return { fault: 'length' };
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return { fault: 'magic' };
@@ -170,7 +170,7 @@ function readIdentity(bytes: Buffer, at: number): GatewayIdentity | undefined {
   return site === undefined || name === undefined ? undefined : { site, name };
 }
 
-/** A text that a page may show: printable ASCII without spaces, as mesh names are. */
+/** Accepts only printable ASCII without spaces, like mesh names, so that the result is safe to display. */
 function readName(bytes: Buffer, at: number): string | undefined {
   const length = bytes[at] as number;
   const start = at + 1;

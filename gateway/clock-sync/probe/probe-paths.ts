@@ -3,33 +3,33 @@ import { ProbeListeners } from './listeners.ts';
 import type { Exchange, ProbePathName, ProbePeer, ProbeSource, Unanswered } from './types.ts';
 
 export interface ProbePathsOptions {
-  /** The best first. */
+  /** In order of preference. */
   sources: readonly { path: ProbePathName; source: ProbeSource }[];
   clock: Clock;
-  /** So many probes in a row without an answer, and the next path is taken. */
+  /** Consecutive unanswered probes before switching to the next path. */
   unansweredMax?: number;
-  /** How often the better paths are tried again. */
+  /** How often the preferred paths are retried. */
   retryMs?: number;
 }
 
 const UNANSWERED_MAX = 12;
 const RETRY_MS = 30_000;
-/** Of a try; one may be lost. */
+/** Probes per retry; several, because one may be lost. */
 const RETRY_PROBES = 3;
 
-/** Over what a peer's clock is measured, and why. */
+/** The path over which a peer's clock is measured, and why. */
 export interface PathState {
   peer: string;
   path: ProbePathName;
-  /** For people. */
+  /** Human-readable reason. */
   why: string;
   sinceMs: number;
-  /** Probes in a row that nobody answered on this path. */
+  /** Consecutive unanswered probes on this path. */
   unanswered: number;
 }
 
 interface Choice {
-  /** Place of the path among the sources. */
+  /** Index into `sources`. */
   at: number;
   why: string;
   sinceMs: number;
@@ -39,8 +39,8 @@ interface Choice {
 }
 
 /**
- * Takes for each peer the best path that gets answers. A path is left after some unanswered probes in a row, for the next one, and
- * from the last one for the first; whenever a better path answers, it is taken again.
+ * Picks the best working path for each peer. After several consecutive unanswered probes it moves to the next path, wrapping
+ * around, and it switches back whenever a better path answers.
  */
 export class ProbePaths implements ProbeSource {
   readonly #sources: ProbePathsOptions['sources'];
@@ -102,7 +102,7 @@ export class ProbePaths implements ProbeSource {
     this.#listeners.tellExchange(exchange);
   }
 
-  /** Of a path that is not in use, silence says nothing new. */
+  /** Timeouts on a path that is not in use are ignored. */
   #unanswered(at: number, unanswered: Unanswered): void {
     const { peer, probes } = unanswered;
     const choice = this.#choices.get(peer);

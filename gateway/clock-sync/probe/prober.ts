@@ -3,17 +3,17 @@ import type { ProbeLimits } from './limits.ts';
 import type { Probe, Reply } from './packet.ts';
 import type { RefusalReason } from './types.ts';
 
-/** A hold by the peer may seem longer than the round trip by what its clock runs fast (1,000 ppm) and by the grain of clocks. */
+/** The peer's processing time may appear longer than the round trip because of clock drift (1,000 ppm) and clock resolution. */
 const HOLD_PER_ROUND_TRIP_MAX = 1.001;
 const GRAIN_MS = 0.01;
 
 export interface ProberOptions {
   own: GatewayIdentity;
-  /** Names the life of our process: 8 bytes in hex. */
+  /** Boot id of our process: 8 bytes in hex. */
   boot: string;
-  /** 8 bytes in hex that nobody can foresee. */
+  /** Returns 8 unpredictable bytes in hex. */
   nonce: () => string;
-  /** Above all that probes of this boot had before, as those of a thread that has ended. */
+  /** Must exceed every sequence used earlier in this boot, e.g. by a thread that has exited. */
   firstSequence: number;
   limits: ProbeLimits;
 }
@@ -33,11 +33,11 @@ export interface Stamps {
 
 export type Settled = { stamps: Stamps } | { refusal: RefusalReason };
 
-/** Keeps account of the probes that wait for a reply: each counts once, and in time. Pure: told the time with each event. */
+/** Tracks probes awaiting a reply and accepts one timely reply for each. Pure: time is passed as an argument. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #sequences = new Map<string, number>();
-  /** By nonce, in the order in which they were sent. */
+  /** By nonce, in send order. */
   readonly #outstanding = new Map<string, Outstanding>();
   /** How probes ended, by nonce. */
   readonly #settled = new Map<string, 'answered' | 'timedOut'>();
@@ -46,7 +46,7 @@ export class Prober {
     this.#options = options;
   }
 
-  /** A new probe for a peer; undefined when too many wait for their replies. */
+  /** Creates a probe for a peer; undefined if too many are outstanding. */
   make(peer: string): Probe | undefined {
     const { own, boot, nonce, firstSequence, limits } = this.#options;
     if (this.#outstanding.size >= limits.outstandingMax) return undefined;
@@ -59,7 +59,7 @@ export class Prober {
     this.#outstanding.set(nonce, { peer: receiver.name, sequence, t1Ms });
   }
 
-  /** Takes an authentic reply that is meant for us. */
+  /** Handles an authenticated reply addressed to us. */
   settle({ sender, nonce, sequence, t2Ms, t3Ms }: Reply, t4Ms: number): Settled {
     const probe = this.#outstanding.get(nonce);
     if (probe === undefined) return { refusal: this.#refusalOfSettled(nonce) };
@@ -73,7 +73,7 @@ export class Prober {
     return isPossible ? { stamps: { t1Ms, t2Ms, t3Ms, t4Ms } } : { refusal: 'impossible' };
   }
 
-  /** Gives up what waited too long. Returns how many probes, by peer. */
+  /** Drops timed-out probes and returns their count by peer. */
   expire(nowMs: number): Map<string, number> {
     const unanswered = new Map<string, number>();
     for (const [nonce, { peer, t1Ms }] of this.#outstanding) {
@@ -84,7 +84,7 @@ export class Prober {
     return unanswered;
   }
 
-  /** When expire() has something to do next, in monotonic ms; undefined when nothing waits. */
+  /** Monotonic time of the next expiry; undefined if no probe is outstanding. */
   nextExpiryMs(): number | undefined {
     const [oldest] = this.#outstanding.values();
     return oldest === undefined ? undefined : oldest.t1Ms + this.#options.limits.timeoutMs;

@@ -1,11 +1,11 @@
 import type { GatewayIdentity } from '../../cluster/transport/index.ts';
 import { REFUSAL_REASONS, type Refusal, type RefusalReason } from './types.ts';
 
-/** What was refused: counts by reason, and the last of each kind for people to read. */
+/** Rejected packets: counts by reason, and the latest of each kind for display. */
 export class Refusals {
   readonly #keptMax: number;
   readonly #counts = noRefusals();
-  /** By reason, address and claim, the last one at the end: a flood of one kind pushes no other out. */
+  /** Keyed by reason, address and claimed sender, so a flood of one kind evicts no others. Newest last. */
   readonly #last = new Map<string, Refusal>();
 
   constructor(keptMax: number) {

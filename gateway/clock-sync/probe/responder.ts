@@ -5,17 +5,17 @@ import type { RefusalReason } from './types.ts';
 
 const MS_PER_S = 1_000;
 
-/** Tokens of one peer (a token bucket): what it may ask, in probes. */
+/** One peer's token bucket, in probes. */
 interface Allowance {
   tokens: number;
   atMs: number;
 }
 
-/** Decides which probes of peers are answered. Pure: told the time with each. */
+/** Decides which incoming probes to answer. Pure: time is passed as an argument. */
 export class Responder {
   readonly #limits: ProbeLimits;
   #peers: ReadonlySet<string> = new Set();
-  /** By peer and boot, the one that was heard last at the end. */
+  /** By peer and boot id, most recently used last. */
   readonly #windows = new Map<string, ReplayWindow>();
   readonly #allowances = new Map<string, Allowance>();
 
@@ -23,13 +23,13 @@ export class Responder {
     this.#limits = limits;
   }
 
-  /** The names, within our site, of those who are answered. */
+  /** Sets the gateways of our site whose probes are answered. */
   setPeers(names: ReadonlySet<string>): void {
     this.#peers = names;
     for (const name of this.#allowances.keys()) if (!names.has(name)) this.#allowances.delete(name);
   }
 
-  /** Why an authentic probe for us is not to be answered; undefined when it is. */
+  /** The reason to reject an authenticated probe, or undefined to answer it. */
   refusalOf({ sender, boot, sequence }: Probe, nowMs: number): RefusalReason | undefined {
     if (!this.#peers.has(sender.name)) return 'unknownPeer';
     if (!this.#windowOf(`${sender.name} ${boot}`).take(sequence)) return 'replayed';

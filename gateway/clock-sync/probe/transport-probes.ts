@@ -4,7 +4,7 @@ import { CarriedProbes, type CarriedProbesOptions } from './carried-probes.ts';
 const CHANNEL = 'clock-probe';
 
 export interface TransportProbesOptions extends CarriedProbesOptions {
-  /** Knows the peers by the same names. */
+  /** Must use the same peer names as the probes. */
   transport: Pick<Transport, 'send' | 'onFrame'>;
 }
 

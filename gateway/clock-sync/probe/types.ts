@@ -1,17 +1,17 @@
 import type { Unsubscribe } from '../../cluster/transport/index.ts';
 
-/** Over what a probe went, the most exact first. */
+/** Probe paths, most accurate first. */
 export const PROBE_PATHS = ['udp', 'tcp', 'mqtt'] as const;
 export type ProbePathName = (typeof PROBE_PATHS)[number];
 
 /**
- * One probe and its reply, as NTP's four stamps (RFC 5905, section 8), in ms of CLOCK_MONOTONIC: t1 (sent) and t4 (received) by our
- * machine's, t2 (received) and t3 (sent) by the peer's.
+ * One probe and its reply, as NTP's four timestamps (RFC 5905, section 8), in ms of CLOCK_MONOTONIC: t1 (sent) and t4 (received)
+ * on our clock, t2 (received) and t3 (sent) on the peer's.
  */
 export interface Exchange {
-  /** The peer's name; it is of our site. */
+  /** Name of a gateway in our site. */
   peer: string;
-  /** The life of the peer's process: with another one, what was learnt of its clock is of no use any more. */
+  /** Boot id of the peer's process. When it changes, earlier measurements of the peer's clock are invalid. */
   boot: string;
   path: ProbePathName;
   t1Ms: number;
@@ -20,78 +20,77 @@ export interface Exchange {
   t4Ms: number;
 }
 
-/** Where a gateway of our site answers probes over UDP; the other paths need its name alone. */
+/** The UDP probe address of a gateway in our site. The other paths need only the name. */
 export interface ProbePeer {
   name: string;
-  /** A name that DNS knows, or an address. */
   host: string;
   port: number;
 }
 
 export const REFUSAL_REASONS = [
-  /** No packet of ours; the detail names what does not fit. */
+  /** Not a valid probe packet; the detail names the invalid part. */
   'malformed',
-  /** Its tag is not of our site's key. */
+  /** The HMAC does not match our site's key. */
   'forged',
-  /** A probe or a reply that came before. */
+  /** A duplicate probe or reply. */
   'replayed',
-  /** A reply to no question of ours. */
+  /** A reply that matches none of our probes. */
   'unasked',
-  /** A reply from another than the one who was asked, or a packet whose bearer is not its sender. */
+  /** A reply from the wrong peer, or a packet delivered by a peer other than its sender. */
   'wrongPeer',
-  /** A reply that came after its time. */
+  /** A reply after the timeout. */
   'late',
-  /** A reply whose stamps cannot be: its sender held it for less than nothing, or longer than we waited. */
+  /** A reply whose processing time is negative or longer than the round trip. */
   'impossible',
-  /** The sender is no peer here. */
+  /** The sender is not a configured peer. */
   'unknownPeer',
-  /** Meant for another gateway. */
+  /** Addressed to another gateway. */
   'misdirected',
-  /** More probes than a peer may send. */
+  /** The peer exceeded its rate limit. */
   'tooMany',
 ] as const;
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];
 
-/** Packets that were refused for one reason, from one address, in the name of one gateway. */
+/** Rejected packets with the same reason, address and claimed sender. */
 export interface Refusal {
   reason: RefusalReason;
   detail: string;
-  /** host:port, or what the path has in its place. */
+  /** host:port, or the path's equivalent. */
   address: string;
-  /** `site/name` as the packet claims; undefined when it does not say. */
+  /** The claimed sender as `site/name`, if the packet names one. */
   claims: string | undefined;
   count: number;
-  /** Monotonic ms of the last of them. */
+  /** Monotonic time of the latest packet. */
   lastMs: number;
 }
 
 /** Counted since the start. */
 export interface ProbeCounters {
   probesSent: number;
-  /** Probes that did not go out: no such peer, no address, no connection, or too many under way. */
+  /** Probes not sent: unknown peer, no address, no connection, or too many in flight. */
   notSent: number;
   /** Replies that gave an exchange. */
   exchanges: number;
   unanswered: number;
-  /** Probes of others that were answered. */
+  /** Incoming probes that were answered. */
   answered: number;
-  /** Good replies that gave no exchange, since the event loop of one end lagged when it stamped the receipt. */
+  /** Valid replies discarded because either end's event loop lagged when timestamping the receipt. */
   rejectedLag: number;
   refused: Record<RefusalReason, number>;
 }
 
-/** Probes that nobody answered in time, or that could not be sent. */
+/** Probes that timed out or could not be sent. */
 export interface Unanswered {
   peer: string;
   path: ProbePathName;
   probes: number;
 }
 
-/** Measures the clocks of peers over one path, and answers those who measure ours. */
+/** Measures peers' clocks over one path and answers their probes. */
 export interface ProbeSource {
-  /** Replaces all that were there before. */
+  /** Replaces the peer list. */
   setPeers(peers: readonly ProbePeer[]): void;
-  /** Asks a peer so many times, spacingMs apart; what was left of a burst to the same peer is given up and counted as notSent. */
+  /** Sends `count` probes, spacingMs apart. The rest of an earlier burst to the same peer is cancelled and counted as notSent. */
   probe(peer: string, count: number, spacingMs: number): void;
   onExchange(listener: ExchangeListener): Unsubscribe;
   onUnanswered(listener: UnansweredListener): Unsubscribe;

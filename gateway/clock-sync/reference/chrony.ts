@@ -1,22 +1,22 @@
 import type { Discipline } from './discipline.ts';
 import type { RunCommand } from './run-command.ts';
 
-/** `local` mode: chronyd follows the clock that it sets. */
+/** The reference id in `local` mode, where chronyd follows its own clock. */
 const REFID_LOCAL = '7F7F0101';
 const FIELDS = 14;
 
-/** `unavailable`, with the reason, when no chronyd answers here. */
+/** Returns `unavailable`, with the reason, if no local chronyd responds. */
 export async function askChrony(run: RunCommand): Promise<Discipline | { unavailable: string }> {
-  // -n: an address, without waiting for the resolver.
+  // -n skips reverse DNS lookups.
   const outcome = await run('chronyc', ['-n', '-c', 'tracking']);
   return 'failed' in outcome ? { unavailable: outcome.failed } : parseTracking(outcome.stdout);
 }
 
 /**
- * `chronyc -c tracking`: refid, address, stratum, reference time, system time, last offset, RMS offset, frequency, residual frequency,
- * skew, root delay, root dispersion, update interval, leap status; times in s. chronyc(1) bounds the error by the root dispersion, half
- * the root delay and what is left to correct (system time); the last offset is added, since it shows how far the clock strayed
- * within one update.
+ * Parses `chronyc -c tracking`: refid, address, stratum, reference time, system time, last offset, RMS offset, frequency,
+ * residual frequency, skew, root delay, root dispersion, update interval, leap status; times in s. chronyc(1) bounds the error by
+ * the root dispersion, half the root delay and the pending correction (system time). We add the last offset, which shows how far
+ * the clock drifts between updates.
  */
 export function parseTracking(csv: string): Discipline {
   const fields = csv.trim().split(',');

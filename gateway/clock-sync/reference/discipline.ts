@@ -1,12 +1,12 @@
-/** What keeps the machine's wall clock, as its own program tells. */
+/** The state of the daemon that disciplines the system clock, as the daemon reports it. */
 export type Discipline =
   | {
-      /** For a person: the program, and whom it follows. */
+      /** The daemon and its time source, for display. */
       source: string;
-      /** Of the machine itself; undefined when the program does not tell. */
+      /** This machine's stratum, if the daemon reports it. */
       stratum: number | undefined;
-      /** The wall clock is within so much of UTC. */
+      /** Maximum offset of the wall clock from UTC. */
       uncertaintyMs: number;
     }
-  /** It is not kept, or nobody can say. */
+  /** The clock is not synchronised, or its state is unknown. */
   | { refused: string };

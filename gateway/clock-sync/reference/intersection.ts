@@ -1,22 +1,21 @@
 /*
- * Whom to believe when several say how far UTC is from here, each with its own uncertainty (K. Marzullo, "Maintaining the Time in a
+ * Selects among time sources that each report an offset to UTC with an uncertainty (K. Marzullo, "Maintaining the Time in a
  * Distributed System", 1984; RFC 5905, section 11.2.1).
  *
- * Each source gives an interval that holds the truth, unless it lies. If more than half of n hold it, then the truth is covered by a
- * majority of the intervals, so it lies between the lowest and the highest point that a majority covers: that is the bound. A source
- * whose interval does not meet it is wrong.
+ * A correct source's interval contains the true time. If most sources are correct, the true time therefore lies between the
+ * lowest and the highest point that a majority of intervals cover. A source whose interval misses that range is a falseticker.
  *
- * RFC 5905 begins with no liars and allows one more at a time until the intersection is not empty, which gives a narrower bound. But two
- * liars of five that agree with the edge of two others then move it off the truth, although three of five tell it. The bound here
- * always allows the largest minority, and is what is left when nothing else is assumed. Its price is that it is no narrower than
- * the majority of the sources are; the estimate within it leans to the surest.
+ * RFC 5905 assumes no falsetickers at first and allows one more at a time until the intersection is not empty, which gives a
+ * narrower range. But then two falsetickers of five that overlap the edge of two correct sources can push the true time out of
+ * the range. This version always allows for the largest minority. The cost is a range no narrower than the majority's intervals;
+ * the estimate within it is weighted towards the most precise source.
  */
 
 export interface Interval {
   source: string;
   /** UTC minus monotonic. */
   offsetMs: number;
-  /** Half the width; above 0. */
+  /** Half the interval's width; positive. */
   uncertaintyMs: number;
 }
 
@@ -24,7 +23,7 @@ export type Agreement =
   | {
       kind: 'agreed';
       offsetMs: number;
-      /** To the further end of the bound: it holds the truth whenever a majority of the intervals do. */
+      /** Distance to the farther end of the range, which contains the true time whenever most intervals do. */
       uncertaintyMs: number;
       truechimers: string[];
       falsetickers: string[];
@@ -33,7 +32,7 @@ export type Agreement =
   | { kind: 'disagreement' }
   | { kind: 'nothing' };
 
-/** One source alone is taken as it is; of two, both have to agree. */
+/** A single source is accepted as is; two sources must overlap. */
 export function agreementOf(intervals: readonly Interval[]): Agreement {
   if (intervals.length === 0) return { kind: 'nothing' };
   const bound = boundOf(intervals);
@@ -57,7 +56,7 @@ function boundOf(intervals: readonly Interval[]): { low: number; high: number } 
     { at: lowOf(it), step: 1 },
     { at: highOf(it), step: -1 },
   ]);
-  // Ends belong to their intervals: where one ends as another begins, both cover the point.
+  // Intervals are closed: if one ends where another begins, both cover that point.
   edges.sort((a, b) => a.at - b.at || b.step - a.step);
   let low: number | undefined;
   let high: number | undefined;
@@ -72,7 +71,7 @@ function boundOf(intervals: readonly Interval[]): { low: number; high: number } 
 
 /** Mean of the offsets, each weighted by 1 / root distance (RFC 5905, section 11.2.3). */
 function weightedOffset(intervals: readonly Interval[]): number {
-  // Offsets are the size of a date: taken against the first, the sums lose nothing.
+  // Offsets are as large as Unix times, so sum them relative to the first to keep precision.
   const baseMs = intervals[0]?.offsetMs ?? 0;
   let sum = 0;
   let weights = 0;

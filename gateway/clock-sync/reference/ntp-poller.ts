@@ -5,10 +5,10 @@ import type { Random } from '../../../core/random/index.ts';
 import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../core/time/index.ts';
 import type { Association } from '../ntp/index.ts';
 
-/** Between two sockets, after a fault. A server that is told not to be there is not asked more often than that. */
+/** Delay before reopening the socket after an error. It also limits how often an unreachable server is polled. */
 export const REOPEN_BACKOFF: BackoffBounds = { firstMs: 1_000, lastMs: 64_000 };
 
-/** Requests in a row without a sample, after which the name is resolved again: the server may have moved. */
+/** After this many consecutive requests without a sample, resolve the host name again: the server may have moved. */
 const SILENT_REQUESTS_MAX = 8;
 
 export type Resolve = (host: string) => Promise<{ address: string; family: number }>;
@@ -20,16 +20,12 @@ export interface NtpPollerOptions {
   random: Random;
   resolve: Resolve;
   backoff: BackoffBounds;
-  /** A sample has come. */
   onSample(): void;
-  /** A request has been sent, was refused, or could not be sent. */
+  /** Called when a request was sent, was rejected or could not be sent. */
   onChange(): void;
 }
 
-/**
- * Asks one server over a socket of its own, with a port of its own, which takes datagrams from that server alone. After a fault
- * of the socket or of its name it waits and opens another.
- */
+/** Polls one server over a dedicated connected UDP socket. After a socket or DNS error it backs off and opens a new socket. */
 export class NtpPoller {
   readonly #options: NtpPollerOptions;
   #socket: Socket | undefined;
@@ -44,12 +40,12 @@ export class NtpPoller {
     this.#options = options;
   }
 
-  /** IP address and port, of the last socket. */
+  /** The server's IP address and port, as last resolved. */
   get address(): string | undefined {
     return this.#address;
   }
 
-  /** What the system last said against it, until a sample comes. */
+  /** The last socket or DNS error; cleared by a sample. */
   get trouble(): string | undefined {
     return this.#trouble;
   }
@@ -119,7 +115,7 @@ export class NtpPoller {
   #onDatagram(datagram: Buffer, receivedMonotonicMs: number): void {
     const { association, onSample, onChange } = this.#options;
     const socket = this.#socket;
-    // The last datagrams of a socket may come after its end.
+    // Datagrams may still arrive after the socket is closed.
     if (socket === undefined) return;
     const { rejected } = association.receive(datagram, receivedMonotonicMs);
     if (rejected === undefined) {
@@ -148,7 +144,7 @@ export class NtpPoller {
     this.#timer = undefined;
     const socket = this.#socket;
     this.#socket = undefined;
-    // A socket may still have a fault to tell after it was closed.
+    // A closed socket may still emit an error.
     socket?.on('error', () => {});
     socket?.close();
   }

@@ -14,18 +14,18 @@ import { type JudgedServer, serverStateOf, statusOf, type Verdict, verdictOf } f
 export interface NtpReferenceOptions {
   config: Omit<NtpReferenceConfig, 'kind'>;
   clock: Clock;
-  /** For the waits after faults. */
+  /** For backoff jitter. */
   random: Random;
   log: Logger;
   resolve?: Resolve;
-  /** The number that a reply has to bring back: 64 bits that nobody can guess. */
+  /** Returns the unpredictable 64-bit number that a reply must echo. */
   nonce?: () => bigint;
   backoff?: BackoffBounds;
 }
 
 type Server = JudgedServer & { poller: NtpPoller };
 
-/** UTC from NTP servers that are held against each other. Tells a sample with each one of a server, once all have had their chance. */
+/** UTC from cross-checked NTP servers. Once every server has responded or had time to, each server sample yields a reference sample. */
 export class NtpReference implements TimeReference {
   readonly #options: NtpReferenceOptions;
   readonly #servers: Server[];
@@ -97,7 +97,7 @@ export class NtpReference implements TimeReference {
   }
 
   #onChange(): void {
-    // The last server that was waited for may just have had its chance.
+    // The last server that we were waiting for may just have failed, which allows the first sample.
     if (this.#listeners.last === undefined) this.#onSample();
     else this.#warn(this.#verdict(this.#options.clock.monotonicMs()));
   }
@@ -107,7 +107,7 @@ export class NtpReference implements TimeReference {
     return verdictOf(this.#servers, serversMin, nowMs);
   }
 
-  /** What a person should know, once for each time that it begins. */
+  /** Logs each problem once, when it begins. */
   #warn(verdict: Verdict): void {
     const { fault } = verdict;
     this.#warnOnce('', fault?.code, fault?.detail);
@@ -131,6 +131,6 @@ export class NtpReference implements TimeReference {
 }
 
 function unguessable(): bigint {
-  // 0 is no stamp.
+  // 0 means "no timestamp" in NTP.
   return randomBytes(8).readBigUInt64BE() || 1n;
 }

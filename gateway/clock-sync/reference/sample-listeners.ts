@@ -1,6 +1,6 @@
 import type { ReferenceSample, Unsubscribe } from './types.ts';
 
-/** Who is told of samples, and the last one. */
+/** The sample listeners and the latest sample. */
 export class SampleListeners {
   readonly #listeners = new Set<(sample: ReferenceSample) => void>();
   #last: ReferenceSample | undefined;

@@ -17,7 +17,7 @@ export interface SystemReferenceOptions {
   run?: RunCommand;
 }
 
-/** UTC from the machine's own clock, while chrony or timesyncd says that it keeps it, and how well. */
+/** UTC from the system clock, while chrony or timesyncd reports it as synchronised, with the uncertainty that they report. */
 export class SystemReference implements TimeReference {
   readonly #options: SystemReferenceOptions;
   readonly #listeners = new SampleListeners();
@@ -81,7 +81,7 @@ export class SystemReference implements TimeReference {
     });
   }
 
-  /** chrony's word if it runs, else systemd's. */
+  /** Asks chrony, or systemd if chrony is not running. */
   async #discipline(): Promise<Discipline> {
     const { run = runCommand, clock } = this.#options;
     const unavailable: string[] = [];

@@ -2,9 +2,9 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Discipline } from './discipline.ts';
 import type { RunCommand } from './run-command.ts';
 
-/** Linux calls its clock unsynchronised once its worst error, which grows by 500 ppm, has come to so much (NTP_PHASE_LIMIT). */
+/** Linux marks its clock unsynchronised once the maximum error, which grows by 500 ppm, reaches this (NTP_PHASE_LIMIT). */
 const KERNEL_UNCERTAINTY_MS = 16_000;
-/** A crystal that nothing has corrected since. */
+/** Assumed drift of an uncorrected crystal. */
 const DRIFT_PPM = 100;
 /** Touched at each synchronisation, see systemd-timesyncd.service(8). */
 const SYNCHRONISED_FILE = '/run/systemd/timesync/synchronized';
@@ -19,8 +19,8 @@ const UNIT_MS: Record<string, number> = {
 };
 
 /**
- * What systemd knows. timesyncd tells its last exchange, and when it was, from which a bound follows. Where something else set the
- * clock, systemd only tells that the kernel holds it to be synchronised, and that bounds the error by 16 s and no better.
+ * Asks systemd. timesyncd reports its last exchange and when it happened, which bounds the error. If another daemon set the
+ * clock, systemd reports only the kernel's synchronised flag, which bounds the error at 16 s.
  */
 export async function askTimesyncd(run: RunCommand, clock: Clock): Promise<Discipline | { unavailable: string }> {
   const shown = await run('timedatectl', ['show', '--property=NTPSynchronized', '--value']);
@@ -36,8 +36,8 @@ export async function askTimesyncd(run: RunCommand, clock: Clock): Promise<Disci
 }
 
 /**
- * `timedatectl timesync-status`, ageMs after the last synchronisation. The clock was off by Offset then, is slewed towards it at a rate
- * that is not told, and drifts; the reply itself may have been wrong by half of Delay, and the server by the Root distance.
+ * Parses `timedatectl timesync-status`, ageMs after the last synchronisation. The error bound adds up Offset (slewed away at an
+ * unknown rate), drift since then, half of Delay, and the server's Root distance.
  */
 export function parseTimesyncStatus(text: string, ageMs: number): Discipline {
   const fields = new Map<string, string>();
@@ -56,11 +56,11 @@ export function parseTimesyncStatus(text: string, ageMs: number): Discipline {
   if (!Number.isInteger(stratum) || !Number.isFinite(uncertaintyMs)) {
     return { refused: 'timedatectl timesync-status lacks the fields needed to compute the uncertainty' };
   }
-  // The stratum is the server's; the machine stands one below.
+  // timesyncd reports the server's stratum; this machine's is one higher.
   return { source: `timesyncd ${server}`, stratum: stratum + 1, uncertaintyMs };
 }
 
-/** systemd.time(7), as far as it is printed: `1min 4s`, `24.042ms`, `0`; what follows in brackets is not read. NaN if it is none. */
+/** Parses a systemd.time(7) span as printed: `1min 4s`, `24.042ms`, `0`. Ignores a suffix in parentheses. NaN if invalid. */
 function timeSpanMs(text: string | undefined): number {
   const span = (text ?? '').replace(/\(.*$/, '').trim();
   if (span === '0') return 0;

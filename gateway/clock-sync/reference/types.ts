@@ -1,40 +1,39 @@
 import type { ErrorCode } from '../../../core/errors/index.ts';
 
-/** UTC as something outside the mesh tells it. */
+/** A UTC reading from an external reference. */
 export interface ReferenceSample {
-  /** When it was so. */
   atMonotonicMs: number;
-  /** ms since 1970-01-01 UTC at that moment. */
+  /** Unix time at atMonotonicMs. */
   utcMs: number;
-  /** UTC was within so much of utcMs, if the reference tells the truth. */
+  /** Maximum error of utcMs, provided that the reference is correct. */
   uncertaintyMs: number;
-  /** For a person: which server or servers, or what keeps the machine's clock. */
+  /** For display: the NTP servers, or the daemon that disciplines the system clock. */
   source: string;
 }
 
 export type Unsubscribe = () => void;
 
-/** Where the leader of a site has UTC from. */
+/** The site leader's source of UTC. */
 export interface TimeReference {
-  /** Begins to ask; waits for no answer. Safe twice. */
+  /** Starts polling without waiting for a response. Idempotent. */
   start(): Promise<void>;
-  /** Safe twice; no sample comes after it. */
+  /** Idempotent. No sample is emitted afterwards. */
   stop(): Promise<void>;
   onSample(listener: (sample: ReferenceSample) => void): Unsubscribe;
   state(): ReferenceState;
 }
 
-/** Why there is no time from it now, and what each source says; JSON, for a status page. */
+/** The reference's current fault, if any, and the state of each source. JSON, for the status page. */
 export interface ReferenceState {
   kind: 'ntp' | 'system';
-  /** The last one, however old. */
+  /** The latest sample, however old. */
   lastSample?: ReferenceSample;
-  /** Of what is followed; an NTP server that follows it stands one below. Absent while there is nothing to follow. */
+  /** Stratum of the selected source, if any. An NTP server that follows it adds one. */
   stratum?: number;
   fault?: ReferenceFault;
-  /** Of an NTP reference, in the order of the configuration. */
+  /** NTP servers, in configuration order. */
   servers: ServerState[];
-  /** Datagrams of all servers that gave no sample, by reason. */
+  /** Rejected datagrams from all servers, by reason. */
   rejected: Record<string, number>;
 }
 
@@ -44,8 +43,8 @@ export interface ReferenceFault {
 }
 
 /**
- * `starting`: no answer yet. `selected`: followed. `falseticker`: contradicts the majority. `undecided`: fine by itself, but nothing is
- * followed. `kiss`: its last answer was a kiss-o'-death. `refused`: its last answer is of no use. `unreachable`: it does not answer.
+ * `starting`: no response yet. `selected`: in use. `falseticker`: contradicts the majority. `undecided`: valid, but no source is
+ * selected. `kiss`: last response was a kiss-o'-death. `refused`: last response was unusable. `unreachable`: no response.
  */
 export type ServerStatus = 'starting' | 'selected' | 'falseticker' | 'undecided' | 'kiss' | 'refused' | 'unreachable';
 
@@ -59,16 +58,16 @@ export interface ServerState {
   reach: number;
   stratum?: number;
   refid?: string;
-  /** UTC by this server minus UTC by what is followed. */
+  /** This server's time minus the selected time. */
   offsetMs?: number;
   /** Round trip. */
   delayMs?: number;
-  /** By so much its time may be wrong if it tells the truth about itself. */
+  /** Maximum error of the server's time, provided that it reports its own error correctly. */
   rootDistanceMs?: number;
   kissCode?: string;
-  /** Why it is of no use: a rejection's name, or the system's words. */
+  /** Why the server is unusable: a rejection reason or a system error message. */
   trouble?: string;
-  /** Between two requests now. */
+  /** Current poll interval. */
   pollMs: number;
   rejected: Record<string, number>;
 }

@@ -2,25 +2,25 @@ import type { Association, NtpEstimate } from '../ntp/index.ts';
 import { type Agreement, agreementOf } from './intersection.ts';
 import type { ReferenceFault, ServerState, ServerStatus } from './types.ts';
 
-/** One of the NTP servers, as far as it is judged. */
+/** The parts of an NTP server's state that source selection needs. */
 export interface JudgedServer {
-  /** host:port as configured; its own. */
+  /** host:port as configured; unique. */
   name: string;
   association: Association;
-  /** The network's side: IP address and port, and what the system last said against it. */
+  /** The resolved address and the last socket or DNS error. */
   poller: { address: string | undefined; trouble: string | undefined };
 }
 
-/** What the servers say together at one moment. */
+/** The result of source selection at one moment. */
 export interface Verdict {
   estimates: Map<JudgedServer, NtpEstimate>;
   agreement: Agreement;
-  /** What they agree on may be followed. */
+  /** Whether the combined time is usable. */
   isFollowed: boolean;
   fault: ReferenceFault | undefined;
 }
 
-/** Until every server has answered or had its chance to, nothing is followed: one that lies might be the majority. */
+/** Selects nothing until every server has responded or had time to, because an early falseticker could otherwise be the majority. */
 export function verdictOf(servers: readonly JudgedServer[], serversMin: number, nowMs: number): Verdict {
   const estimates = new Map<JudgedServer, NtpEstimate>();
   for (const server of servers) {
@@ -68,7 +68,7 @@ export function serverStateOf(server: JudgedServer, verdict: Verdict): ServerSta
   };
 }
 
-/** It has neither given a sample nor had time enough for one. */
+/** Whether the server has no sample yet but is still within its initial burst. */
 function isStarting({ association, poller }: JudgedServer): boolean {
   if (association.reach !== 0 || association.isEnded) return false;
   return association.isInBurst && association.lastRefusal === undefined && poller.trouble === undefined;

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/time/index.ts';
 
-/** Clock.wallMs tells whole ms. */
+/** Clock.wallMs returns whole ms. */
 const WALL_RESOLUTION_MS = 1;
 const WIDTH_MS_ENOUGH = 0.005;
 /** Long enough to see the wall clock tick. */
@@ -9,15 +9,15 @@ const READINGS_MAX = 100_000;
 
 export interface WallReading {
   atMonotonicMs: number;
-  /** What the wall clock said at that moment, to uncertaintyMs. */
+  /** The wall clock at atMonotonicMs, accurate to uncertaintyMs. */
   utcMs: number;
   uncertaintyMs: number;
 }
 
 /**
- * The wall clock against the monotonic one, to a few µs. Each reading lies between two readings of the monotonic clock and tells between
- * which bounds their difference is; what all of them leave is narrow as soon as the wall clock was seen to tick. Blocks for 1 ms
- * or so. Undefined when readings contradict each other, since the wall clock was set meanwhile.
+ * Measures the wall clock against the monotonic clock to a few µs. Each wall reading is bracketed by two monotonic readings,
+ * which bounds their difference; the bounds become tight once the wall clock ticks. Blocks for about 1 ms. Undefined if the
+ * readings conflict because the wall clock was set meanwhile.
  */
 export function readWallClock(clock: Clock): WallReading | undefined {
   let lowMs = -Infinity;

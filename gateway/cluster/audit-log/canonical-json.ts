@@ -1,9 +1,8 @@
-/** A value as JSON has it. */
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 
 /**
- * The one text of a JSON value after RFC 8785 (JSON Canonicalization Scheme): no blanks, members in the order of their
- * names' UTF-16 units, numbers and strings as ECMAScript writes them. Two equal values have equal texts, so they have equal hashes.
+ * Serialises a value per RFC 8785 (JSON Canonicalization Scheme): no whitespace, keys sorted by UTF-16 code units, numbers and
+ * strings as in ECMAScript. Equal values therefore have equal hashes.
  */
 export function canonicalJson(value: Json): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;

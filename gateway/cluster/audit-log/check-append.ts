@@ -16,9 +16,8 @@ import {
 import { authorKey, entryKey, HEAD_KEY } from './keys.ts';
 
 /**
- * A transaction that somebody else has made, when it does what an append to the ledger does and nothing beside: it puts one entry,
- * signed by an author who is one when it is carried out, behind the newest. What comes back has comparisons that make sure
- * of the latter two. Throws COORDINATION_REJECTED.
+ * Validates a client's transaction as a plain audit log append: exactly one entry, signed by an enrolled author, following the
+ * current head. Returns it with comparisons that enforce the author and head conditions at commit. Throws COORDINATION_REJECTED.
  */
 export function checkedAppend({ compare, success, failure }: Transaction): Transaction {
   const entry = entryOf(success[0]);
@@ -30,7 +29,7 @@ export function checkedAppend({ compare, success, failure }: Transaction): Trans
   check(publicKey !== undefined && hasGoodSignature(entry, publicKey), `invalid signature for ${author}`);
   const head = (of: { sequence: number; hash: string }) => JSON.stringify({ sequence: of.sequence, hash: of.hash });
   const expected: Operation[] = [
-    // With no lease: the entry would go with that.
+    // No lease, or the entry would be deleted when the lease expires.
     { op: 'put', key: entryKey(sequence), value: canonicalJson(entry) },
     { op: 'put', key: HEAD_KEY, value: head({ sequence, hash }) },
     ...authorChange(entry),
@@ -55,7 +54,7 @@ function entryOf(operation: Operation | undefined): AuditEntry {
       // An entry may wrap a request that was itself up to the limit.
       assertNesting(json, 'NESTING_TOO_DEEP', 'The entry', 2 * NESTING_MAX);
       const entry = entrySchema.parse(json);
-      // What was parsed lacks members by the name of __proto__: its hash would not speak of them.
+      // Schema parsing drops `__proto__` members, which the hash would then not cover.
       if (operation.key === entryKey(entry.sequence) && canonicalJson(entry) === operation.value) return entry;
     } catch (cause) {
       throw new LatticeError('COORDINATION_REJECTED', 'Invalid audit log entry.', { cause });
@@ -64,7 +63,7 @@ function entryOf(operation: Operation | undefined): AuditEntry {
   throw new LatticeError('COORDINATION_REJECTED', 'Invalid audit log entry.');
 }
 
-/** The key that the transaction makes sure the author has. */
+/** The public key that the transaction's comparisons require the author to have. */
 function keyIn(compare: readonly Compare[], author: string): string | undefined {
   const own = compare.find(({ key, target, op }) => key === authorKey(author) && target === 'value' && op === '=');
   return own?.value as string | undefined;

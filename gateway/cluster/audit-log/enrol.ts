@@ -4,28 +4,28 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
 import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 
-/** In whose name a ledger begins, and authors are introduced. */
+/** The author that initialises the log and enrols other authors. */
 const ROOT_AUTHOR = 'site';
 const SEED_BYTES = 32;
 
 /**
- * The root key of a site's ledger, made of the site key: who holds that runs the site, and may say who its gateways and
- * operators are. What each of them does is signed by a key of their own.
+ * Derives the audit log's root key from the site key, whose holder runs the site and may enrol gateways and operators. Each of
+ * those signs with its own key.
  */
 export function siteRootKey(siteKey: string): SigningKey {
   return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice ledger root', SEED_BYTES)));
 }
 
 /**
- * Begins the ledger if need be, and introduces the author, unless both is done. Rejects with AUTHOR_REVOKED, with COORDINATION_REJECTED
- * for a name that is the root's, and as the group and the ledger do.
+ * Initialises the log and enrols the author, skipping whichever is already done. Rejects with AUTHOR_REVOKED, with
+ * COORDINATION_REJECTED for the root's name, or with the errors of an append.
  */
 export async function enrolAuthor(
   { group, clock }: Pick<AuditLogOptions, 'group' | 'clock'>,
   siteKey: string,
   { name, key }: { name: string; key: Pick<SigningKey, 'publicKey'> },
 ): Promise<void> {
-  // First: the key may have been revoked under another name.
+  // Check this first: the key may have been revoked under another name.
   if ((await group.get(revokedKey(key.publicKey))) !== undefined) {
     throw new LatticeError('AUTHOR_REVOKED', `The audit log key of ${name} is revoked.`);
   }
@@ -33,7 +33,7 @@ export async function enrolAuthor(
   if (known?.value === key.publicKey) return;
   const options: AuditLogOptions = { group, clock, author: { name: ROOT_AUTHOR, key: siteRootKey(siteKey) } };
   if (name === options.author.name) {
-    // Its key would take the place of the root's, and nobody could be introduced after that.
+    // This would overwrite the root key, after which no author could be enrolled.
     throw new LatticeError('COORDINATION_REJECTED', `The name ${name} is reserved for the audit log root.`);
   }
   if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== options.author.key.publicKey) await beginAuditLog(options);
@@ -41,8 +41,9 @@ export async function enrolAuthor(
 }
 
 /**
- * After a rotation of the site key, the previous root introduces the new one, and can then sign nothing more. The new root signs an
- * entry too, which vouches for the chain before it, so that the log verifies with either key. Safe to repeat; rejects as the group does.
+ * After a site key rotation, the previous root enrols the new one and can then sign nothing more. The new root also signs an
+ * entry, which vouches for the chain before it, so the log verifies with either key. Idempotent; rejects with the coordinator's
+ * errors.
  */
 export async function replaceAuditRoot(
   { group, clock }: Pick<AuditLogOptions, 'group' | 'clock'>,
@@ -59,7 +60,7 @@ export async function replaceAuditRoot(
       .find((key) => key.publicKey === standing);
     if (previous === undefined) return;
     await addAuditAuthor(as(previous), ROOT_AUTHOR, publicKey).catch(async (error: unknown) => {
-      // Another gateway may have been first.
+      // Another gateway may have done it first.
       if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== publicKey) throw error;
     });
   }

@@ -3,19 +3,19 @@ import { z } from 'zod';
 import { isSignedBy, type SigningKey } from '../../../core/auth/index.ts';
 import { canonicalJson } from './canonical-json.ts';
 
-/** Hexadecimal in lower case, since base64 has several texts for the same bytes. */
+/** Lower-case hexadecimal, because base64 has several encodings of the same bytes. */
 const hashSchema = z.string().regex(/^[0-9a-f]{64}$/);
 export const publicKeySchema = z.string().regex(/^[0-9a-f]{64}$/);
 
 const detailsSchema = z.record(z.string(), z.json());
 
-/** What an author does: a word for the act, and whatever says how. */
+/** An audit event: its name and details. */
 export const actSchema = z.object({ act: z.string().min(1).max(200), details: detailsSchema });
 
 export const entrySchema = z.strictObject({
-  /** 1 for the first, one more for each. */
+  /** Starts at 1 and has no gaps. */
   sequence: z.number().int().positive(),
-  /** By the wall clock of the author's gateway: a statement of the author. What orders entries is their sequence. Whole, but for some of the first. */
+  /** Wall time claimed by the author's gateway; only `sequence` orders entries. An integer, except in some early entries. */
   atMs: z.number().nonnegative(),
   author: z.string().min(1).max(200),
   ...actSchema.shape,
@@ -23,7 +23,7 @@ export const entrySchema = z.strictObject({
   previousHash: hashSchema,
   /** SHA-256 of the canonical JSON of all of the above. */
   hash: hashSchema,
-  /** Ed25519 by the author, of the hash. */
+  /** The author's Ed25519 signature of the hash. */
   signature: z.string().regex(/^[0-9a-f]{128}$/),
 });
 
@@ -33,7 +33,7 @@ type Unsigned = Omit<AuditEntry, 'hash' | 'signature'>;
 
 export const NO_HASH = '0'.repeat(64);
 
-/** Acts about the ledger's own authors. */
+/** Events that manage the audit log's own authors. */
 export const GENESIS = 'ledger.genesis';
 export const ADD_AUTHOR = 'ledger.author.add';
 export const REVOKE_AUTHOR = 'ledger.author.revoke';
@@ -55,7 +55,7 @@ export function hasGoodSignature(entry: AuditEntry, publicKey: string): boolean 
   return isSignedBy(publicKey, statementOf(entry.hash), entry.signature);
 }
 
-/** Says what is signed, so that a signature made for another purpose is none here. */
+/** Domain separation: a signature made for another purpose is invalid here. */
 function statementOf(hash: string): string {
   return `lattice ledger entry, version 1: ${hash}`;
 }

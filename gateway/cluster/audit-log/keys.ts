@@ -1,14 +1,14 @@
-/** Everything of the ledger lies under this prefix in the site's group. */
+/** Prefix of all audit log keys in the site's KV store. */
 export const AUDIT_LOG_PREFIX = 'lattice/ledger/';
 /** Sequence and hash of the newest entry; every append is conditional on it. */
 export const HEAD_KEY = `${AUDIT_LOG_PREFIX}head`;
 export const ENTRIES_PREFIX = `${AUDIT_LOG_PREFIX}entries/`;
 
-/** Padded, so that the order of the keys is the order of the entries. */
+/** Zero-padded, so that keys sort in entry order. */
 export const entryKey = (sequence: number): string => `${ENTRIES_PREFIX}${String(sequence).padStart(16, '0')}`;
-/** The public key of an author who may append now. */
+/** Holds the public key of a currently enrolled author. */
 export const authorKey = (author: string): string => `${AUDIT_LOG_PREFIX}authors/${author}`;
-/** There when nobody may ever append with that public key again. */
+/** Exists if the public key is permanently revoked. */
 export const revokedKey = (publicKey: string): string => `${AUDIT_LOG_PREFIX}revoked/${publicKey}`;
-/** The root key that has signed an entry since it replaced another. */
+/** Holds the root key once it has signed an entry after a rotation. */
 export const CONFIRMED_ROOT_KEY = `${AUDIT_LOG_PREFIX}confirmed-root`;

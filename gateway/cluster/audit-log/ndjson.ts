@@ -2,13 +2,10 @@ import { createReadStream } from 'node:fs';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { AuditVerifier, type Trust, type Verdict } from './verify.ts';
 
-/** An entry is a value of the group's store, and those are smaller than this. */
+/** Larger than any value in the KV store, and so than any entry. */
 const LINE_BYTES_MAX = 2 * 1024 * 1024;
 
-/**
- * Checks an exported ledger (NDJSON: what auditLogLines gives, each line with its end), a line at a time.
- * Rejects with DATA_UNUSABLE when the file cannot be read.
- */
+/** Verifies an exported audit log (NDJSON, from auditLogLines) line by line. Rejects with DATA_UNUSABLE if the file cannot be read. */
 export async function verifyAuditLogFile(path: string, trust: Trust): Promise<Verdict> {
   try {
     return await verifyAuditLogBytes(createReadStream(path), trust);
@@ -17,10 +14,10 @@ export async function verifyAuditLogFile(path: string, trust: Trust): Promise<Ve
   }
 }
 
-/** The same for bytes from anywhere, in chunks as they come. */
+/** Verifies an exported audit log from a byte stream. */
 export async function verifyAuditLogBytes(chunks: AsyncIterable<Uint8Array>, trust: Trust): Promise<Verdict> {
   const verifier = new AuditVerifier(trust);
-  // Strict: what a lenient decoder makes equal would hide a changed byte.
+  // Decode strictly: replacement characters could hide a modified byte.
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {

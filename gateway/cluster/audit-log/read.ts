@@ -4,12 +4,12 @@ import type { AuditEntry } from './entry.ts';
 import { ENTRIES_PREFIX, entryKey } from './keys.ts';
 import { AuditVerifier, type Trust, type Verdict } from './verify.ts';
 
-/** Entries are read so many at a time: with details at their bound, less than the 4 MiB of a gRPC message. */
+/** Entries per read. Even at the maximum entry size, a page fits a 4 MiB gRPC message. */
 const PAGE_ENTRIES = 50;
-/** The first key after those of the entries: '0' follows '/'. */
+/** Exclusive end of the entry key range: '0' follows '/'. */
 const ENTRIES_END = `${ENTRIES_PREFIX.slice(0, -1)}0`;
 
-/** The lines of the ledger as they are kept, in order, without their ends; as an export has them. */
+/** Yields the stored entries in order, as export lines without line endings. */
 export async function* auditLogLines(group: Pick<Coordinator, 'range'>, fromSequence = 1): AsyncIterable<string> {
   let from = entryKey(fromSequence);
   for (;;) {
@@ -21,12 +21,12 @@ export async function* auditLogLines(group: Pick<Coordinator, 'range'>, fromSequ
   }
 }
 
-/** Undefined when there is none of that number. Throws LEDGER_INVALID when it is damaged. */
+/** Undefined if there is no such entry. Throws LEDGER_INVALID if it is corrupt. */
 export async function entryAt(group: Pick<Coordinator, 'get'>, sequence: number): Promise<AuditEntry | undefined> {
   return Number.isSafeInteger(sequence) && sequence > 0 ? entryIn(await group.get(entryKey(sequence))) : undefined;
 }
 
-/** Checks the ledger that a group holds. */
+/** Verifies the audit log in a KV store. */
 export async function verifyAuditLogOf(group: Pick<Coordinator, 'range'>, trust: Trust): Promise<Verdict> {
   const verifier = new AuditVerifier(trust);
   for await (const line of auditLogLines(group)) if (!verifier.addLine(line)) break;

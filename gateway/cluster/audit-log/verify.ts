@@ -15,42 +15,42 @@ import {
 } from './entry.ts';
 
 export type BadReason =
-  /** No entry of a ledger, or not written as one. */
+  /** Malformed or not in canonical format. */
   | 'form'
-  /** An entry that comes again, or too early. */
+  /** A duplicate or out-of-order entry. */
   | 'order'
   /** Entries before it are missing. */
   | 'gap'
-  /** Its content, or what it says of the entry before, is not what was hashed. */
+  /** The content or the previous-entry hash does not match. */
   | 'hash'
   | 'unknown-author'
   | 'revoked-author'
   | 'signature'
-  /** The first entry does not introduce the key that is trusted. */
+  /** The first entry does not enrol the trusted key. */
   | 'genesis'
-  /** Entries at the end are missing, or it is another ledger: the last hash is not the one that was given. */
+  /** The last hash is not the expected one: the log is truncated or is a different log. */
   | 'head';
 
 export type Verdict =
   | { ok: true; count: number; headHash: string }
-  /** `count` good entries stand before the bad one, whose place that is: 1 is the first. */
+  /** `count` valid entries precede the invalid one. `place` is 1-based. */
   | { ok: false; count: number; bad: { place: number; reason: BadReason; detail: string } };
 
 export interface Trust {
-  /** The public key of the author of the first entry, in hexadecimal; or a later key of that author, which has signed an entry. */
+  /** The hexadecimal public key of the first entry's author, or a later key of that author that has signed an entry. */
   rootKey: string;
-  /** The hash of the newest entry, when it is known from elsewhere; without it a ledger that was cut short looks whole. */
+  /** The expected hash of the newest entry. Without it, truncation cannot be detected. */
   headHash?: string;
 }
 
-/** Checks a ledger entry by entry. Stops at the first bad one, since nothing can be said of those that follow. */
+/** Verifies an audit log entry by entry. Stops at the first invalid one, since later entries cannot be trusted. */
 export class AuditVerifier {
   readonly #trust: Trust;
   readonly #keys = new Map<string, string>();
   readonly #revoked = new Set<string>();
   #count = 0;
   #rootAuthor: string | undefined;
-  /** Whether the trusted key has signed an entry, and with its hash all those before. */
+  /** Whether the trusted key has signed an entry, which vouches for all earlier ones through the hash chain. */
   #isAnchored = false;
   #headHash = NO_HASH;
   #bad: { place: number; reason: BadReason; detail: string } | undefined;
@@ -59,12 +59,12 @@ export class AuditVerifier {
     this.#trust = trust;
   }
 
-  /** Whether the ledger is good so far. */
+  /** Returns whether the log is valid so far. */
   add(candidate: unknown): boolean {
     if (this.#bad !== undefined) return false;
     const parsed = entrySchema.safeParse(candidate);
     if (!parsed.success) return this.fail('form', z.prettifyError(parsed.error));
-    // As it came: what was parsed lacks members by the name of __proto__, which were never signed.
+    // Use the raw input: schema parsing drops `__proto__` members, which would hide unsigned content.
     const entry = candidate as AuditEntry;
     const bad = this.#judge(entry);
     if (bad !== undefined) return this.fail(bad.reason, bad.detail);
@@ -76,7 +76,7 @@ export class AuditVerifier {
     return true;
   }
 
-  /** One line of an exported ledger, without its end. It must be written as the export writes it, to the byte. */
+  /** Checks one exported line, without its line ending. It must match the export format byte for byte. */
   addLine(line: string): boolean {
     if (this.#bad !== undefined) return false;
     try {
@@ -88,7 +88,7 @@ export class AuditVerifier {
     }
   }
 
-  /** Notes what comes next as bad; false. */
+  /** Marks the next entry as invalid. */
   fail(reason: BadReason, detail: string): false {
     this.#bad ??= { place: this.#count + 1, reason, detail };
     return false;
@@ -163,7 +163,7 @@ export function verifyAuditLog(entries: Iterable<unknown>, trust: Trust): Verdic
   return verifier.verdict();
 }
 
-/** The error of a bad verdict, LEDGER_INVALID, which names the first bad entry. */
+/** A LEDGER_INVALID error that names the first invalid entry. */
 export function auditLogError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
   return new LatticeError(
     'LEDGER_INVALID',

@@ -15,15 +15,15 @@ export interface AdvertisedAddressesOptions {
   /** All gateways of the site. */
   members: readonly string[];
   coordinator: Pick<Coordinator, 'range' | 'put'>;
-  /** This gateway's host, if not the one that it listens on. */
+  /** The host to advertise, if different from the listen address. */
   advertise?: string | undefined;
-  /** Started. */
+  /** Must already be started. */
   transport: Pick<TcpTransport, 'address' | 'setPeer'>;
   clock: Clock;
   log: Logger;
 }
 
-/** Gateways tell each other through what they agree by where they are, so that nobody has to write it down. */
+/** Gateways publish their addresses in the coordinator, so that peers need not be configured by hand. */
 export class AdvertisedAddresses {
   readonly #options: AdvertisedAddressesOptions;
   #known: ReadonlyMap<string, string> = new Map();
@@ -34,7 +34,7 @@ export class AdvertisedAddresses {
     this.#options = options;
   }
 
-  /** Of a gateway, host:port; undefined before it has told. */
+  /** A gateway's host:port; undefined until it has published one. */
   of(name: string): string | undefined {
     return this.#known.get(name);
   }
@@ -55,7 +55,7 @@ export class AdvertisedAddresses {
       await this.#exchange();
       this.#isAway = false;
     } catch (error) {
-      // One that was under way fails when all is closed.
+      // Log once per outage, and not for a request that fails because of shutdown.
       if (this.#isAway || this.#looking === undefined) return;
       this.#isAway = true;
       log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to look up peer gateway addresses');
@@ -69,7 +69,7 @@ export class AdvertisedAddresses {
     const options = { timeoutMs: LOOK_TIMEOUT_MS };
     const { keyValues } = await coordinator.range({ prefix: PREFIX }, options);
     this.#known = new Map(keyValues.map(({ key, value }) => [key.slice(PREFIX.length), value]));
-    // After a restart it may listen at another port.
+    // The port may have changed since a restart.
     if (this.#known.get(own) !== address) await coordinator.put(`${PREFIX}${own}`, address, options);
     for (const name of members) {
       const told = this.#known.get(name);

@@ -13,7 +13,7 @@ const memberSchema = z.strictObject({
   role: z.enum(['voter', 'learner']).default('voter').describe('A learner replicates but does not vote.'),
 });
 
-/** Another site, whose gateways agree by themselves too, and whose group may take part in changes over several sites. */
+/** A remote site that also runs Raft and can take part in cross-site transactions. */
 const otherSiteSchema = z.strictObject({
   site: meshName.describe('Name of the remote site.'),
   linkKey: z.string().min(16).describe('Secret shared by the two sites. Never use a site key.'),
@@ -40,7 +40,7 @@ const tlsSchema = z.strictObject({
     .describe("The SHA-256 of each gateway's public key in base64, by gateway id. Other keys are refused."),
 });
 
-/** The site's gateways agree by themselves. */
+/** Consensus through built-in Raft among the site's gateways. */
 export const raftDriverSchema = z.strictObject({
   driver: z.literal('raft').describe('Built-in Raft among the gateways.'),
   listen: listenSchema.describe('RPC listener for other gateways.'),
@@ -92,7 +92,7 @@ export const raftDriverSchema = z.strictObject({
     ),
 });
 
-/** They agree through etcd, where each also tells the others how it is reached. */
+/** Consensus through etcd, where each gateway also publishes its address. */
 const throughEtcdSchema = etcdDriverSchema.safeExtend({
   listen: listenSchema
     .extend({ port: listenSchema.shape.port.default(0).describe('TCP port; 0 picks a free one.') })

@@ -3,7 +3,7 @@ import type { GatewayIdentity } from '../../../cluster/transport/index.ts';
 import type { ProbeLimits } from '../limits.ts';
 import type { Exchange, ProbeCounters, ProbePeer, Refusal, Unanswered } from '../types.ts';
 
-/** What the thread of the socket is started with. */
+/** The `workerData` of the socket thread. */
 export interface WorkerSettings {
   own: GatewayIdentity;
   boot: string;
@@ -16,7 +16,7 @@ export type ToWorker =
   | { type: 'peers'; peers: readonly ProbePeer[] }
   | { type: 'probe'; peer: string; count: number; spacingMs: number };
 
-/** At most as many wait for a busy main thread as it asked for, and one report a second. */
+/** The backlog for a busy main thread is bounded: one message per requested probe, plus one report a second. */
 export type FromWorker =
   | { type: 'listening'; port: number }
   | { type: 'listenFailed'; errno: string | undefined; reason: string }

@@ -13,22 +13,22 @@ import type { FromWorker, ToWorker, WorkerSettings } from './messages.ts';
 
 const WORKER = new URL('./worker.ts', import.meta.url);
 const RESTART_BACKOFF: BackoffBounds = { firstMs: 100, lastMs: 10_000 };
-/** A thread that has run this long is well again: the next restart is quick. */
+/** The restart backoff resets once a thread has run this long. */
 const STABLE_MS = 30_000;
-/** What it needs is little, and a small young generation is collected in less than a millisecond. */
+/** The thread needs little memory, and a small young generation is collected in under a millisecond. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 export interface ProbeSocketOptions extends Omit<ProbeEndOptions, 'nonce'> {
   siteKey: string;
-  /** Port 0 takes a free one. An IPv6 host, as `::`, serves IPv4 too. */
+  /** Port 0 picks a free one. An IPv6 host such as `::` serves IPv4 too. */
   listen: { host: string; port: number };
   random: Random;
   log: Logger;
 }
 
 /**
- * Probes over UDP, from a thread of its own, so that a busy main thread biases no stamp. A thread that ends is started again, on the
- * same port; what was under way is lost, as datagrams are.
+ * Probes over UDP from a worker thread, so that a busy main thread does not bias timestamps. If the thread exits, it is restarted
+ * on the same port and in-flight probes are lost.
  */
 export class ProbeSocket implements ProbeSource {
   readonly #options: ProbeSocketOptions;
@@ -36,12 +36,12 @@ export class ProbeSocket implements ProbeSource {
   #state: 'new' | 'started' | 'stopped' = 'new';
   #worker: Worker | undefined;
   #peers: readonly ProbePeer[] = [];
-  /** Where it listens, once it has: a thread that is started again has to be found there. */
+  /** The bound port, which a restarted thread must reuse. */
   #port: number | undefined;
   #restartTimer: Timer | undefined;
   #failures = 0;
   #restarts = 0;
-  /** Of threads that have ended, and what was not sent for want of one. */
+  /** Counters from exited threads, plus probes not sent while there was no thread. */
   #countedBefore = noCounters();
   #reported: { counters: ProbeCounters; refusals: Refusal[] } = { counters: noCounters(), refusals: [] };
 
@@ -49,7 +49,7 @@ export class ProbeSocket implements ProbeSource {
     this.#options = options;
   }
 
-  /** Resolves when it listens. Once. Rejects with PORT_TAKEN or PORT_UNUSABLE. */
+  /** Call once. Resolves when listening; rejects with PORT_TAKEN or PORT_UNUSABLE. */
   async start(): Promise<{ port: number }> {
     if (this.#state !== 'new') throw new LatticeError('INTERNAL', 'The probe socket is already started.');
     this.#state = 'started';
@@ -57,7 +57,7 @@ export class ProbeSocket implements ProbeSource {
     return { port: this.#port };
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#restartTimer?.cancel();
@@ -78,22 +78,21 @@ export class ProbeSocket implements ProbeSource {
   onExchange: ProbeSource['onExchange'] = (listener) => this.#listeners.onExchange(listener);
   onUnanswered: ProbeSource['onUnanswered'] = (listener) => this.#listeners.onUnanswered(listener);
 
-  /** As the thread told within the last second. */
+  /** Up to a second old. */
   counters(): ProbeCounters {
     return addCounters(this.#countedBefore, this.#reported.counters);
   }
 
-  /** The last of each kind, the newest first. */
+  /** The latest rejection of each kind, newest first. */
   refusals(): Refusal[] {
     return this.#reported.refusals;
   }
 
-  /** Where it listens, once it has. */
+  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#port;
   }
 
-  /** How often the thread was started again. */
   get restarts(): number {
     return this.#restarts;
   }
@@ -104,7 +103,7 @@ export class ProbeSocket implements ProbeSource {
     return this.#worker !== undefined;
   }
 
-  /** Starts a thread; resolves with its port when it listens, and rejects when it ends before that. */
+  /** Starts a thread. Resolves with its port once it listens, or rejects if it exits first. */
   #launch(): Promise<number> {
     const { own, boot, siteKey, limits = {}, clock } = this.#options;
     const listen = { ...this.#options.listen, port: this.#port ?? this.#options.listen.port };
@@ -155,7 +154,7 @@ export class ProbeSocket implements ProbeSource {
     this.#worker = undefined;
     this.#countedBefore = this.counters();
     this.#reported = { counters: noCounters(), refusals: this.#reported.refusals };
-    // A first start that failed is for the caller to see.
+    // Do not retry a failed first start: the caller gets that error.
     if (this.#state === 'stopped' || this.#port === undefined) return;
     if (listenedSinceMs !== undefined && clock.monotonicMs() - listenedSinceMs > STABLE_MS) this.#failures = 0;
     const delayMs = backoffMs(this.#failures, random, RESTART_BACKOFF);
@@ -163,7 +162,7 @@ export class ProbeSocket implements ProbeSource {
     log.warn({ err, delayMs }, 'clock probe thread exited; restarting');
     this.#restartTimer = clock.setTimer(delayMs, () => {
       this.#restarts += 1;
-      // When it fails, its end is told there.
+      // A failed launch comes back through this exit handler.
       this.#launch().catch(() => {});
     });
   }

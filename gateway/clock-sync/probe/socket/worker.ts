@@ -1,4 +1,4 @@
-/** The thread that owns the UDP socket: it stamps, paces and answers by itself, whatever the main thread does. */
+/** The worker thread that owns the UDP socket. It timestamps, paces and answers probes independently of the main thread. */
 import { createSocket } from 'node:dgram';
 import { V4MAPPED } from 'node:dns';
 import { lookup } from 'node:dns/promises';
@@ -27,7 +27,7 @@ function enterAt(nowMs: number): number {
   return lag.enter(nowMs, performance.eventLoopUtilization().idle);
 }
 
-/** What the loop is busy with is told to the account of its lag. */
+/** Wraps a callback so that its run time counts towards the event loop lag. */
 function accounted<Arguments extends unknown[]>(callback: (...args: Arguments) => void) {
   return (...args: Arguments): void => {
     enterAt(systemClock.monotonicMs());
@@ -41,7 +41,7 @@ const clock: Clock = {
   setTimer: (delayMs, callback) => systemClock.setTimer(delayMs, accounted(callback)),
 };
 
-/** On an IPv6 socket IPv4 addresses are written as ::ffff:a.b.c.d; Node leaves one that it is given as it is. */
+/** An IPv6 socket needs IPv4 addresses as ::ffff:a.b.c.d, and Node's lookup does not map a literal address. */
 async function addressOf(host: string): Promise<string> {
   const { address } = await lookup(host, family === 4 ? { family } : { family, hints: V4MAPPED });
   return family === 6 && isIPv4(address) ? `::ffff:${address}` : address;
@@ -55,7 +55,7 @@ const addresses = new PeerAddresses({
 
 const socket = createSocket({
   type: `udp${family}`,
-  // Node asks here before each datagram and would come back later; all addresses are resolved before.
+  // Addresses are resolved in advance; Node's default lookup would delay each send asynchronously.
   lookup: (address, _options, callback) => callback(null, address, family),
 });
 
@@ -74,10 +74,10 @@ const driver = new ProbeDriver({
   onUnanswered: (unanswered) => tell({ type: 'unanswered', unanswered }),
 });
 
-/** False for port 0, which a datagram may claim to come from, and which Node throws at. */
+/** Returns false for port 0: a datagram can have that source port, and Node throws when sending to it. */
 function send(bytes: Buffer, to: { address: string; port: number }): boolean {
   if (to.port === 0) return false;
-  // What the system does not send is as good as lost: the probe stays unanswered.
+  // A send error is treated like packet loss: the probe stays unanswered.
   socket.send(bytes, to.port, to.address, () => {});
   return true;
 }
