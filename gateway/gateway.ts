@@ -6,6 +6,7 @@ import { Authenticator, derivedPassword } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { damageProblems, makePrivateDirectory } from '../core/files/index.ts';
+import { createInputs } from '../core/inputs/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import {
@@ -31,7 +32,7 @@ import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
 import { gatewayHealth } from './health.ts';
-import { createInputs, sharedStore } from './inputs/index.ts';
+import { sharedStore } from './inputs/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';

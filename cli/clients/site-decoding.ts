@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { loadConfig, parseConfig } from '../../core/config/index.ts';
 import type { InputsConfig } from '../../core/inputs/index.ts';
+import { createInputs } from '../../core/inputs/index.ts';
 import { readSettings, SITE } from '../../core/local-mesh/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
-import { createInputs } from '../../gateway/inputs/index.ts';
 import { decodeOptionsOf } from '../../gateway/wiring/device-notes.ts';
 
 const schema = gatewayConfigSchema

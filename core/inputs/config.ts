@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { CONVENTIONS } from './conventions.ts';
+import { CONVENTIONS } from './decoders/index.ts';
 import { patternFault, placeholdersOf } from './pattern.ts';
 
 const text = z.string().min(1).max(1_024);

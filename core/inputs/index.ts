@@ -1,5 +1,7 @@
 export { type InputRule, type InputsConfig, inputsSchema } from './config.ts';
-export { CONVENTIONS, type Convention } from './conventions.ts';
+export type { DeclarationStore } from './declarations.ts';
+export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
+export type { Login } from './descriptor.ts';
 export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';
-export { fillTemplate, placeholdersOf } from './pattern.ts';
-export { type Captures, createInputRouter, type InputRoute, type InputRouter } from './router.ts';
+export { createInputs, PAYLOAD_RULES } from './inputs.ts';
+export { createInputRouter, type InputRoute, type InputRouter } from './router.ts';

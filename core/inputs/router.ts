@@ -1,9 +1,8 @@
 import { MESH_ROOT } from '../protocol/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
-import { CONVENTION_TOPICS, CONVENTIONS, type Convention } from './conventions.ts';
+import type { Captures } from './decoder.ts';
+import { type Convention, DECODERS } from './decoders/index.ts';
 import { compilePattern, fillTemplate } from './pattern.ts';
-
-export type Captures = Readonly<Record<string, string | undefined>>;
 
 /** `key` selects the shard: the device's name as far as the topic has it. */
 export type InputRoute = { key: string; captures: Captures } & (
@@ -18,7 +17,7 @@ const CACHED_TOPICS_MAX = 10_000;
 /** Finds the rule or convention for a topic. Brokers journal exactly the topics that have one, and gateways decode them by it. */
 export function createInputRouter(config: InputsConfig): InputRouter {
   const rules = config.rules.map((rule) => ({ rule, pattern: compilePattern(rule.topic) }));
-  const conventions = CONVENTIONS.filter((input) => !config.disabled.includes(input));
+  const decoders = DECODERS.filter(({ name }) => !config.disabled.includes(name));
   const aliases = Object.entries(config.aliases);
   const cache = new Map<string, InputRoute | null>();
 
@@ -33,8 +32,8 @@ export function createInputRouter(config: InputsConfig): InputRouter {
     }
     const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];
     const standard = base + topic.slice(custom.length);
-    for (const input of conventions) {
-      for (const pattern of CONVENTION_TOPICS[input]) {
+    for (const { name: input, topics } of decoders) {
+      for (const pattern of topics) {
         const captures = pattern.exec(standard)?.groups;
         if (captures !== undefined) return { input, captures, key: captures['key'] ?? input };
       }

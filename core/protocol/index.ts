@@ -151,6 +151,7 @@ export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './
 export {
   type DeviceUpdate,
   type FieldIssue,
+  type FieldRole,
   type InputDecoder,
   type InputMessage,
   type NormalReading,

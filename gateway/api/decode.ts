@@ -1,9 +1,8 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { explainMessage, type InputsConfig } from '../../core/inputs/index.ts';
+import { createInputs, explainMessage, type InputsConfig } from '../../core/inputs/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { createInputs } from '../inputs/index.ts';
 import { answerErrors, checked } from './coordination/index.ts';
 
 export const decodeRequestSchema = z.strictObject({

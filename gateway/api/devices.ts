@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { addDevice, assertName, firstIssue, nextIssue, removeDevice, rotateDevice } from '../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { CONVENTIONS, type Convention } from '../../core/inputs/conventions.ts';
+import { CONVENTIONS, type Convention } from '../../core/inputs/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { deviceCommandSchema, deviceLabelSchema } from '../../core/protocol/index.ts';
 import {

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { DeclarationStore } from '../../core/inputs/index.ts';
 import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
-import type { DeclarationStore } from './declarations.ts';
 
 const COLLECTION = 'input';
 const DECLARATIONS_PER_SCOPE_MAX = 1_024;

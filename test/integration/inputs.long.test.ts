@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import sparkplug from '../gateway/inputs/sparkplug.json' with { type: 'json' };
+import sparkplug from '../core/inputs/sparkplug.json' with { type: 'json' };
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { statusOf } from '../support/mesh-faults.ts';
 import { settled } from './delivery.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { run, whole } from '../../../core/command/options.ts';
-import { CONVENTIONS } from '../../../core/inputs/conventions.ts';
+import { CONVENTIONS } from '../../../core/inputs/index.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Entered } from './lock-out.ts';
 

@@ -3,7 +3,7 @@ import { type MetricValue, READING_LIMITS } from '../reading.ts';
 import { fieldName } from './names.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
 import { timeKeyRank } from './timestamps.ts';
-import { type NormalReading, PAYLOAD_LIMITS } from './types.ts';
+import { type FieldRole, type NormalReading, PAYLOAD_LIMITS, type Sample } from './types.ts';
 import { convertUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
@@ -61,17 +61,19 @@ function reportText(reading: NormalReading, { name, isNumeric }: Path, text: str
   else if (isNumeric) addIssue(reading, name, 'is not a number');
 }
 
+type Declared = Pick<Sample, 'units' | 'roles' | 'textNames'>;
+
 /** Flattens raw values into the fields of a reading. */
 export class Fields {
   /** Values and unavailable metrics so far. */
   count = 0;
   readonly #reading: NormalReading;
-  readonly #units: Record<string, string> | undefined;
+  readonly #declared: Declared;
   #isFull = false;
 
-  constructor(reading: NormalReading, units: Record<string, string> | undefined) {
+  constructor(reading: NormalReading, declared: Declared) {
     this.#reading = reading;
-    this.#units = units;
+    this.#declared = declared;
   }
 
   /** `keepsText`: a top-level string is also stored as it was sent. */
@@ -100,7 +102,7 @@ export class Fields {
       return;
     }
     const isState = !path.isNumeric && (keepsText ? STATE_WORD.test(text) : text === 'none');
-    if (path.isIdentifier || path.isReserved || isState) {
+    if (path.isIdentifier || path.isReserved || isState || this.#declared.textNames?.includes(path.raw)) {
       this.#set(path, path.name, text);
       return;
     }
@@ -117,7 +119,7 @@ export class Fields {
 
   #addValue(path: Path, value: MetricValue | null, ownUnit?: string): void {
     const name = path.isReserved ? fieldName(`${path.name}.value`) : path.name;
-    const unit = ownUnit ?? this.#units?.[path.raw];
+    const unit = ownUnit ?? this.#declared.units?.[path.raw];
     if (typeof value === 'number' && typeof unit === 'string' && unit !== '')
       this.#addQuantity(path, name, value, unit);
     // A switch called `power` must not count as 1 W in the fleet's statistics.
@@ -151,6 +153,9 @@ export class Fields {
     for (let copy = 2; this.#has(name); copy++) name = fieldName(`${wanted}~${copy}`);
     if (value === null) reading.unavailable = [...(reading.unavailable ?? []), name];
     else reading.metrics[name] = value;
+    const { roles } = this.#declared;
+    if (roles && Object.hasOwn(roles, path.raw))
+      reading.roles = { ...reading.roles, [name]: roles[path.raw] as FieldRole };
     if (name !== path.raw)
       reading.labels = { ...reading.labels, [name]: path.raw.slice(0, READING_LIMITS.textLengthMax) };
     return name;

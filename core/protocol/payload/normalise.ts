@@ -84,20 +84,18 @@ export function normaliseObject(json: Json, context: TimeContext, { units, issue
     if (key === 'time') values[key] = undefined;
     if (key !== undefined) reading.timeQuality = quality ?? 'est';
   }
-  const fields = new Fields(reading, units);
+  const fields = new Fields(reading, { units });
   fields.addAll(values, true);
   if (fields.count === 0) throw noMetrics(reading);
   return reading;
 }
 
 /** An input decoder's sample; undefined if it has no values. Throws READING_SCHEMA if it has only invalid ones. */
-export function normaliseSample(
-  { time, isTimeRelative, values = {}, units, labels, issues }: Sample,
-  context: TimeContext,
-): NormalReading | undefined {
+export function normaliseSample(sample: Sample, context: TimeContext): NormalReading | undefined {
+  const { time, isTimeRelative, values = {}, labels, issues } = sample;
   const reading = emptyReading();
   for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
-  const fields = new Fields(reading, units);
+  const fields = new Fields(reading, sample);
   fields.addAll(values, false);
   if (labels !== undefined) reading.labels = { ...reading.labels, ...labels };
   if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);

@@ -16,6 +16,9 @@ export interface FieldIssue {
   reason: string;
 }
 
+/** A field without a role is a measurement. A counter only rises, apart from resets. */
+export type FieldRole = 'diagnostic' | 'counter' | 'state';
+
 /** The raw values of one instant. */
 export interface Sample {
   /** In any form that `parseTimestamp` reads. Default: the receive time. */
@@ -28,6 +31,10 @@ export interface Sample {
   units?: Record<string, string> | undefined;
   /** The device's own names, by stored name. */
   labels?: Record<string, string> | undefined;
+  /** By flattened name. */
+  roles?: Record<string, FieldRole> | undefined;
+  /** The flattened names whose strings are stored whole. */
+  textNames?: readonly string[] | undefined;
   issues?: FieldIssue[] | undefined;
 }
 
@@ -79,6 +86,8 @@ export interface NormalReading extends Reading {
   units?: Record<string, string> | undefined;
   /** The units that metrics of the table were sent in. */
   convertedFrom?: Record<string, string> | undefined;
+  /** The roles that the decoder or device declares. */
+  roles?: Record<string, FieldRole> | undefined;
   /** The original names of renamed fields. */
   labels?: Record<string, string> | undefined;
   issues?: FieldIssue[] | undefined;

@@ -1,3 +1,4 @@
+import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
 import {
   type DecodeOptions,
   type FeedMessages,
@@ -8,7 +9,6 @@ import {
   sampleTime,
   TIME_QUALITIES,
 } from '../../../../core/protocol/index.ts';
-import { PAYLOAD_RULES } from '../../../inputs/index.ts';
 import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../../series/index.ts';
 import type { Example } from './compile.ts';
 import type { FieldSource, Scanner, Template } from './template.ts';

@@ -2,7 +2,7 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { alertSchema } from '../../../../core/protocol/index.ts';
 import { Alerts, anomaliesConfigSchema } from '../../../../gateway/analytics/anomalies/index.ts';
-import { decoder } from '../../inputs/support.ts';
+import { decoder } from '../../../core/inputs/support.ts';
 import { batchOf } from '../../series/batch-of.ts';
 
 /** A jump after a hundred quiet readings. */

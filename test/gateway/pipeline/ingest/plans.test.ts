@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { inputsSchema } from '../../../../core/inputs/index.ts';
+import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
 import { type ClockEra, fnv1a, shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { createInputs } from '../../../../gateway/inputs/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
@@ -140,7 +139,7 @@ const TRICKY: typeof PLANNED = [
   ['mesh/v1/home/d10/state', '{"n":"a","v":#,"t":#}'],
   ['mesh/v1/home/d2/availability', 'online'],
 ];
-const CORPUS = readFileSync(new URL('../../inputs/messages.txt', import.meta.url), 'utf8')
+const CORPUS = readFileSync(new URL('../../../core/inputs/messages.txt', import.meta.url), 'utf8')
   .split('\n')
   .flatMap((line): typeof PLANNED => {
     const [, topic, payload] = /^(\w\S*\/\S*) (.*)$/.exec(line) ?? [];

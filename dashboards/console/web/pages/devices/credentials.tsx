@@ -1,4 +1,4 @@
-import type { Convention } from '../../../../../core/inputs/conventions.ts';
+import type { Convention } from '../../../../../core/inputs/index.ts';
 import { CodeBlock, CopyButton, SelectField } from '../../components/index.ts';
 
 export type Kind = Convention | '';

@@ -1,7 +1,6 @@
 import type { z } from 'zod';
-import { inputsSchema } from '../../../core/inputs/index.ts';
+import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
 import { type DeviceUpdate, decodeMessage, type InputMessage, valuesOf } from '../../../core/protocol/index.ts';
-import { createInputs } from '../../../gateway/inputs/index.ts';
 
 export const NOW_MS = Date.UTC(2026, 0, 1);
 

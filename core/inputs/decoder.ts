@@ -1,10 +1,11 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Captures } from '../../core/inputs/index.ts';
-import { isObject, type Observation, parsePayload } from '../../core/protocol/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
 import type { Declarations } from './declarations.ts';
 
+export type Captures = Readonly<Record<string, string | undefined>>;
+
 export interface RoutedMessage {
-  /** The groups of the topic's pattern; see core/inputs/conventions.ts. */
+  /** The groups of the topic's pattern; see descriptor.ts. */
   key: string;
   path: string;
   captures: Captures;

@@ -1,5 +1,5 @@
-import { fieldName } from '../../../core/protocol/index.ts';
-import { availabilityIfDevice, confirmDevice } from '../availability.ts';
+import { fieldName } from '../../../protocol/index.ts';
+import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
 import {
   asObject,
   asText,
@@ -8,9 +8,9 @@ import {
   type Report,
   type RoutedMessage,
   tryParse,
-} from '../decoder.ts';
-import { type Field, leavesOf, quantities, reportOf } from '../fields.ts';
-import { channelName } from './shelly-gen1.ts';
+} from '../../decoder.ts';
+import { type Field, leavesOf, quantities, reportOf } from '../../fields.ts';
+import { channelName } from '../shelly-gen1/decode.ts';
 
 /* https://shelly-api-docs.shelly.cloud/gen2/General/Notifications */
 

@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { isObject, parsePayload } from '../../../core/protocol/index.ts';
-import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../fields.ts';
+import { LatticeError } from '../../../errors/index.ts';
+import { isObject, parsePayload } from '../../../protocol/index.ts';
+import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
+import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 
 /* Uplinks of LoRaWAN network servers. A codec that is set up there has turned the device's bytes into fields. */
 

@@ -1,7 +1,6 @@
-import { asBuffer } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { fillTemplate, type InputRule, placeholdersOf } from '../../../core/inputs/index.ts';
-import { parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import { asBuffer } from '../bytes/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { parseLines, parseSeriesKey } from '../line-protocol/index.ts';
 import {
   assertPayloadSize,
   type FieldIssue,
@@ -15,9 +14,11 @@ import {
   readStatedUnits,
   senmlSamples,
   timeKeysOf,
-} from '../../../core/protocol/index.ts';
-import { asText, type Report, type RoutedMessage } from '../decoder.ts';
-import { type Field, leavesOf, reportOf } from '../fields.ts';
+} from '../protocol/index.ts';
+import type { InputRule } from './config.ts';
+import { asText, type Report, type RoutedMessage } from './decoder.ts';
+import { type Field, leavesOf, reportOf } from './fields.ts';
+import { fillTemplate, placeholdersOf } from './pattern.ts';
 
 /** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
 interface Row {

@@ -1,7 +1,7 @@
-import { isObject, type PayloadRules, parsePayload, parseValue } from '../../../core/protocol/index.ts';
-import { availabilityReport } from '../availability.ts';
-import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../decoder.ts';
-import { leavesOf, mapFields, quantities, reportOf } from '../fields.ts';
+import { isObject, type PayloadRules, parsePayload, parseValue } from '../../../protocol/index.ts';
+import { availabilityReport } from '../../availability.ts';
+import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
+import { leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 
 /* https://www.zigbee2mqtt.io/guide/usage/mqtt_topics_and_messages.html */
 

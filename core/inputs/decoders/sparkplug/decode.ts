@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { metricOf } from '../../../core/protocol/index.ts';
-import { joinLevels, type Report, type RoutedMessage } from '../decoder.ts';
-import { type Field, reportOf } from '../fields.ts';
-import { type Metric, metricValue, parseSparkplug } from './sparkplug-payload.ts';
+import { LatticeError } from '../../../errors/index.ts';
+import { metricOf } from '../../../protocol/index.ts';
+import { joinLevels, type Report, type RoutedMessage } from '../../decoder.ts';
+import { type Field, reportOf } from '../../fields.ts';
+import { type Metric, metricValue, parseSparkplug } from './payload.ts';
 
 /* https://sparkplug.eclipse.org/specification/. Only birth messages have the name, type and unit that belong to an alias. */
 

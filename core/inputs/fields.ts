@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { fieldName, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { type FieldRole, fieldName, PAYLOAD_LIMITS } from '../protocol/index.ts';
 import type { Report } from './decoder.ts';
 
 export interface Field {
@@ -9,6 +9,10 @@ export interface Field {
   name?: string | undefined;
   value: unknown;
   unit?: string | undefined;
+  /** Default: guessed from the stored name. */
+  role?: FieldRole | undefined;
+  /** A string is stored whole, even if it reads as a number or as on/off. */
+  isText?: true | undefined;
 }
 
 /** A vendor's field names with our name and the vendor's unit. */
@@ -46,12 +50,15 @@ export function reportOf(report: Report, fields: readonly Field[]): Report[] {
   for (const { source, name = source } of fields) claims.set(name, (claims.get(name) ?? 0) + 1);
   const values: Record<string, unknown> = Object.create(null);
   const units: Record<string, string> = Object.create(null);
+  const marks: Pick<Report, 'roles' | 'textNames'> = {};
   let copies = 1;
-  for (const { source, name = source, value, unit } of fields) {
+  for (const { source, name = source, value, unit, role, isText } of fields) {
     let stored = claims.get(name) === 1 ? name : source;
     while (stored in values) stored = `${source}~${++copies}`;
     values[stored] = value;
     if (unit !== undefined) units[stored] = unit;
+    if (role !== undefined) marks.roles = { ...marks.roles, [stored]: role };
+    if (isText) marks.textNames = [...(marks.textNames ?? []), stored];
   }
-  return [{ ...report, values, units }];
+  return [{ ...report, ...marks, values, units }];
 }

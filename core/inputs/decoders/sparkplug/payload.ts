@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type protobuf from 'protobufjs';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { assertPayloadSize } from '../../../core/protocol/index.ts';
+import { LatticeError, messageOf } from '../../../errors/index.ts';
+import { assertPayloadSize } from '../../../protocol/index.ts';
 
 /** The fields of a Sparkplug B payload that Lattice reads. A template is left encoded, so that its depth can be limited. */
 const SCHEMA = `

@@ -9,6 +9,7 @@ const LATENCY_MS_MAX = 10_000;
  */
 export function resolveLocalTime(time: unknown, receivedMs: number): unknown {
   if (typeof time !== 'string' || !ZONELESS.test(time)) return time;
+  // biome-ignore lint/style/noRestrictedGlobals: parses a timestamp, and reads no clock
   const localMs = Date.parse(`${time.replace(' ', 'T')}Z`);
   const offsetMs = Math.round((localMs - receivedMs) / ZONE_STEP_MS) * ZONE_STEP_MS;
   const utcMs = localMs - offsetMs;

@@ -1,5 +1,5 @@
-import { fieldName, isObject, type PayloadRules, parsePayload } from '../../../core/protocol/index.ts';
-import { availabilityReport } from '../availability.ts';
+import { fieldName, isObject, type PayloadRules, parsePayload } from '../../../protocol/index.ts';
+import { availabilityReport } from '../../availability.ts';
 import {
   asObject,
   asText,
@@ -10,9 +10,9 @@ import {
   type Report,
   type RoutedMessage,
   tryParse,
-} from '../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../fields.ts';
-import { resolveLocalTime } from '../local-time.ts';
+} from '../../decoder.ts';
+import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { resolveLocalTime } from '../../local-time.ts';
 
 /* https://tasmota.github.io/docs/JSON-Status-Responses/ */
 

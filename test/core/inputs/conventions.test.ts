@@ -2,8 +2,7 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { createInputRouter, inputsSchema } from '../../../core/inputs/index.ts';
-import { createInputs } from '../../../gateway/inputs/index.ts';
+import { createInputRouter, createInputs, inputsSchema } from '../../../core/inputs/index.ts';
 import { decoder, NOW_MS, summary } from './support.ts';
 
 const split = (line: string): [string, string] => [line.replace(/ .*/, ''), line.replace(/^\S+ ?/, '')];

@@ -1,0 +1,26 @@
+import type { Descriptor } from '../../descriptor.ts';
+import { decodeEsphome } from './decode.ts';
+
+export const esphome: Descriptor<'esphome'> = {
+  name: 'esphome',
+  title: 'ESPHome',
+  topics: [
+    // Discovery messages declare units. Those of zigbee2mqtt and of Lattice itself are not needed.
+    /^homeassistant\/(?:sensor|number)\/(?!0x|lattice)(?<key>[^/]+)\/[^/]+\/(?<path>config)$/,
+    /^(?!homeassistant\/)(?:esphome\/)?(?<key>[^/]+)\/(?<path>(?:(?:binary_|text_)?sensor|switch|number|select|lock|light)\/[^/]+|(?:fan|cover|valve|climate)\/[^/]+(?:\/\w+)?)\/state$/,
+    /^(?!homeassistant\/)(?:esphome\/)?(?<key>[^/]+)\/(?<path>status)$/,
+  ],
+  decode: decodeEsphome,
+  publish: ['%u/#', 'homeassistant/+/%u/#', 'esphome/discover/%u'],
+  subscribe: ['%u/#', 'esphome/discover', 'esphome/ping/%u'],
+  place: "Add this to the node's YAML file",
+  settings: ({ host, port, username, password }) => [
+    'esphome:',
+    `  name: '${username}'`,
+    'mqtt:',
+    `  broker: '${host}'`,
+    `  port: ${port}`,
+    `  username: '${username}'`,
+    `  password: '${password}'`,
+  ],
+};

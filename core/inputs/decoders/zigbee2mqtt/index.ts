@@ -1,0 +1,22 @@
+import type { Descriptor } from '../../descriptor.ts';
+import { decodeZigbee2mqtt, ZIGBEE2MQTT_RULES } from './decode.ts';
+
+export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
+  name: 'zigbee2mqtt',
+  title: 'Zigbee2MQTT',
+  topics: [/^zigbee2mqtt\/(?!bridge(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>(?<key>[^/]+).*)$/],
+  decode: decodeZigbee2mqtt,
+  payloadRules: ZIGBEE2MQTT_RULES,
+  publish: ['zigbee2mqtt/#', 'homeassistant/#'],
+  subscribe: ['zigbee2mqtt/#', 'homeassistant/#'],
+  place: "Add this to zigbee2mqtt's configuration.yaml",
+  settings: ({ address, username, password, isTls }) => [
+    'mqtt:',
+    `  server: ${isTls ? 'mqtts' : 'mqtt'}://${address}`,
+    `  user: '${username}'`,
+    `  password: '${password}'`,
+    'availability:',
+    '  enabled: true',
+  ],
+  isHub: true,
+};
