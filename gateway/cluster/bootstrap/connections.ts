@@ -5,7 +5,7 @@ import { TcpTransport, type Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import type { AgreementOptions } from './types.ts';
 
-/** The connections of this gateway with the others of its site, before they are started. Throws LINK_CERTIFICATE. */
+/** Creates the transport to the site's other gateways, not yet started. Throws LINK_CERTIFICATE. */
 export function connectionsOf(
   { listen, tls }: Pick<RaftDriverConfig, 'listen' | 'tls'>,
   options: AgreementOptions,
@@ -21,7 +21,7 @@ export function connectionsOf(
   });
 }
 
-/** How the connection to another gateway does; nothing of one that there is none to. */
+/** Connection status of another gateway; empty if it is not a peer. */
 export function connectionTo(
   transport: Pick<Transport, 'peers'>,
   name: string,

@@ -13,7 +13,7 @@ const ELECTION = 'site-leader';
 const RETRY_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 
-/** The site's gateways agree through an etcd cluster: they elect their leader in it, and find each other by it. */
+/** Consensus through an etcd cluster, which the site's gateways use for leader election and discovery. */
 export class EtcdAgreement implements Agreement {
   readonly driver = 'etcd';
   readonly coordinator: Coordinator;
@@ -78,7 +78,7 @@ export class EtcdAgreement implements Agreement {
     return this.#leadership.listen(listener);
   }
 
-  /** They are those of the configuration, and told once. */
+  /** The members are fixed by the configuration, so the listener is called once. */
   onMembers(listener: (names: string[]) => void): () => void {
     listener([...this.#options.members]);
     return () => {};
@@ -103,7 +103,7 @@ export class EtcdAgreement implements Agreement {
     await this.transport.stop();
   }
 
-  /** Stands for as long as this gateway runs. */
+  /** Campaigns for leadership until this gateway stops. */
   async #campaign(): Promise<void> {
     const { clock, random, name, log } = this.#options;
     const { signal } = this.#stopped;

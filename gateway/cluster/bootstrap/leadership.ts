@@ -1,6 +1,6 @@
 type Listener = (fencingToken: number | undefined) => void;
 
-/** Who wants to know whether this gateway leads, and what they were told last. */
+/** This gateway's current fencing token, if it leads, and the listeners for changes. */
 export class Leadership {
   readonly #listeners = new Set<Listener>();
   #token: number | undefined;
@@ -13,7 +13,7 @@ export class Leadership {
 
   set(token: number | undefined): void {
     if (token === this.#token) return;
-    // A term that follows one's own is another leadership: what was begun under the old one ends.
+    // Report the end of the old term first, so that work started under it stops.
     if (token !== undefined && this.#token !== undefined) this.#tell(undefined);
     this.#tell(token);
   }

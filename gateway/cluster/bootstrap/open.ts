@@ -5,7 +5,7 @@ import { seedEtcd } from './etcd-seed.ts';
 import { RaftAgreement } from './raft-agreement.ts';
 import type { Agreement, AgreementOptions } from './types.ts';
 
-/** Begins to agree with the others, by the driver that the configuration names. */
+/** Starts consensus with the configured driver. */
 export async function openAgreement(config: AgreementConfig, options: AgreementOptions): Promise<Agreement> {
   if (config.driver === 'raft') {
     const agreement = new RaftAgreement(config, options);

@@ -16,7 +16,7 @@ import type { Agreement, AgreementOptions } from './types.ts';
 
 const RETRY_MS = 1_000;
 
-/** The site's gateways agree by a Raft group of their own, over connections of their own. */
+/** Consensus through a Raft group among the site's gateways, over a dedicated transport. */
 export class RaftAgreement implements Agreement {
   readonly driver = 'raft';
   readonly coordinator: RaftCoordinator;
@@ -24,12 +24,12 @@ export class RaftAgreement implements Agreement {
   readonly #transport: TcpTransport;
   readonly #machine: GroupMachine;
   readonly #group: GroupNode;
-  /** Where members are by now, in place of what was agreed on. */
+  /** Configured member addresses, which override the replicated ones. */
   readonly #addresses: ReadonlyMap<string, string>;
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
   #failure: unknown;
-  /** As whom it has taken part last. */
+  /** The member id under which this gateway last took part. */
   #memberId: number | undefined;
 
   constructor(config: RaftDriverConfig, options: AgreementOptions) {
@@ -77,8 +77,8 @@ export class RaftAgreement implements Agreement {
   }
 
   /**
-   * Rejects with PORT_TAKEN or PORT_UNUSABLE. A damaged log is no reason for a gateway not to start: its devices need it; it takes no
-   * part in what is agreed on, and says so.
+   * Rejects with PORT_TAKEN or PORT_UNUSABLE. A corrupt Raft log does not prevent startup, because devices need the gateway: it
+   * stays out of consensus and reports the failure.
    */
   async start(): Promise<void> {
     await makePrivateDirectory(join(this.#options.dataDir, 'consensus'));
@@ -175,7 +175,7 @@ export class RaftAgreement implements Agreement {
 
   #onFailed(error: unknown): void {
     this.#failure = error;
-    // Its disk has to be made known again, or for the first time.
+    // Forces the disk id to be registered again after recovery.
     this.#memberId = undefined;
     this.#leadership.set(undefined);
     this.#options.log.error(
@@ -184,7 +184,7 @@ export class RaftAgreement implements Agreement {
     );
   }
 
-  /** It takes part, perhaps again, and as another member. */
+  /** Called when this gateway is in the group, possibly again under a new member id. */
   async #onMembers(): Promise<void> {
     const { status, disk } = this.#group;
     if (status === undefined || disk === undefined) return;
@@ -199,7 +199,7 @@ export class RaftAgreement implements Agreement {
     return keyValues[0]?.value;
   }
 
-  /** Lets the others know this disk, so that they notice when it is lost. */
+  /** Replicates this member's disk id, so that peers can detect when the disk is lost. */
   async #registerDisk(id: number, disk: string): Promise<void> {
     const { signal } = this.#stopped;
     const key = `${DISKS_PREFIX}${id}`;

@@ -6,7 +6,7 @@ import { GroupMachine } from '../coordination/drivers/raft/index.ts';
 import { seedState } from './seed.ts';
 import type { AgreementOptions } from './types.ts';
 
-/** Under it, each member's id has the name of its disk. */
+/** Key prefix that maps member ids to disk ids. */
 export const DISKS_PREFIX = 'lattice/disks/';
 
 type Options = Pick<AgreementOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {

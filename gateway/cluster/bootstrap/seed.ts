@@ -14,7 +14,7 @@ export function writeSeed(dataDir: string, settled: readonly KeyValue[], backupR
   return writeProtectedFile(seedPath(dataDir), seedState(settled, backupRevision));
 }
 
-/** A snapshot of the KV state with these keys alone. */
+/** A snapshot of a KV state that contains only these keys. */
 export function seedState(settled: readonly KeyValue[], knownRevision: number): Buffer {
   const revision = knownRevision + REVISION_BUMP;
   const header = { index: 0, outcomeHash: 0, revision, compactedRevision: revision };

@@ -11,38 +11,37 @@ export interface AgreementOptions {
   /** Name of this gateway. */
   name: string;
   siteKey: string;
-  /** Where the gateway keeps its data. */
   dataDir: string;
   /** The gateways among which the devices are divided. */
   members: readonly string[];
   clock: Clock;
-  /** The time of the mesh, for the stamps that order what gateways tell each other. */
+  /** Mesh time, for the hybrid logical clock that orders messages between gateways. */
   stamps: { clock: Pick<Clock, 'wallMs' | 'monotonicMs'>; uncertaintyMs: () => number };
   random: Random;
   log: Logger;
 }
 
-/** How this gateway agrees with the others of its site. */
+/** This gateway's part in the site's consensus: KV store, leadership and membership. */
 export interface Agreement {
   readonly driver: 'raft' | 'etcd';
   readonly coordinator: Coordinator;
-  /** The connections with other gateways, for what they ask each other beside. */
+  /** The connections to other gateways, also used for RPC. */
   readonly transport: Transport;
-  /** Where it listens for them. */
+  /** The transport's listen address. */
   readonly listen: { host: string; port: number };
   /** The error that keeps this gateway out of the group, if any. */
   readonly failure?: unknown;
   status(): Promise<AgreementStatus>;
   /**
-   * Told when this gateway becomes the leader of its site, with a token that grows with each leader (the term), and, by undefined, when it is
-   * the leader no more. At once, if it leads already. Returns how to stop listening.
+   * Calls the listener with a fencing token (the term, which grows with each leader) when this gateway becomes leader, and with
+   * undefined when it stops leading. Calls it immediately if it already leads. Returns an unsubscribe function.
    */
   onLeadership(listener: (fencingToken: number | undefined) => void): () => void;
-  /** Told the names of the gateways that take part, now and whenever they change. Returns how to stop listening. */
+  /** Calls the listener with the member names, now and on every change. Returns an unsubscribe function. */
   onMembers(listener: (names: string[]) => void): () => void;
-  /** Rejects with MEMBER_CHANGE_REFUSED, also where the members are not ours to change (etcd). */
+  /** Rejects with MEMBER_CHANGE_REFUSED, and always does so with etcd. */
   changeMembers(changes: MemberChange[], timeoutMs: number): Promise<AgreementStatus['members']>;
-  /** Hands the lead to another gateway. Rejects with MEMBER_CHANGE_REFUSED or COORDINATION_TIMEOUT. */
+  /** Transfers leadership to another gateway. Rejects with MEMBER_CHANGE_REFUSED or COORDINATION_TIMEOUT. */
   transferTo(name: string, timeoutMs: number): Promise<void>;
   stop(): Promise<void>;
 }

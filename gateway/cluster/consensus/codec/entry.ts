@@ -21,7 +21,7 @@ export function writeEntry(writer: ByteWriter, { term, index, type, data }: Entr
   writer.sized(data);
 }
 
-/** The entry's data is a view of what is read. Throws the reader's fault. */
+/** The entry's data is a view of the reader's buffer. Throws the reader's error. */
 export function readEntry(reader: ByteReader): Entry {
   const type = reader.oneOf(ENTRY_TYPES);
   const term = reader.varint();

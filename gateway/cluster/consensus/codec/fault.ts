@@ -5,7 +5,7 @@ export function codecFault(detail: string): LatticeError {
   return new LatticeError('PEER_FRAME_INVALID', detail);
 }
 
-/** Decodes all of the bytes. Throws PEER_FRAME_INVALID when they are too many, too few or none of the kind. */
+/** Decodes the whole buffer. Throws PEER_FRAME_INVALID if it is malformed, truncated or has trailing bytes. */
 export function decodeWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
   const reader = new ByteReader(asBuffer(bytes), codecFault);
   const value = read(reader);

@@ -7,9 +7,9 @@ import { readSnapshotMetadata, writeSnapshotMetadata } from './state.ts';
 import { MESSAGE_TYPES, messageTypeNumber } from './type-numbers.ts';
 
 /*
- * A message is: its type and its flags, a byte each; to, from, term, logTerm, index, commit, vote and rejectHint as varints
- * (LEB128); the entries behind their count; then what the flags say is there. A heartbeat takes 11 bytes while its numbers
- * are small.
+ * Message layout: type and flags, one byte each; to, from, term, logTerm, index, commit, vote and rejectHint as varints (LEB128);
+ * the entry count and the entries; then the optional parts that the flags indicate. A heartbeat with small numbers takes 11
+ * bytes.
  */
 const FLAG_REJECT = 1;
 const FLAG_SNAPSHOT = 2;
@@ -19,14 +19,14 @@ const FLAGS_KNOWN = FLAG_REJECT | FLAG_SNAPSHOT | FLAG_CONTEXT | FLAG_RESPONSES;
 
 const shared = new ByteWriter();
 
-/** Throws INTERNAL for responses that have responses themselves, which Raft does not make. */
+/** Throws INTERNAL for nested responses, which Raft never produces. */
 export function encodeMessage(message: Message): Buffer {
   shared.reset();
   writeMessage(shared, message, true);
   return shared.copy();
 }
 
-/** What the message holds of data, context and snapshot are views of the bytes. Throws PEER_FRAME_INVALID. */
+/** The message's entry data, context and snapshot are views of `bytes`. Throws PEER_FRAME_INVALID. */
 export function decodeMessage(bytes: Uint8Array): Message {
   return decodeWhole(bytes, (reader) => readMessage(reader, true));
 }

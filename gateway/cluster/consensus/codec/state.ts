@@ -43,7 +43,7 @@ export function writeSnapshotMetadata(writer: ByteWriter, { confState, index, te
   writeConfState(writer, confState);
 }
 
-/** Throws the reader's fault. */
+/** Throws the reader's error. */
 export function readSnapshotMetadata(reader: ByteReader): SnapshotMetadata {
   const index = reader.varint();
   const term = reader.varint();

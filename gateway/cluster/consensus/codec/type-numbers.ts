@@ -1,6 +1,6 @@
 import type { EntryType, MessageType } from '../raft/types.ts';
 
-/** What stands on the wire and on disk for each type: the numbers of raftpb (go.etcd.io/raft, raft.proto). Never changed. */
+/** Wire and disk codes for each type, taken from raftpb (go.etcd.io/raft, raft.proto). Never change them. */
 const MESSAGE_TYPE_NUMBERS: Record<MessageType, number> = {
   MsgHup: 0,
   MsgBeat: 1,
@@ -33,7 +33,6 @@ const ENTRY_TYPE_NUMBERS: Record<EntryType, number> = { EntryNormal: 0, EntryCon
 export const messageTypeNumber = (type: MessageType): number => MESSAGE_TYPE_NUMBERS[type];
 export const entryTypeNumber = (type: EntryType): number => ENTRY_TYPE_NUMBERS[type];
 
-/** The types by their numbers. */
 export const MESSAGE_TYPES = typesByNumber(MESSAGE_TYPE_NUMBERS);
 export const ENTRY_TYPES = typesByNumber(ENTRY_TYPE_NUMBERS);
 

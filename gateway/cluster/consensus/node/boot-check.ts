@@ -1,9 +1,9 @@
 import { z } from 'zod';
 
 /*
- * A member whose disk is empty is either at the beginning of its group, or has lost its disk. In the latter case it may have voted
- * and acknowledged entries that it knows nothing of, so it must not take part as who it was. The others remember which disk
- * each member has had: a disk gets a name when it is first used, and the name is agreed on.
+ * A member with an empty disk is either bootstrapping a new group or has lost its disk. In the second case it may have forgotten
+ * votes and acknowledged entries, so it must not rejoin under its old id. To detect this, each disk gets a random id on first
+ * use, and the group replicates which member has which disk.
  */
 export const bootQuestionSchema = z.strictObject({ kind: z.literal('boot-question'), disk: z.string().min(1).max(64) });
 
@@ -16,35 +16,36 @@ const memberSchema = z.object({
 
 export const bootAnswerSchema = z.strictObject({
   kind: z.literal('boot-answer'),
-  /** Whether the one who answers takes part in the group already. */
+  /** Whether the responder is already an active member. */
   hasBegun: z.boolean(),
-  /** Id of the asker as of the one who answers, if it is a member. */
+  /** The requester's member id according to the responder, if it is a member. */
   memberId: z.int().min(1).optional(),
-  /** The disk that it knows the asker by, if it knows one. */
+  /** The disk id that the responder has on record for the requester, if any. */
   knownDisk: z.string().optional(),
-  /** Who is in the group by now, for one that was away or comes anew: it turns away whom it does not know. */
+  /** The current members. A new or returning member needs them, because its transport rejects unknown peers. */
   members: z.array(memberSchema).optional(),
 });
 
-/** The group has taken out the member with that id, and this is it. No id is ever given twice. */
+/** Notifies the receiver that its member id was removed from the group. Ids are never reused. */
 export const bootRemovedSchema = z.strictObject({ kind: z.literal('boot-removed'), memberId: z.int().min(1) });
 
 export const bootFrameSchema = z.discriminatedUnion('kind', [bootQuestionSchema, bootAnswerSchema, bootRemovedSchema]);
 export type BootAnswer = z.infer<typeof bootAnswerSchema>;
 
-/** `wait`: for more answers, or, when the group knows the asker as another member or as none, to be taken in. */
+/** `wait`: wait for more responses or, if the group knows the requester under another id or not at all, to be added. */
 export type BootVerdict = 'wait' | 'begin' | { lostDisk: string };
 
 /**
- * What the answers of voters so far let a member with an empty disk do. The configuration gives it that id, if the group begins with it, and
- * `voters` are as many as it names. It begins when so many others do not know it that every majority in which it could have acknowledged
- * anything has one of them: a new group of three begins once all three have been there at the same time, one of five once four have.
+ * Decides from the voters' responses what a member with an empty disk may do. `id` is its configured id if it is an initial
+ * member, and `voters` the configured number of voters. It may bootstrap once the peers that do not know it intersect every
+ * majority in which it could have acknowledged anything. A new group of three thus needs all three up at once, and a group of
+ * five needs four.
  */
 export function bootVerdict(
   answers: readonly BootAnswer[],
   { disk, id, voters }: { disk: string; id: number | undefined; voters: number },
 ): BootVerdict {
-  // Who was taken in again since has a new id, and what others still know of the old one is over.
+  // A re-added member has a new id, so ignore records about its older ids.
   const newestId = Math.max(...answers.map(({ memberId = 0 }) => memberId));
   const lost = answers.find((it) => it.memberId === newestId && it.knownDisk !== undefined && it.knownDisk !== disk);
   if (lost?.knownDisk !== undefined) return { lostDisk: lost.knownDisk };

@@ -20,19 +20,22 @@ import type { GroupNodeOptions } from './types.ts';
 const CHANNEL = 'raft-boot';
 const ASK_EVERY_MS = 250;
 const DISK_FILE = 'disk';
-/** Who this member is. There before it votes or acknowledges anything: a snapshot, which says it too, comes later. */
+/**
+ * Holds this member's id. Written before the member votes or acknowledges anything; the snapshot, which also has the id, comes
+ * later.
+ */
 const ID_FILE = 'member';
 const PLAIN = { isPlain: true };
-/** Index and term of what every initial member begins with. */
+/** Index and term of the initial snapshot. */
 const FIRST = { index: 1, term: 1 };
 
 export interface BootOptions {
   name: string;
   directory: string;
   initialMembers: GroupNodeOptions['initialMembers'];
-  /** Whom to ask in place of those: the others of a group that this member has just been taken out of. */
+  /** Peers to query instead of `initialMembers`: the rest of the group that this member was just removed from. */
   others?: readonly Member[] | undefined;
-  /** It took part before its disk came back empty: it does not begin the group once more. */
+  /** The member was active before its disk came back empty, so it must not bootstrap the group again. */
   hasTakenPart: boolean;
   clock: Clock;
   transport: Transport;
@@ -40,28 +43,27 @@ export interface BootOptions {
   diskOf: (id: NodeId) => string | undefined;
   /** Snapshot of the state machine before the first command. */
   emptyState: () => Iterable<Uint8Array>;
-  /** As of the state that this member has, once it takes part. */
+  /** The members in this replica's state; undefined until it is active. */
   membersNow: () => ReplicaStatus['members'] | undefined;
-  /** Whether it hears a leader. */
   hasLeader: () => boolean;
-  /** Others tell who is in the group by now. */
+  /** Called when a peer reports the current members. */
   onMembers: (members: readonly Member[]) => void;
-  /** It has applied all that it had on disk, and so knows each disk that it may have helped to make known. */
+  /** Whether the replica has applied its whole stored log, and so knows every disk id that it may have helped to commit. */
   hasRecovered: () => boolean;
   onReady: (id: NodeId) => void;
-  /** It has lost its disk, and cannot take part until the group takes it in as another member. */
+  /** The disk was lost. The member cannot take part until the group adds it under a new id. */
   onLostDisk: (error: LatticeError) => void;
-  /** The group has taken out the member with that id. */
+  /** The group has removed this member id. */
   onRemoved: (id: NodeId) => void;
   onFailed: (error: unknown) => void;
 }
 
-/** What a leader sends to each member. */
+/** Message types that only a leader sends. */
 const OF_LEADER = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
 
 /**
- * How a member comes to know who it is: from its disk; or, with the others at the beginning of a group, from the configuration;
- * or, when it is taken in later, from what the leader sends it. With an empty disk it asks the others first whether it has had another.
+ * Determines this member's id: from its disk, from the configuration when bootstrapping a group, or from the leader's messages
+ * when it is added later. With an empty disk, it first asks its peers whether they know it by another disk.
  */
 export class Boot {
   readonly disk: string;
@@ -94,7 +96,7 @@ export class Boot {
     return this.#recovered;
   }
 
-  /** Whom to talk to: the members as of the snapshot on disk, else those that were given. */
+  /** The peers to contact: the members in the stored snapshot, or else the given ones. */
   get members(): readonly Member[] {
     const { snapshot } = this.#recovered;
     if (snapshot !== undefined) return splitSnapshot(snapshot.data).book.list;
@@ -123,7 +125,7 @@ export class Boot {
     this.#stopListening?.();
   }
 
-  /** The leader of a group that has taken this member in says by what id, and has to know it by no other disk. */
+  /** A newly added member learns its id from the leader's messages, provided that the leader knows it by no other disk. */
   onRaftMessage({ type, to }: Message, peer: string): void {
     if (this.#isReady) return;
     const answer = this.#answers.get(peer);
@@ -133,7 +135,7 @@ export class Boot {
     if (isKnown && isAnother && OF_LEADER.has(type)) this.#ready(to);
   }
 
-  /** Whoever was taken out has to hear it from the others: the leader sends it nothing more. */
+  /** Notifies a removed member, which gets no more Raft messages from the leader. */
   tellRemoved({ name, id }: Member): void {
     const told = Buffer.from(JSON.stringify({ kind: 'boot-removed', memberId: id }));
     this.#options.transport.send(name, CHANNEL, told);
@@ -143,7 +145,7 @@ export class Boot {
     return members.find(({ name }) => name === this.#options.name)?.id;
   }
 
-  /** As which the group would begin with it; undefined for one that comes later, or comes back. */
+  /** This member's id in a new group; undefined if it joins later or rejoins. */
   get #initialId(): NodeId | undefined {
     return this.#options.storage.formerId === undefined ? this.#own(this.#initial) : undefined;
   }
@@ -164,7 +166,7 @@ export class Boot {
 
   #ask(): void {
     const { name: ownName, hasLeader, membersNow } = this.#options;
-    // One that takes part and hears no leader may not know the one that there is by now.
+    // Keep asking while there is no leader: the current leader may be a member that we do not know yet.
     if (this.#isReady && hasLeader()) {
       this.#asking?.cancel();
       this.#asking = undefined;
@@ -193,7 +195,7 @@ export class Boot {
     const { membersNow, hasRecovered } = this.#options;
     const id = (membersNow() ?? this.members).find(({ name }) => name === peer)?.id;
     const knownDisk = id === undefined ? undefined : this.#options.diskOf(id);
-    // Not knowing a disk says something once all is applied; knowing one always does.
+    // "No disk on record" is reliable only after the whole log is applied.
     if (this.#isReady && knownDisk === undefined && !hasRecovered()) return;
     const members = membersNow()?.map(({ match: _, ...member }) => member);
     const answer = { kind: 'boot-answer', hasBegun: this.#isReady, memberId: id, knownDisk, members };
@@ -233,15 +235,12 @@ export class Boot {
   }
 }
 
-/**
- * An id that was taken out, for one whose own snapshot does not name it any more: nobody talks to that, and the next one that it is given is
- * greater.
- */
+/** A removed id, for a member that its own snapshot no longer lists. No peer sends to it, and the member's next id will be greater. */
 function idWithout(members: readonly Member[]): NodeId {
   for (let id = 1; ; id++) if (!members.some((member) => member.id === id)) return id;
 }
 
-/** Names the disk at its first use. */
+/** Reads the disk id, generating it on first use. */
 async function diskName(directory: string): Promise<string> {
   const path = join(directory, DISK_FILE);
   const known = await readIfThere(path);

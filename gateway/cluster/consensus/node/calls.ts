@@ -1,6 +1,6 @@
 import { type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
 
-/** Callers that wait for an effect of the replica, by the id of their request. */
+/** Pending requests to the replica, by request id. */
 export class Calls {
   readonly #waiting = new Map<string, { resolve: (answer: unknown) => void; reject: (error: LatticeError) => void }>();
 

@@ -3,25 +3,25 @@ import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { PersistBatch } from '../replica/index.ts';
 import type { RaftStorage } from '../storage/index.ts';
 
-/** A full disk is tried again after so long. */
+/** Retry interval while the disk is full. */
 const RETRY_MS = 250;
-/** And told of again after so many tries, a minute: whoever was to take the lead over may not have been able to. */
+/** Report a full disk again after this many retries (a minute), since the last leadership transfer may have failed. */
 const TRIES_PER_WORD = 240;
 
 export interface DiskQueueOptions {
   clock: Clock;
   storage: RaftStorage;
-  /** The oldest batch that was not told of yet is on disk. */
+  /** The oldest unconfirmed batch is now durable. */
   onPersisted: () => void;
-  /** The disk is full (told once a minute), or has room again; nothing is confirmed meanwhile. */
+  /** The disk is full (reported once a minute) or has space again. Nothing is confirmed while it is full. */
   onFull: (isFull: boolean, error?: unknown) => void;
-  /** The disk failed for good. */
+  /** The disk failed with an error that retrying cannot fix. */
   onFailed: (error: unknown) => void;
 }
 
 /**
- * Writes batches in order. One write at a time; what comes meanwhile goes together in the next. A batch that was refused because the
- * disk is full is written before what follows it, however long that takes: the group goes on with the others' disks.
+ * Writes batches in order, one write at a time, merging the batches that arrive meanwhile. If the disk is full, the batch is
+ * retried indefinitely and blocks later ones; the group continues on the other members' disks.
  */
 export class DiskQueue {
   readonly #options: DiskQueueOptions;
@@ -54,7 +54,7 @@ export class DiskQueue {
     this.#isWriting = false;
   }
 
-  /** False when it never will be on disk. */
+  /** Returns false if the write was abandoned. */
   async #persist(batch: PersistBatch): Promise<boolean> {
     const { clock, storage, onFull, onFailed } = this.#options;
     for (let tries = 0; !this.#stopped; tries++) {
@@ -76,13 +76,13 @@ export class DiskQueue {
   }
 }
 
-/** Takes from the front what can be written as one: a snapshot replaces the log, so it begins a batch. */
+/** Removes the leading batches that can be merged. A snapshot replaces the log, so it starts a new write. */
 function takeTogether(waiting: PersistBatch[]): PersistBatch[] {
   const next = waiting.findIndex(({ snapshot }, nth) => nth > 0 && snapshot !== undefined);
   return waiting.splice(0, next === -1 ? waiting.length : next);
 }
 
-/** Entries keep their order; where two have one index, the later one holds, as when they are written one batch after the other. */
+/** Merges batches. Entries keep their order, so the later of two with the same index wins, as with separate writes. */
 function together(batches: readonly PersistBatch[]): PersistBatch {
   const [first] = batches;
   if (batches.length === 1 && first !== undefined) return first;

@@ -14,17 +14,17 @@ import { membersOf } from './salvage.ts';
 import { forceSoleVoter } from './sole-voter.ts';
 import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './types.ts';
 
-/** What is proposed together, so that a message that hands it to the leader stays small. */
+/** Size limit for a batch of proposals, to keep the message that forwards it to the leader small. */
 const PROPOSED_BYTES_MAX = 64 * 1024;
-/** An entry that fits into no message could never be agreed on, nor anything behind it. Others may be proposed together with it. */
+/** An entry too large for a message could never commit and would block all later ones. Leaves room for proposals batched with it. */
 const COMMAND_BYTES_MAX = MESSAGE_BYTES_MAX - 2 * PROPOSED_BYTES_MAX;
-/** A disk that has failed is tried again after so long. */
+/** Retry interval after a disk failure. */
 const RETRY_MS = 2_000;
 const TAKEOVER_POLL_MS = 50;
 
 /**
- * One gateway's part in a Raft group, whoever it is there: it begins a new life when its disk has failed, and another one as another
- * member when the group has taken it out.
+ * One gateway's participation in a Raft group. It starts a new incarnation after a disk failure, and rejoins under a new member
+ * id after being removed.
  */
 export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #options: GroupNodeOptions;
@@ -34,9 +34,9 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #calls = new Calls();
   readonly #stopping = new AbortController();
   #life: MemberIncarnation | undefined;
-  /** In an earlier life of this process. */
+  /** Whether an earlier incarnation in this process was an active member. */
   #hasTakenPart = false;
-  /** From one life to the next. */
+  /** The transition to the next incarnation, if one is in progress. */
   #changing: Promise<void> = Promise.resolve();
   #proposed: ProposedRequest[] = [];
   #proposedBytes = 0;
@@ -69,12 +69,12 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     return this.#life?.status;
   }
 
-  /** Name of the disk, once it was opened. */
+  /** The disk id, once storage is open. */
   get disk(): string | undefined {
     return this.#life?.disk;
   }
 
-  /** Opens what is on disk. Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED, and goes on trying. */
+  /** Opens storage. Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED, but keeps retrying in the background. */
   async start(): Promise<void> {
     this.#raftTransport.start();
     this.#rejoin.start();
@@ -95,7 +95,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     await this.#life?.end();
   }
 
-  /** What is asked for in one turn of the event loop goes to the disks and to the others together. */
+  /** Proposals made in one event loop turn are persisted and replicated as one batch. */
   propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown> {
     if (this.#isAway) return this.#refuse();
     if (command.length > COMMAND_BYTES_MAX) {
@@ -123,8 +123,8 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   /**
-   * A member may be told that it is out before it can answer whoever asked for that. And one is needed while too many others are away:
-   * afterwards nothing could be agreed on, not even that these go.
+   * Rejects two unsafe removals. A member that removes itself may be shut out before it can respond. And if too few remaining
+   * voters are reachable, nothing could commit afterwards, not even their removal.
    */
   #checkRemoval(removed: readonly string[]): void {
     const { name: ownName } = this.#options;
@@ -239,7 +239,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     }
   }
 
-  /** What is on disk says who it was, so that goes, and it waits to be taken in as another. */
+  /** Deletes the storage, which belongs to the old id, and waits to be added under a new one. */
   #onRemoved(): void {
     const { status } = this;
     if (status === undefined) return;
@@ -267,7 +267,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     }
   }
 
-  /** Takes no part, and keeps its files, until a peer has replaced it by a new member. Then it starts empty, as that member. */
+  /** Stays out of the group and keeps its files until a peer has replaced this member. Then it starts empty under the new id. */
   async #awaitReplacement(): Promise<() => Promise<void>> {
     const { directory, name, initialMembers } = this.#options;
     const { clock, fs = nodeLogFs } = this.#deps;
@@ -285,7 +285,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     };
   }
 
-  /** It is not known what a failed write has left: the member begins anew with what it can read back, as after a crash. */
+  /** A failed write leaves the disk in an unknown state, so restart from what can be read back, as after a crash. */
   #onDiskFailed(error: unknown): void {
     const reason = messageOf(error);
     this.#deps.log.error(
@@ -310,7 +310,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     if (status !== undefined) this.emit('role', { ...status, role: 'StateFollower', lead: NONE, leader: undefined });
     this.#changing = life
       .end()
-      // A disk that does not let itself be closed in good order is opened again all the same.
+      // Reopen the storage even if closing it failed.
       .catch((error: unknown) =>
         this.#deps.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to close the Raft log'),
       )
@@ -318,7 +318,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       .catch((error: unknown) => this.#fail(error));
   }
 
-  /** The disk may take a while to work again, or to have room. */
+  /** Retries until it succeeds: the disk may take a while to recover or to have space. */
   async #untilDone(first: () => Promise<void>): Promise<void> {
     let next = first;
     while (!this.#isStopped) {

@@ -17,31 +17,31 @@ const HEARTBEAT_TICKS = 2;
 const IDLE_TICK_MS = 5_000;
 const CHECKPOINT_AGAIN_MS = 2_000;
 
-/** What the member cannot do alone; `persist`, `checkpoint` and `send` it carries out itself. */
+/** Effects passed on to the GroupNode. The incarnation handles `persist`, `checkpoint` and `send` itself. */
 export type ToldEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
 
 export interface MemberIncarnationOptions {
   options: GroupNodeOptions;
   deps: GroupNodeDeps;
   raftTransport: RaftTransport;
-  /** The others of the group that this member was in before, to be asked instead of those of the configuration. */
+  /** The other members of this member's former group, to query instead of the configured ones. */
   others: readonly Member[] | undefined;
-  /** This process has taken part before, so an empty disk is one that was lost. */
+  /** This process was an active member before, so an empty disk means data loss. */
   hasTakenPart: boolean;
   tell: (effect: ToldEffect) => void;
-  /** It has lost its disk, and waits until the group takes it in as another member. */
+  /** The disk was lost. The member waits until the group adds it under a new id. */
   onLostDisk: (error: LatticeError) => void;
-  /** The group has taken it out: what is on its disk is of nobody any more. */
+  /** The group removed this member, so its stored state is obsolete. */
   onRemoved: () => void;
-  /** What is on the disk may be less than what was written: it has to be read anew. */
+  /** The disk may have lost writes, so storage must be reopened. */
   onDiskFailed: (error: unknown) => void;
   /** An invariant is broken. */
   onBroken: (error: unknown) => void;
 }
 
 /**
- * A member from when its disk is opened until that is given up again: gives its replica time, messages and confirmations of the disk, and
- * carries out what it says. Whatever the replica does happens in one turn of the event loop; only the disk and the network take longer.
+ * One run of a member, from opening its storage to closing it. Feeds ticks, messages and write confirmations to the replica and
+ * executes its effects. Replica steps are synchronous; only disk and network I/O are asynchronous.
  */
 export class MemberIncarnation {
   readonly #options: MemberIncarnationOptions;
@@ -88,17 +88,17 @@ export class MemberIncarnation {
     return this.#replica !== undefined;
   }
 
-  /** Undefined until it takes part. */
+  /** Undefined until the member is active. */
   get status(): ReplicaStatus | undefined {
     return this.#replica?.status;
   }
 
-  /** Name of the disk. */
+  /** The disk id. */
   get disk(): string | undefined {
     return this.#boot?.disk;
   }
 
-  /** Rejects as the disk does. */
+  /** Rejects with disk errors. */
   async start(): Promise<void> {
     const { options, deps, others, hasTakenPart, raftTransport, onLostDisk, onRemoved, onDiskFailed } = this.#options;
     const { clock, transport, machine, diskOf } = deps;
@@ -121,7 +121,7 @@ export class MemberIncarnation {
     this.#boot.start();
   }
 
-  /** Gives the disk up. Nothing is told from now on. */
+  /** Closes the storage. No callbacks fire afterwards. */
   async end(): Promise<void> {
     this.#ending.abort();
     this.#timer?.cancel();
@@ -136,17 +136,14 @@ export class MemberIncarnation {
     if (this.#isOver) return;
     if (this.#replica === undefined) this.#boot?.onRaftMessage(message, peer);
     const id = this.#replica?.id;
-    // One that was removed and taken in again is another member, and must not answer as the one that it was.
+    // A higher id means that this gateway was removed and re-added, so it must stop acting under its old id.
     if (id !== undefined && message.to > id) onRemoved();
     if (this.#replica === undefined || id !== message.to || this.#isOver) return;
     this.#pace.heard(message, this.#replica.term, deps.clock.monotonicMs());
     this.step({ type: 'message', message });
   }
 
-  /**
-   * What comes while the effects of another event are carried out (a listener asks for something, a message cannot be handed over)
-   * waits for them: effects are carried out in order.
-   */
+  /** Events raised while effects are being executed (by a listener or a failed send) are queued, so that effects run in order. */
   step(event: ReplicaEvent): void {
     const { clock } = this.#options.deps;
     this.#queue.push(event);
@@ -178,7 +175,7 @@ export class MemberIncarnation {
     if (!this.#isOver) tell();
   }
 
-  /** This member knows who it is, and what it knew when it stopped. */
+  /** Starts the replica once the member's id and stored state are known. */
   #takePart(id: NodeId): void {
     const { options, deps, raftTransport, tell } = this.#options;
     const { random, machine, duties, log } = deps;
@@ -188,20 +185,21 @@ export class MemberIncarnation {
     const onLog = (level: string, line: string): void => {
       if (level !== 'debug') log.debug({ raft: level }, line);
     };
-    // Of this life alone: a fork of the same name has the same numbers, and by them an answer to the life before would be taken for one to this.
+    // Use a seed unique to this incarnation. A fork of the same name repeats its numbers, so a response to the previous
+    // incarnation could be mistaken for one to this.
     const own = random.fork(`raft ${id} ${random.next()}`);
     this.#replica = new Replica(
       { id, electionTicks, heartbeatTicks, leaseReads, checkpointEntries },
       { machine, duties, random: own, tickMs, ...(log.isLevelEnabled('debug') ? { onLog } : {}) },
       boot.recovered,
     );
-    // It may be further than the state of the life before.
+    // The snapshot may be ahead of the previous incarnation's state.
     const { snapshot } = boot.recovered;
     if (snapshot !== undefined) tell({ type: 'restored', index: snapshot.metadata.index });
     const { members } = this.#replica.status;
     this.#members = members;
     raftTransport.setMembers(members.length > 0 ? members : boot.members);
-    // A group of one need not wait for anybody.
+    // A single-member group need not wait for an election timeout.
     if (members.length === 1 && members[0]?.id === id) this.step({ type: 'stand' });
     this.#armTick();
     tell({ type: 'members', members: [...members] });
@@ -218,7 +216,7 @@ export class MemberIncarnation {
     const onDue = (): void => {
       this.#isSteadyTick = false;
       this.#isIdleTick = false;
-      // What has arrived while this process did something else is read before time is counted: else a late leader looks dead.
+      // Process pending input before the tick, or a stall in this process would make the leader look dead.
       setImmediate(() => {
         if (this.#isOver) return;
         this.step({ type: 'tick', electionTicks });
@@ -263,7 +261,7 @@ export class MemberIncarnation {
         this.step({ type: 'checkpointed', index: snapshot.metadata.index });
         return;
       } catch (error) {
-        // The log goes on, and grows meanwhile.
+        // The log keeps working, and grows until a snapshot succeeds.
         log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to write a Raft snapshot');
         await delay(clock, CHECKPOINT_AGAIN_MS, this.#ending.signal);
       }
@@ -283,7 +281,7 @@ export class MemberIncarnation {
     this.#handOver();
   }
 
-  /** A leader that cannot write leaves the lead to one that can. */
+  /** A leader that cannot write transfers leadership to the most up-to-date reachable voter. */
   #handOver(): void {
     const { status } = this;
     if (status === undefined || status.role !== 'StateLeader') return;

@@ -1,11 +1,11 @@
 import type { Message, NodeId } from '../raft/index.ts';
 
-/** The election time-out is kept at this many times the silence that is to be expected of others that live. */
+/** The election timeout is kept at this multiple of the expected gap between messages from a healthy peer. */
 const SILENCES_PER_ELECTION = 3;
 const STRETCH_MAX = 20;
-/** A silence counts half after so long, a quarter after twice as long, and so on. */
+/** Half-life of a measured gap. */
 const HALF_LIFE_MS = 5_000;
-/** By these a leader and its followers hear of each other. */
+/** Messages that count as heartbeats between a leader and its followers. */
 const SIGNS_OF_LIFE = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
 
 /** A gateway's tick while a leader is known. The 2 s election timeout outlasts a full garbage collection on a saturated machine. */
@@ -13,23 +13,22 @@ export const STEADY_TICK_MS = 200;
 
 export interface Tick {
   lengthMs: number;
-  /** For how many ticks of the election time-out it counts: 1 or less. */
+  /** The tick's weight towards the election timeout: 1 or less. */
   electionTicks: number;
 }
 
 /**
- * How long a tick is. Time-outs are counted in ticks, so that a network, a disk or an event loop that is slow gets elections that are as
- * patient: a member measures how long others were silent though they lived. A follower listens to its leader, and stretches its ticks. A
- * leader listens to each follower, since it steps down when no quorum answers for an election time-out. It has to be heard itself, so its
- * ticks keep their length, and each counts for less of that time-out.
+ * Adapts the tick length, and so the election timeout, to a slow network, disk or event loop, by measuring gaps between messages
+ * from live peers. A follower measures its leader and lengthens its ticks. A leader measures each follower, because it steps down
+ * if no quorum responds within an election timeout. It must keep sending heartbeats, so its ticks keep their length but count for
+ * less of that timeout.
  *
- * The second longest silence of the last seconds decides. A member whose event loop is blocked again and again has many that are nearly
- * as long as its longest; the longest alone may be a single hiccup, and with elections that wait for three such a leader that is dead
- * would be missed late. A silence is measured in the time that was counted: while this process was itself held up it heard nobody, and
- * no tick went by either.
+ * The second longest recent gap decides. A repeatedly blocked event loop produces many gaps close to its longest, whereas the
+ * longest alone may be a one-off and would delay detecting a dead leader. Gaps are measured in tick time, so stalls of this
+ * process do not count.
  *
- * While a leader is known, ticks are longer by `slackMs`, so that a sudden stall causes no election and an idle group uses little CPU.
- * Elections run at the short tick.
+ * While a leader is known, ticks are longer by `slackMs`, so that a sudden stall causes no election and an idle group uses little
+ * CPU. Elections run at the short tick.
  */
 export class Pace {
   readonly #tickMs: number;
@@ -37,12 +36,12 @@ export class Pace {
   readonly #slackMs: number;
   readonly #heartbeatSlackMs: number;
   #term = 0;
-  /** When each was last heard in this term, of the time that was counted. */
+  /** When each peer was last heard in this term, in tick time. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #countedMs = 0;
-  /** The tick under way. */
+  /** The current tick. */
   #tick = { startMs: 0, lengthMs: 0 };
-  /** As long as they count now. */
+  /** The two longest gaps, after decay. */
   #longestMs = 0;
   #secondMs = 0;
   #fadedMs = 0;
@@ -54,7 +53,7 @@ export class Pace {
     this.#electionMs = tickMs * electionTicks;
   }
 
-  /** A message has come. One of a term that is over says nothing: its sender was replaced and does not know it yet. */
+  /** Records a received message. Messages from an older term are ignored: their sender is a stale leader or follower. */
   heard({ type, term, from }: Pick<Message, 'type' | 'term' | 'from'>, ownTerm: number, nowMs: number): void {
     if (!SIGNS_OF_LIFE.has(type) || term < ownTerm) return;
     if (term !== this.#term) {
@@ -77,7 +76,7 @@ export class Pace {
     return { lengthMs, electionTicks: lengthMs / stretchedMs };
   }
 
-  /** A tick counts for its length, however late it ends. */
+  /** A tick counts for its nominal length, however late it ends. */
   #countedUntil(nowMs: number): number {
     return this.#countedMs + Math.min(this.#tick.lengthMs, nowMs - this.#tick.startMs);
   }

@@ -6,16 +6,15 @@ import type { Member } from '../replica/index.ts';
 
 const CHANNEL = 'raft';
 const SNAPSHOT_CHANNEL = 'raft-snapshot';
-/** A snapshot goes out in pieces of that size. */
 const CHUNK_BYTES = 256 * 1024;
 const SENT_DIRECTLY = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap', 'MsgVote', 'MsgPreVote']);
 const SNAPSHOT_BYTES_MAX = 1024 ** 3;
-/** So long the connection with one that was taken out stays, for it to be told. */
+/** How long the connection to a removed member stays open, so that it can be notified. */
 const FAREWELL_MS = 5_000;
 
 export interface RaftTransportOptions {
   name: string;
-  /** In place of the members' own, by name. */
+  /** Overrides the members' replicated addresses, by name. */
   addresses: ReadonlyMap<string, string>;
   clock: Clock;
   transport: Transport;
@@ -25,15 +24,15 @@ export interface RaftTransportOptions {
   onSnapshotSent: (to: NodeId, ok: boolean) => void;
 }
 
-/** Raft's messages over the transport between gateways: ids become names, and a snapshot is sent as a stream. */
+/** Carries Raft messages over the gateway transport: maps ids to names and streams snapshots. */
 export class RaftTransport {
   readonly #options: RaftTransportOptions;
   readonly #stops: (() => void)[] = [];
-  /** Connections that are to end, by name. */
+  /** Timers that disconnect removed members, by name. */
   readonly #farewells = new Map<string, Timer>();
   #isStopped = false;
   #members: Member[] = [];
-  /** By what id each has spoken: one that is being taken in answers, and votes, before it knows the book of members. */
+  /** Peer names by the id they sent from. A joining member must respond and vote before it has the member list. */
   readonly #heard = new Map<NodeId, string>();
 
   constructor(options: RaftTransportOptions) {
@@ -69,12 +68,12 @@ export class RaftTransport {
       this.#farewells.get(member.name)?.cancel();
       this.#farewells.delete(member.name);
       const address = addresses.get(member.name) ?? member.address;
-      // One that makes no sense was agreed on all the same: that member cannot be reached, and the others can.
+      // A malformed address may have been committed. Skip it, so that the other members stay reachable.
       if (isAddress(address)) transport.setPeer({ name: member.name, ...parseAddress(address) });
     }
   }
 
-  /** Others that are in the group by now. */
+  /** Adds current members that a peer has reported. */
   learn(members: readonly Member[]): void {
     const unknown = members.filter(({ name }) => !this.#members.some((member) => member.name === name));
     if (unknown.length > 0) this.setMembers([...this.#members, ...unknown]);
@@ -123,7 +122,7 @@ export class RaftTransport {
   }
 
   #take(message: Message, peer: string): void {
-    // These are never handed on by somebody else.
+    // These types are never forwarded, so `from` identifies the peer.
     if (SENT_DIRECTLY.has(message.type)) this.#heard.set(message.from, peer);
     this.#options.onMessage(message, peer);
   }

@@ -8,16 +8,16 @@ import type { Group, GroupNodeDeps } from './types.ts';
 
 /*
  * A member with damaged storage may have forgotten votes and entries, so it must never act under its id again. It stays out and
- * reports the damage. The leader removes it, adds its name under a new id, and tells it so; only then does it discard its files.
+ * reports the damage. The leader removes it, adds its name under a new id, and notifies it; only then does it discard its files.
  *
- * A group of two cannot commit a removal without a damaged voter, so the other member makes itself the only voter. If that one was a
+ * A group of two cannot commit a removal without a damaged voter, so the other member makes itself the only voter. If it was a
  * voter, it has every committed entry. If it was a learner, it may lack the last ones, which is reported as a loss.
  */
 const CHANNEL = 'raft-rejoin';
 const REPORT_EVERY_MS = 500;
 const CHANGE_TIMEOUT_MS = 10_000;
 
-/** `incident` tells a repeated report from new damage. */
+/** `incident` distinguishes a repeated report from new damage. */
 const frameSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('damaged'), incident: z.number() }),
   z.object({ kind: z.literal('replaced'), incident: z.number(), formerId: z.int().min(1) }),

@@ -22,7 +22,7 @@ export interface SalvageOptions {
   /** Former members that never run again. */
   gone: readonly string[];
   clock: Clock;
-  /** An empty one, which gets the intact commands. */
+  /** An empty state machine, into which the intact commands are replayed. */
   machine: Pick<StateMachine, 'restore' | 'apply'>;
   /** The snapshot of the machine to continue with. */
   state: () => Uint8Array;
@@ -31,8 +31,8 @@ export interface SalvageOptions {
 }
 
 /**
- * Rebuilds the damaged storage of a group's only member from all that is intact. Does nothing if the storage opens, or names
- * another member, which may have relied on what is lost. Rejects with the disk's errors.
+ * Rebuilds the damaged storage of a group's only member from its intact parts. Does nothing if the storage opens, or names
+ * another member, which may have relied on the lost data. Rejects with disk errors.
  */
 export async function salvageSoleMember(options: SalvageOptions): Promise<void> {
   const { directory, name, address, gone, clock, machine } = options;

@@ -25,7 +25,7 @@ export async function forceSoleVoter(
     if (own === undefined || others.length === 0) return;
     if (gone !== 'all' && !others.every((other) => gone.includes(other.name))) return;
     const steps: ConfChangeSingle[][] = [
-      // Leaves a joint configuration, and is void outside one.
+      // Leaves a joint configuration; a no-op outside one.
       [],
       [{ type: 'ConfChangeAddNode', nodeId: own.id }],
       ...others.map(({ id }): ConfChangeSingle[] => [{ type: 'ConfChangeRemoveNode', nodeId: id }]),

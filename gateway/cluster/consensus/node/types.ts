@@ -8,16 +8,16 @@ import type { NodeId } from '../raft/index.ts';
 import type { LeaderDuties, Member, MemberChange, ReplicaStatus, StateMachine } from '../replica/index.ts';
 
 export interface GroupNodeOptions {
-  /** Name of this gateway, by which the others' transports know it. */
+  /** This gateway's name on the transport. */
   name: string;
   /** Folder of the group's log and snapshot. */
   directory: string;
   /**
-   * The members that a new group begins with, this one among them, the same at each. For one that comes later those that there are,
-   * without itself: it has to know them to be spoken to, and waits until the group takes it in.
+   * The members of a new group, including this one; must be the same on each. A member that joins later lists the existing
+   * members without itself, so that it accepts their connections, and waits to be added.
    */
   initialMembers: { name: string; address: string; role?: 'voter' | 'learner' }[];
-  /** Where members are by now, by name, in place of what the group has agreed on. */
+  /** Overrides the members' replicated addresses, by name. */
   addresses?: ReadonlyMap<string, string>;
   /** Milliseconds of a tick. Default 15: elections after 150 to 285 ms of silence, heartbeats every 30 ms. */
   tickMs?: number;
@@ -40,7 +40,7 @@ export interface GroupNodeDeps {
   transport: Transport;
   machine: StateMachine;
   duties: LeaderDuties;
-  /** The disk that a member is known by in the agreed state; see boot-check.ts. */
+  /** The disk id recorded for a member in the replicated state; see boot-check.ts. */
   diskOf: (id: NodeId) => string | undefined;
   /** Rebuilds damaged storage, for a member that has no peers to heal from. Never rejects. */
   salvage?: () => Promise<void>;
@@ -57,20 +57,20 @@ export interface GroupEvents {
   restored: [index: number];
   role: [status: ReplicaStatus];
   members: [members: Member[]];
-  /** This member takes no part: until its disk works again, or, if it has lost that, until the group takes it in as another member. */
+  /** This member is inactive until its disk recovers or, if the disk was lost, until it is added under a new id. */
   outside: [error: LatticeError];
-  /** This member cannot go on; the others can. */
+  /** This member has stopped permanently; the others can continue. */
   failed: [error: unknown];
 }
 
 /** One member of a Raft group as the rest of the gateway uses it. Calls reject with LatticeError. */
 export interface Group {
-  /** Resolves with the answer of the state machine. The id is carried out once, however often it is proposed. */
+  /** Resolves with the state machine's result. A request id is applied once, however often it is proposed. */
   propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown>;
   read(query: unknown, consistency: 'linearizable' | 'lease' | 'serializable', timeoutMs: number): Promise<unknown>;
   changeMembers(changes: MemberChange[], timeoutMs: number): Promise<Member[]>;
-  /** Asks the leader to hand over to that member; `role` tells when it has. */
+  /** Asks the leader to transfer leadership to that member. The `role` event reports the outcome. */
   transferTo(name: string): void;
-  /** Undefined until it takes part in the group. */
+  /** Undefined until the member is active. */
   readonly status: ReplicaStatus | undefined;
 }

@@ -6,13 +6,13 @@ import { broadcastAppend } from './replication.ts';
 import { becomeFollower, becomeLeader } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** A message of this term, or of none, at a candidate or a pre-candidate. */
+/** Handles a current-term or local message as a candidate or pre-candidate. */
 export function stepCandidate(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgProp':
       raft.onLog?.('info', `${raft.id} drops a proposal at term ${raft.term}: no leader`);
       return 'proposalDropped';
-    // Whoever sends these has won the election of this term.
+    // The sender of these messages has won this term's election.
     case 'MsgApp':
       becomeFollower(raft, message.term, message.from);
       handleAppend(raft, message);
@@ -50,7 +50,7 @@ function countVote(raft: Raft, message: Message): void {
       }
       return;
     case 'VoteLost':
-      // Of its own term: an answer to a pre-vote may carry one that it never had.
+      // Use our own term: a pre-vote response may carry a future term.
       becomeFollower(raft, raft.term, NONE);
       return;
     case 'VotePending':

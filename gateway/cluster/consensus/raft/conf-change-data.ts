@@ -11,12 +11,12 @@ import type {
 } from './types.ts';
 
 /*
- * A change of the members as the data of a log entry. Numbers are 8 bytes, big-endian:
+ * Encoding of a membership change as log entry data. Numbers are big-endian:
  *
  *   EntryConfChange     type (1)  node id (8)  context (the rest)
- *   EntryConfChangeV2   transition (1)  how many (4)  { type (1)  node id (8) }...  context (the rest)
+ *   EntryConfChangeV2   transition (1)  count (4)  { type (1)  node id (8) }...  context (the rest)
  *
- * An EntryConfChangeV2 without data leaves a joint configuration: so it weighs nothing, and no bound refuses it.
+ * An EntryConfChangeV2 without data leaves a joint configuration. Its size is 0, so no size limit can reject it.
  */
 
 const TYPES: ConfChangeType[] = [
@@ -57,7 +57,7 @@ export function encodeConfChange(change: AnyConfChange): { type: EntryType; data
   return { type: 'EntryConfChangeV2', data };
 }
 
-/** The change that an entry carries. Throws RaftInvariantError when it carries none: the log is not what was written. */
+/** Throws RaftInvariantError if the entry holds no membership change, which means that the log is corrupt. */
 export function decodeConfChange({ type, data, index }: Entry): AnyConfChange {
   try {
     if (type === 'EntryConfChange') return decodeOne(data);

@@ -1,9 +1,9 @@
 import type { ConfChange, ConfChangeV2, ConfState, NodeId } from './types.ts';
 
-/** Whichever form a change of the members was made in. */
+/** A membership change in either format. */
 export type AnyConfChange = ConfChange | ConfChangeV2;
 
-/** A change of one member as the general form. */
+/** Converts a single-member change to the general format. */
 export function asConfChangeV2(change: AnyConfChange): ConfChangeV2 {
   if ('changes' in change) return change;
   return {
@@ -18,17 +18,17 @@ export function isLeaveJoint(change: ConfChangeV2): boolean {
   return change.transition === 'ConfChangeTransitionAuto' && change.changes.length === 0;
 }
 
-/** Whether the change goes through a joint configuration: when it was asked to, or cannot do without. */
+/** Whether the change uses a joint configuration, either on request or because it has several parts. */
 export function isEnterJoint(change: ConfChangeV2): boolean {
   return change.transition !== 'ConfChangeTransitionAuto' || change.changes.length > 1;
 }
 
-/** Whether the joint configuration that it enters is left without being asked. */
+/** Whether the joint configuration is left automatically. */
 export function isAutoLeave(change: ConfChangeV2): boolean {
   return change.transition !== 'ConfChangeTransitionJointExplicit';
 }
 
-/** The same members in the same parts, in whatever order they are listed. */
+/** Compares configurations, ignoring the order of ids. */
 export function sameConfState(a: ConfState, b: ConfState): boolean {
   return (
     sameIds(a.voters, b.voters) &&

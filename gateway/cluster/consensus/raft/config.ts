@@ -5,63 +5,66 @@ import { NO_LIMIT } from './size.ts';
 import { NONE, type NodeId, type Storage } from './types.ts';
 
 /**
- * How a leader knows that it still is the leader when it is asked to read.
- * Safe: a majority answers a heartbeat first. LeaseBased: it trusts its clock for an election timeout after the last
- * check, with no message; a clock that stops or jumps, or a process that is paused, then gives stale reads. So may a
- * transfer of leadership, since its votes are given while the lease of the old leader runs.
+ * How a leader confirms its leadership before a read. Safe: a majority acknowledges a heartbeat first. LeaseBased: it trusts its
+ * clock for an election timeout after the last quorum check. That needs no messages, but a clock jump or process pause can cause
+ * stale reads. So can a leadership transfer, whose votes are granted during the old leader's lease.
  */
 export type ReadOnlyOption = 'ReadOnlySafe' | 'ReadOnlyLeaseBased';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 export interface RaftConfig {
-  /** Of this member; 1 or more, never used again for another one. */
+  /** This member's id: 1 or more, and never reused. */
   id: NodeId;
   /**
-   * Ticks without a word of the leader before an election, drawn anew each time from [electionTick, 2 * electionTick).
-   * Greater than heartbeatTick, and better ten times that, so that one lost heartbeat does not end a term.
+   * Ticks without a message from the leader before an election, randomised in [electionTick, 2 * electionTick). Must exceed
+   * heartbeatTick, ideally tenfold, so that one lost heartbeat does not end a term.
    */
   electionTick: number;
   /** Ticks between the heartbeats of a leader. */
   heartbeatTick: number;
-  /** Where the log, the hard state and the members are read from at the start, and the log later. */
+  /** Provides the hard state and members at startup, and the log throughout. */
   storage: Storage;
-  /** Election timeouts are drawn from it. Members must not share a seed, or they may split votes in step. */
+  /** Randomises election timeouts. Members must not share a seed, or they may split votes repeatedly. */
   random: Random;
-  /** Last index that the application holds already; entries up to it are not handed out again. 0 for from the start. */
+  /** Last index that the application has already applied; entries up to it are not delivered again. Default: 0. */
   applied?: number;
-  /** Writes and applies by messages to the local threads, in the background, instead of between ready() and advance(). */
+  /** Persist and apply asynchronously, through messages to the local storage threads, instead of between ready() and advance(). */
   asyncStorageWrites?: boolean;
   /**
-   * With asyncStorageWrites: a candidate asks for votes once its own is on disk. If it asks at once, as etcd-io/raft does, it can win
-   * by the votes of the others alone, forget its own in a power cut, and win the same term a second time with other entries.
+   * With asyncStorageWrites: a candidate requests votes only after its own vote is durable. If it asks immediately, as
+   * etcd-io/raft does, it can win with the others' votes alone, forget its own in a power cut, and win the same term again with
+   * different entries.
    */
   persistsBeforeVoteRequests?: boolean;
-  /** Bound of the entries in one MsgApp. More per message is fewer messages, and longer ones. One entry always passes. */
+  /** Size limit for the entries in one MsgApp. At least one entry is always sent. */
   maxSizePerMsg: number;
-  /** Bound of the entries that are with the application unconfirmed. maxSizePerMsg unless given. */
+  /** Size limit for committed entries delivered but not yet confirmed as applied. Default: maxSizePerMsg. */
   maxCommittedSizePerReady?: number;
-  /** Bound of the data that a leader has proposed and not committed; what is beyond is dropped. No limit unless given. */
+  /** Size limit for a leader's uncommitted entries; further proposals are dropped. Default: no limit. */
   maxUncommittedEntriesSize?: number;
-  /** Bound of the MsgApp on their way to one member, 1 or more. */
+  /** Maximum MsgApp messages in flight to one member; 1 or more. */
   maxInflightMsgs: number;
-  /** The same in bytes of data, at least maxSizePerMsg. No limit unless given. */
+  /** Maximum bytes in flight to one member; at least maxSizePerMsg. Default: no limit. */
   maxInflightBytes?: number;
-  /** Bound of the reads that a leader holds until they are confirmed; what is beyond is dropped and counted. 4,096 unless given. */
+  /** Maximum reads awaiting confirmation at a leader; further reads are dropped and counted. Default: 4,096. */
   maxPendingReads?: number;
-  /** A leader that a majority has not answered for an election timeout steps down. */
+  /** A leader steps down if no majority responds within an election timeout. */
   checkQuorum?: boolean;
-  /** Asks whether it could win before it raises the term, so that a member that was cut off disturbs nobody (thesis, 9.6). */
+  /**
+   * Check that an election can be won before raising the term, so that a partitioned member does not disrupt the group (thesis,
+   * 9.6).
+   */
   preVote?: boolean;
-  /** ReadOnlySafe unless given. ReadOnlyLeaseBased needs checkQuorum. */
+  /** Default: ReadOnlySafe. ReadOnlyLeaseBased needs checkQuorum. */
   readOnlyOption?: ReadOnlyOption;
-  /** Followers drop proposals instead of handing them to the leader. */
+  /** Followers drop proposals instead of forwarding them to the leader. */
   disableProposalForwarding?: boolean;
-  /** Lets every change of the members into the log, for an application that checks them as it applies them. */
+  /** Accepts every membership change into the log, for applications that validate changes when applying them. */
   disableConfChangeValidation?: boolean;
-  /** A leader that is removed, or made a learner, steps down as it applies that. */
+  /** A leader steps down when it applies its own removal or demotion to learner. */
   stepDownOnRemoval?: boolean;
-  /** Gets what would be logged. No text is built without it. */
+  /** Receives log lines. Without it, no log strings are built. */
   onLog?: LogSink;
 }
 
@@ -70,7 +73,7 @@ export type LogSink = (level: LogLevel, message: string) => void;
 /** The configuration with every default filled in. */
 export type ResolvedConfig = Required<Omit<RaftConfig, 'onLog'>> & { onLog: LogSink | undefined };
 
-/** Throws RaftError invalidConfig with the first thing that is wrong. */
+/** Throws RaftError invalidConfig for the first invalid setting. */
 export function resolveConfig(config: RaftConfig): ResolvedConfig {
   const resolved: ResolvedConfig = {
     applied: 0,

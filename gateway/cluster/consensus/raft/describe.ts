@@ -16,11 +16,8 @@ import {
   type SoftState,
 } from './types.ts';
 
-/*
- * Messages and states as text, in the form of etcd's util.go, so that a trace reads like etcd's recorded ones.
- */
+/* Formats messages and states like etcd's util.go, so that traces are comparable with etcd's recorded ones. */
 
-/** Data of an entry as text. */
 export type EntryFormatter = (data: Uint8Array) => string;
 
 export function describeHardState({ term, vote, commit }: HardState): string {
@@ -52,7 +49,7 @@ export function describeEntry(entry: Entry, format: EntryFormatter = quote): str
   return `${entry.term}/${entry.index} ${entry.type}${text === '' ? '' : ` ${text}`}`;
 }
 
-/** A line each. */
+/** One line per entry. */
 export function describeEntries(entries: readonly Entry[], format?: EntryFormatter): string {
   return entries.map((entry) => `${describeEntry(entry, format)}\n`).join('');
 }
@@ -76,7 +73,7 @@ export function describeMessage(message: Message, format?: EntryFormatter, inden
   return text;
 }
 
-/** Part by part, each on lines of its own; what is empty is left out. */
+/** Prints each non-empty part on its own lines. */
 export function describeReady(ready: Ready, format?: EntryFormatter): string {
   const { softState, hardState, readStates, entries, snapshot, committedEntries, messages } = ready;
   let text = '';

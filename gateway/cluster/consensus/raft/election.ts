@@ -4,13 +4,13 @@ import type { Raft } from './raft.ts';
 import { becomeCandidate, becomePreCandidate } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** Why there is an election: to learn whether one could be won, to win one, or since the leader asked for it. */
+/** A pre-vote, a regular election, or an election for a leadership transfer. */
 export type CampaignType = 'CampaignPreElection' | 'CampaignElection' | 'CampaignTransfer';
 
-/** Stands in the context of a vote request, so that a voter does not refuse it for the leader that it still hears of. */
+/** Context of a transfer's vote request. Voters accept it even while they still hear from the leader. */
 const TRANSFER_CONTEXT = new TextEncoder().encode('CampaignTransfer' satisfies CampaignType);
 
-/** Stands for election, unless it leads, may not lead, or has yet to apply a change of the members. */
+/** Starts an election, unless this member is the leader, is not promotable, or has an unapplied membership change. */
 export function hup(raft: Raft, type: CampaignType): void {
   if (raft.role === 'StateLeader') {
     raft.onLog?.('debug', `${raft.id} does not campaign: it is leader already`);
@@ -20,7 +20,7 @@ export function hup(raft: Raft, type: CampaignType): void {
     raft.onLog?.('warn', `${raft.id} is unpromotable and cannot campaign`);
     return;
   }
-  // It would count votes by members that are known to be out of date.
+  // Votes would be counted against an outdated configuration.
   if (hasUnappliedConfChange(raft)) {
     raft.onLog?.('warn', `${raft.id} cannot campaign at term ${raft.term}: a membership change is yet to be applied`);
     return;
@@ -34,11 +34,11 @@ export function campaign(raft: Raft, type: CampaignType): void {
   if (isPre) becomePreCandidate(raft);
   else becomeCandidate(raft);
   const requestType = isPre ? 'MsgPreVote' : 'MsgVote';
-  // It asks for the term that it would have, while it has not raised its own yet.
+  // A pre-vote asks for the next term without raising our own.
   const term = isPre ? raft.term + 1 : raft.term;
   for (const id of raft.tracker.voterNodes()) {
     if (id === raft.id) {
-      // Its own vote counts once it is on disk, so it is an answer to itself.
+      // Our own vote counts only once it is durable, so send it as a response to ourselves.
       const ownVote = newMessage(voteResponseType(requestType), id);
       ownVote.term = term;
       raft.send(ownVote);
@@ -57,7 +57,7 @@ export function campaign(raft: Raft, type: CampaignType): void {
   }
 }
 
-/** Whether a request for a vote comes of a leadership transfer. */
+/** Whether a vote request is part of a leadership transfer. */
 export function isTransferVote(message: Message): boolean {
   const context = message.context;
   if (context?.length !== TRANSFER_CONTEXT.length) return false;
@@ -65,9 +65,9 @@ export function isTransferVote(message: Message): boolean {
 }
 
 /**
- * Answers a request for a vote, of this term or, for a pre-vote, of one to come: once in a term, first come, first served,
- * and only to a log at least as complete (Raft, 5.2 and 5.4.1). A learner votes too: whoever asks may know better than it
- * that it is a voter by now.
+ * Handles a vote request for this term, or a pre-vote for a future one. Grants one vote per term, first come first served, and
+ * only to a log at least as up to date as ours (Raft, 5.2 and 5.4.1). Learners vote too, since they may have been promoted
+ * without knowing it.
  */
 export function handleVoteRequest(raft: Raft, message: Message): void {
   const isPre = message.type === 'MsgPreVote';
@@ -82,7 +82,7 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
   );
   const response = newMessage(voteResponseType(message.type), message.from);
   response.reject = !grants;
-  // A granted pre-vote is of the term that was asked for; with the voter's own the candidate would take it for an old one.
+  // A granted pre-vote carries the requested term; with our own term, the candidate would discard it as stale.
   response.term = grants ? message.term : raft.term;
   raft.send(response);
   if (grants && !isPre) {

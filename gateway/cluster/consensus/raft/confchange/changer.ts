@@ -5,8 +5,8 @@ import type { ConfChangeSingle, NodeId } from '../types.ts';
 import { checkInvariants } from './invariants.ts';
 
 /**
- * Works out what a change of the members leads to, without touching the tracker. Each of its methods throws
- * MEMBER_CHANGE_REFUSED where the change is not allowed now. After etcd-io/raft, confchange/confchange.go.
+ * Computes the result of a membership change without modifying the tracker. Its methods throw MEMBER_CHANGE_REFUSED for a change
+ * that is not allowed. Based on etcd-io/raft, confchange/confchange.go.
  */
 export class Changer {
   readonly #tracker: ProgressTracker;
@@ -31,7 +31,7 @@ export class Changer {
     return members(draft);
   }
 
-  /** From (1 2 3) to (1 2 3)&&(1 2 3) and on to the changed half before the &&: from now on both halves decide. */
+  /** Turns (1 2 3) into (1 2 3)&&(1 2 3) and applies the changes to the left (incoming) half. Decisions then need both majorities. */
   enterJoint(autoLeave: boolean, changes: readonly ConfChangeSingle[]): Members {
     const draft = this.#draft();
     const { voters } = draft.config;
@@ -42,7 +42,7 @@ export class Changer {
     return members({ ...draft, config: { ...draft.config, autoLeave } });
   }
 
-  /** The outgoing half has nothing to say any more; what was to become a learner is one now. */
+  /** Drops the outgoing voters and turns pending learners into learners. */
   leaveJoint(): Members {
     const draft = this.#draft();
     const { config, progress } = draft;
@@ -76,7 +76,7 @@ export class Changer {
 
   #apply(draft: Draft, changes: readonly ConfChangeSingle[]): void {
     for (const { type, nodeId } of changes) {
-      // An application that decides not to make a change that is in the log sets its id to 0.
+      // An application cancels a logged change by setting its id to 0.
       if (nodeId === 0) continue;
       switch (type) {
         case 'ConfChangeAddNode':
@@ -115,7 +115,7 @@ export class Changer {
     if (known.isLearner) return;
     remove(draft, id);
     progress.set(id, known);
-    // Nobody is voter and learner at once: one who still votes in the outgoing half waits until it is left.
+    // A member cannot be both voter and learner, so an outgoing voter waits until the joint configuration is left.
     if (config.voters.outgoing.has(id)) {
       config.learnersNext.add(id);
     } else {
@@ -130,7 +130,7 @@ export class Changer {
       next: Math.max(this.#lastIndex, 1),
       inflights: this.#tracker.newInflights(),
       isLearner,
-      // Else the next check of the quorum might count out a member that had no time to say anything.
+      // Otherwise the next quorum check might count the member as inactive before it could respond.
       recentActive: true,
     });
   }
@@ -149,7 +149,6 @@ function remove({ config, progress }: Draft, id: NodeId): void {
   if (!config.voters.outgoing.has(id)) progress.delete(id);
 }
 
-/** How many of one set the other one lacks. */
 function countMissing(ids: NodeSet, from: NodeSet): number {
   return [...ids].filter((id) => !from.has(id)).length;
 }

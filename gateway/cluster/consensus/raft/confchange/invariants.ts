@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { ProgressMap, TrackerConfig } from '../tracker/index.ts';
 
-/** Whether members and progress fit together. Throws INTERNAL, since no change that was allowed leads to what does not. */
+/** Checks that configuration and progress are consistent. Throws INTERNAL, since no valid change can break this. */
 export function checkInvariants(config: TrackerConfig, progress: ProgressMap): void {
   const { voters, learners, learnersNext, autoLeave } = config;
   for (const ids of [voters.ids(), learners, learnersNext]) {

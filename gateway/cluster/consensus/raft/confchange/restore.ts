@@ -3,8 +3,8 @@ import type { ConfChangeSingle, ConfChangeType, ConfState, NodeId } from '../typ
 import { Changer } from './changer.ts';
 
 /**
- * Puts the members that a snapshot names into an empty tracker, by the changes that would have led there. lastIndex as for
- * Changer. Throws MEMBER_CHANGE_REFUSED where it names learners and no voters. After etcd-io/raft, confchange/restore.go.
+ * Restores a snapshot's members into an empty tracker by replaying equivalent changes. lastIndex is as for Changer. Throws
+ * MEMBER_CHANGE_REFUSED for learners without voters. Based on etcd-io/raft, confchange/restore.go.
  */
 export function restore(tracker: ProgressTracker, confState: ConfState, lastIndex: number): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
@@ -21,7 +21,7 @@ export function restore(tracker: ProgressTracker, confState: ConfState, lastInde
     for (const change of incoming) simple(change);
     return;
   }
-  // The outgoing half is built first, so that entering the joint configuration makes it the one to leave.
+  // Build the outgoing half first: entering the joint configuration turns the current voters into the outgoing ones.
   for (const change of each('ConfChangeAddNode', votersOutgoing)) simple(change);
   tracker.setMembers(new Changer(tracker, lastIndex).enterJoint(autoLeave, incoming));
 }
