@@ -1,15 +1,15 @@
-/** Why a call was refused. None of them harms the group: the caller tries again, or elsewhere. */
+/** Why a call was rejected. None of these harms the group: the caller retries, here or on another member. */
 export type RaftFault =
-  /** No leader is known, the leader is on its way out, or the bound of uncommitted bytes was hit. */
+  /** No leader is known, the leader is stepping down, or the limit of uncommitted bytes was reached. */
   | 'proposalDropped'
-  /** A message that is only ever made within a member came from outside. */
+  /** A local-only message type arrived from the network. */
   | 'stepLocalMessage'
-  /** A response of somebody who is not a member. */
+  /** A response from a non-member. */
   | 'stepPeerNotFound'
-  /** The configuration contradicts itself or is out of range. */
+  /** The configuration is inconsistent or out of range. */
   | 'invalidConfig';
 
-/** What the caller of RawNode has to answer to. */
+/** A recoverable error that the caller of RawNode must handle. */
 export class RaftError extends Error {
   readonly fault: RaftFault;
 
@@ -21,8 +21,8 @@ export class RaftError extends Error {
 }
 
 /**
- * A promise that the safety of Raft rests on does not hold: the log was lost or changed beneath the core, or the core
- * itself is wrong. The process must not go on, since going on could undo what was committed.
+ * A Raft safety invariant is violated: the log was lost or modified externally, or the core has a bug. The process must stop,
+ * since continuing could undo committed entries.
  */
 export class RaftInvariantError extends Error {
   constructor(message: string) {

@@ -4,7 +4,7 @@ import type { Raft } from './raft.ts';
 import { handleAppend, handleHeartbeat, handleSnapshot } from './receive.ts';
 import { type Message, NONE } from './types.ts';
 
-/** A message of this term, or of none, at a follower. */
+/** Handles a current-term or local message as a follower. */
 export function stepFollower(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgProp':
@@ -39,7 +39,7 @@ export function stepFollower(raft: Raft, message: Message): RaftFault | undefine
       return undefined;
     case 'MsgTimeoutNow':
       raft.onLog?.('info', `${raft.id} starts an election since ${message.from} hands over its leadership`);
-      // Without a pre-vote, whatever the configuration: that it can win is known.
+      // Always skip the pre-vote: the leader has made sure that we can win.
       hup(raft, 'CampaignTransfer');
       return undefined;
     default:
@@ -52,12 +52,12 @@ function hearFromLeader(raft: Raft, message: Message): void {
   raft.lead = message.from;
 }
 
-/** A copy, since the message may be somebody else's still. */
+/** Forwards a copy, since the caller may still use the message. */
 function handToLeader(raft: Raft, message: Message): void {
   raft.send({ ...message, to: raft.lead });
 }
 
-/** A leader that leases its reads relies on its followers to hold to it. */
+/** Not allowed with lease-based reads, which rely on followers staying loyal for the whole lease. */
 function forgetLeader(raft: Raft): void {
   if (raft.config.readOnlyOption === 'ReadOnlyLeaseBased') {
     raft.onLog?.('error', `${raft.id} does not forget its leader, since reads are lease based`);

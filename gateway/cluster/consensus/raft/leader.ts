@@ -8,7 +8,7 @@ import type { Progress } from './tracker/index.ts';
 import { becomeFollower } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** A message of this term, or of none, at the leader. */
+/** Handles a current-term or local message as the leader. */
 export function stepLeader(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgBeat':
@@ -41,7 +41,7 @@ function stepAboutMember(raft: Raft, message: Message, progress: Progress): void
     case 'MsgHeartbeatResp':
       progress.recentActive = true;
       progress.msgAppFlowPaused = false;
-      // Even one whose window is full gets an empty append here, and one that is probed may return to streaming by it.
+      // Send an empty append even if the window is full. It also lets a probed follower return to streaming.
       if (progress.match < raft.log.lastIndex() || progress.state === 'StateProbe') sendAppend(raft, message.from);
       acknowledgeRead(raft, message);
       return;
@@ -49,7 +49,7 @@ function stepAboutMember(raft: Raft, message: Message, progress: Progress): void
       handleSnapshotStatus(raft, message, progress);
       return;
     case 'MsgUnreachable':
-      // An append is likely to be lost, so streaming on would send what cannot be taken in.
+      // An append was probably lost, so the follower would reject further streamed ones.
       if (progress.state === 'StateReplicate') progress.becomeProbe();
       raft.onLog?.('debug', `${raft.id} cannot reach ${message.from} [${progress}]`);
       return;
@@ -63,14 +63,14 @@ function stepAboutMember(raft: Raft, message: Message, progress: Progress): void
 
 function handleAppendAccepted(raft: Raft, message: Message, progress: Progress): void {
   const { from, index } = message;
-  // An answer with nothing new still matters to a member that is probed: the logs match, so it may stream again.
+  // A response without progress still matters while probing: the logs match, so streaming can resume.
   if (!progress.maybeUpdate(index) && !(progress.match === index && progress.state === 'StateProbe')) return;
   switch (progress.state) {
     case 'StateProbe':
       progress.becomeReplicate();
       break;
     case 'StateSnapshot':
-      // Whichever snapshot it took in, it is enough if the log goes on from there.
+      // Any snapshot that the follower applied will do, as long as our log continues from it.
       if (progress.match + 1 >= raft.log.firstIndex()) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -85,7 +85,7 @@ function handleAppendAccepted(raft: Raft, message: Message, progress: Progress):
     releaseEarlyReads(raft);
     broadcastAppend(raft);
   } else if (isOther && progress.canBumpCommit(raft.log.committed)) {
-    // It may not know of the newest commit; the next heartbeat would tell it, only later.
+    // Send the latest commit index now rather than with the next heartbeat.
     sendAppend(raft, from);
   }
   if (!isOther) return;
@@ -98,8 +98,8 @@ function handleAppendRejected(raft: Raft, message: Message, progress: Progress):
   const { from, index, rejectHint, logTerm } = message;
   raft.onLog?.('debug', `${raft.id} was refused an append after ${index} by ${from}, hint ${logTerm}/${rejectHint}`);
   /*
-   * The hint says: at rejectHint the follower has an entry of logTerm, and nothing of a higher term before it. So where
-   * the leader's own log has a higher term than that the two cannot match, and one probe per term is enough:
+   * The hint means that the follower's entry at rejectHint has term logTerm, and no earlier entry has a higher term. Leader
+   * entries with a higher term cannot match, so one probe per term is enough:
    *
    *   index      1 2 3 4 5 6 7 8 9
    *   leader     1 3 3 3 5 5 5 5 5
@@ -113,10 +113,10 @@ function handleAppendRejected(raft: Raft, message: Message, progress: Progress):
 
 function handleSnapshotStatus(raft: Raft, message: Message, progress: Progress): void {
   if (progress.state !== 'StateSnapshot') return;
-  // First, or it would be probed from the snapshot that it never got.
+  // Clear this before becomeProbe, which would otherwise probe from the snapshot that never arrived.
   if (message.reject) progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // After a success it answers with MsgAppResp, after a failure the next heartbeat is soon enough to try again.
+  // After a success, wait for the follower's MsgAppResp. After a failure, retry at the next heartbeat.
   progress.msgAppFlowPaused = true;
   raft.onLog?.(
     'debug',
@@ -124,7 +124,7 @@ function handleSnapshotStatus(raft: Raft, message: Message, progress: Progress):
   );
 }
 
-/** A leader that a majority has not answered since the last check may have been replaced without knowing. */
+/** Steps down if no majority has responded since the last check, because another leader may have been elected. */
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.quorumActive()) {
     raft.onLog?.('warn', `${raft.id} stepped down to follower since quorum is not active`);
@@ -135,17 +135,17 @@ function checkQuorum(raft: Raft): void {
   }
 }
 
-/** Brings the member up to date, then asks it to stand for election at once (Raft thesis, section 3.10). */
+/** Brings the member up to date, then tells it to start an election immediately (Raft thesis, section 3.10). */
 function transferLeader(raft: Raft, to: number, progress: Progress): void {
   if (progress.isLearner || to === raft.leadTransferee) {
     raft.onLog?.('debug', `${raft.id} ignores the transfer to ${to}: it is a learner, or under way already`);
     return;
   }
-  // Another transfer that is under way ends by this, even if the new one comes to nothing.
+  // Abort any transfer in progress, even if the new one is a no-op.
   raft.leadTransferee = NONE;
   if (to === raft.id) return;
   raft.onLog?.('info', `${raft.id} starts to transfer leadership to ${to} at term ${raft.term}`);
-  // It has one election timeout for it; see tick.
+  // The transfer must finish within one election timeout; see tick.
   raft.electionElapsed = 0;
   raft.leadTransferee = to;
   if (progress.match === raft.log.lastIndex()) sendTimeoutNow(raft, to);

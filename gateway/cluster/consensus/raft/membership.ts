@@ -13,7 +13,7 @@ import { broadcastAppend, maybeCommit, maybeSendAppend } from './replication.ts'
 import { becomeFollower } from './transitions.ts';
 import { type ConfState, NONE } from './types.ts';
 
-/** Makes a committed change take effect. Throws MEMBER_CHANGE_REFUSED, and changes nothing, when it does not fit the members. */
+/** Applies a committed membership change. Throws MEMBER_CHANGE_REFUSED, changing nothing, if it is invalid for the current members. */
 export function applyConfChange(raft: Raft, change: AnyConfChange): ConfState {
   const changer = new Changer(raft.tracker, raft.log.lastIndex());
   const general = asConfChangeV2(change);
@@ -23,7 +23,7 @@ export function applyConfChange(raft: Raft, change: AnyConfChange): ConfState {
   return takeEffect(raft);
 }
 
-/** Replaces the members by those of a storage or a snapshot. */
+/** Replaces the members with those from storage or a snapshot. */
 export function restoreMembers(raft: Raft, confState: ConfState): void {
   raft.tracker = raft.newTracker();
   restore(raft.tracker, confState, raft.log.lastIndex());
@@ -33,7 +33,7 @@ export function restoreMembers(raft: Raft, confState: ConfState): void {
   }
 }
 
-/** The members have changed: a leader commits by them, sends to those who are new, and may not be one any more. */
+/** Reacts to a new configuration: a leader recomputes the commit index, contacts new members, or steps down. */
 function takeEffect(raft: Raft): ConfState {
   const { config, progress } = raft.tracker;
   const confState = raft.tracker.confState();
@@ -42,14 +42,14 @@ function takeEffect(raft: Raft): ConfState {
   const own = progress.get(raft.id);
   if (raft.role !== 'StateLeader') return confState;
   if (own === undefined || own.isLearner) {
-    // Unless told otherwise it goes on until another is elected: with it stepping down at once nobody would lead meanwhile.
+    // By default a removed leader continues until another is elected, so that the group is not left leaderless.
     if (raft.config.stepDownOnRemoval) becomeFollower(raft, raft.term, NONE);
     return confState;
   }
   if (confState.voters.length === 0) return confState;
 
   if (maybeCommit(raft)) {
-    // With fewer to agree more may be committed than before.
+    // A smaller quorum may commit more entries.
     broadcastAppend(raft);
   } else {
     for (const id of progress.keys()) {

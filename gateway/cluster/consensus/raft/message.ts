@@ -11,7 +11,7 @@ import {
 
 const NO_ENTRIES: Entry[] = [];
 
-/** A message with nothing set but its type and addressee. All are made here, so that they have one hidden class. */
+/** Creates a message with only its type and recipient set. All messages are created here, so that they share one V8 hidden class. */
 export function newMessage(type: MessageType, to: NodeId): Message {
   return {
     type,
@@ -28,14 +28,14 @@ export function newMessage(type: MessageType, to: NodeId): Message {
   };
 }
 
-/** A message that a member steps itself with. */
+/** A message that a member sends to itself. */
 export function localMessage(type: MessageType, from: NodeId): Message {
   const message = newMessage(type, NONE);
   message.from = from;
   return message;
 }
 
-/** Whether this type is made only within a member, so that the network must not bring it. */
+/** Whether this type is local-only and must never arrive from the network. */
 export function isLocalMessage(type: MessageType): boolean {
   switch (type) {
     case 'MsgHup':
@@ -53,7 +53,7 @@ export function isLocalMessage(type: MessageType): boolean {
   }
 }
 
-/** Whether this type answers a request, so that its sender must be a member. */
+/** Whether this type is a response, whose sender must be a member. */
 export function isResponseMessage(type: MessageType): boolean {
   switch (type) {
     case 'MsgAppResp':
@@ -70,7 +70,7 @@ export function isResponseMessage(type: MessageType): boolean {
   }
 }
 
-/** Whether the id stands for the member's own storage. */
+/** Whether the id is one of the member's local storage threads. */
 export function isLocalTarget(id: NodeId): boolean {
   return id === LOCAL_APPEND_THREAD || id === LOCAL_APPLY_THREAD;
 }

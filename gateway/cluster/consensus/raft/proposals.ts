@@ -5,10 +5,10 @@ import type { Raft } from './raft.ts';
 import { appendEntries, broadcastAppend } from './replication.ts';
 import { type Entry, type Message, NONE } from './types.ts';
 
-/** Entries are proposed to the leader. All of them are appended, or none. */
+/** Handles a proposal at the leader. Appends all of its entries or none. */
 export function propose(raft: Raft, message: Message): RaftFault | undefined {
   if (message.entries.length === 0) return 'proposalDropped';
-  // A leader that was removed leads on until another is elected, but takes in nothing new.
+  // A removed leader continues until another is elected, but accepts no proposals.
   if (!raft.tracker.progress.has(raft.id)) return 'proposalDropped';
   if (raft.leadTransferee !== NONE) {
     raft.onLog?.('debug', `${raft.id} drops a proposal: leadership goes to ${raft.leadTransferee}`);
@@ -21,8 +21,8 @@ export function propose(raft: Raft, message: Message): RaftFault | undefined {
 }
 
 /**
- * A change of the members that must not be made now becomes an empty entry, so that its proposer's index holds. One at a
- * time is what keeps any two majorities in touch (Raft thesis, section 4.1), or a joint configuration (4.3).
+ * Replaces a membership change that is not allowed now with an empty entry, so that indexes stay the same. Only one change at a
+ * time (Raft thesis, section 4.1), or a joint configuration (4.3), guarantees that majorities overlap.
  */
 function admit(raft: Raft, entry: Entry, index: number): Entry {
   if (entry.type === 'EntryNormal') return entry;

@@ -6,8 +6,8 @@ import { ProgressTracker } from './tracker/index.ts';
 import { type HardState, type Message, NONE, type NodeId, type ReadState, type Role, type SoftState } from './types.ts';
 
 /**
- * What a member knows. It holds the state and the few steps that every role shares; what happens to it is in functions
- * beside it, by idea: transitions, election, replication, reads, membership, and a file for each role.
+ * A member's Raft state and the few operations common to all roles. The logic is in neighbouring files: transitions, election,
+ * replication, reads, membership, and one per role.
  */
 export class Raft {
   readonly id: NodeId;
@@ -21,15 +21,15 @@ export class Raft {
   vote: NodeId = NONE;
   role: Role = 'StateFollower';
   lead: NodeId = NONE;
-  /** Whom the leader is handing its leadership to; nobody while it is not. */
+  /** Target of a leadership transfer in progress, or NONE. */
   leadTransferee: NodeId = NONE;
 
-  /** Index up to which there may be a change of the members that is not applied; the next one has to wait for it. */
+  /** Highest index that may hold an unapplied membership change. The next change must wait until it is applied. */
   pendingConfIndex = 0;
-  /** Bytes of data in the leader's log beyond what is committed, at most: it may underestimate. */
+  /** Size of the leader's uncommitted entry data. May be an underestimate. */
   uncommittedBytes = 0;
 
-  /** Ticks since the leader was heard of; at a leader, since it last checked its quorum. */
+  /** Ticks since the last message from the leader or, at a leader, since its last quorum check. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** Ticks, in [electionTick, 2 * electionTick). */
@@ -37,12 +37,12 @@ export class Raft {
 
   /** To be sent at once. */
   messages: Message[] = [];
-  /** To be sent once everything that is unstable now is on disk: they promise that it is. */
+  /** Sent only once the current unstable state is durable, because they acknowledge it. */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
-  /** Reads that wait for the first commit of the term: until then the leader does not know what is committed. */
+  /** Reads waiting for the term's first commit, before which the leader does not know the commit index. */
   earlyReads: Message[] = [];
-  /** Reads that were refused since maxPendingReads were waiting. */
+  /** Reads dropped because maxPendingReads was reached. */
   readsDropped = 0;
 
   constructor(config: RaftConfig) {
@@ -57,7 +57,7 @@ export class Raft {
     return new ProgressTracker(this.config.maxInflightMsgs, this.config.maxInflightBytes);
   }
 
-  /** Goes on from what was on disk. */
+  /** Restores the persisted hard state. */
   load({ term, vote, commit }: HardState): void {
     if (commit < this.log.committed || commit > this.log.lastIndex()) {
       throw new RaftInvariantError(
@@ -70,8 +70,8 @@ export class Raft {
   }
 
   /**
-   * Puts a message out. Votes carry the term they are about, which need not be the sender's; all others get the sender's,
-   * except what is only handed on to the leader, which is of no term.
+   * Queues a message. Vote messages carry the term being voted on. All others get the sender's term, except requests forwarded to
+   * the leader, which have none.
    */
   send(message: Message): void {
     if (message.from === NONE) message.from = this.id;
@@ -88,7 +88,7 @@ export class Raft {
         if (message.type !== 'MsgProp' && message.type !== 'MsgReadIndex') message.term = this.term;
     }
     switch (message.type) {
-      // They say that entries or a vote are on disk, to others and to the member itself.
+      // These acknowledge that entries or a vote are durable, so they wait for the write.
       case 'MsgAppResp':
       case 'MsgVoteResp':
       case 'MsgPreVoteResp':
@@ -102,7 +102,7 @@ export class Raft {
     }
   }
 
-  /** Begins a term, or the same one in another role: nobody leads, nobody has voted, nothing is known of the others. */
+  /** Resets the leader, timers, vote tally and progress for a new term or role. */
   reset(term: number): void {
     if (this.term !== term) {
       this.term = term;
@@ -121,12 +121,12 @@ export class Raft {
     this.earlyReads = [];
   }
 
-  /** Whether it may stand for election: a voter, and with no snapshot that it has yet to take in. */
+  /** Whether this member may become leader: it is a voter and has no pending snapshot. */
   get promotable(): boolean {
     return this.tracker.progress.get(this.id)?.isLearner === false && this.log.unstable.snapshot === undefined;
   }
 
-  /** Until then a new leader may not know all that is committed: Raft, section 8. */
+  /** Until this is true, a new leader may not know the full commit index: Raft, section 8. */
   get committedInCurrentTerm(): boolean {
     return this.log.matchTerm(this.log.committed, this.term);
   }

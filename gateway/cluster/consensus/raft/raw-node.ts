@@ -30,9 +30,9 @@ import {
 } from './types.ts';
 
 /**
- * One member of a Raft group, as a state machine: ticks, proposals and messages go in, and ready() says what is to be
- * written, sent and applied. It waits for nothing and knows no clock, network or disk. After etcd-io/raft, rawnode.go;
- * Ongaro & Ousterhout 2014, and Ongaro's thesis for membership, reads and transfers.
+ * One member of a Raft group as a pure state machine. Ticks, proposals and messages go in, and ready() returns what to persist,
+ * send and apply. It has no clock, network or disk. Based on etcd-io/raft, rawnode.go; Ongaro & Ousterhout 2014; and Ongaro's
+ * thesis for membership, reads and transfers.
  */
 export class RawNode {
   readonly #raft: Raft;
@@ -41,7 +41,7 @@ export class RawNode {
   #lastHardState: HardState;
   #stepsOnAdvance: Message[] = [];
 
-  /** Throws RaftError invalidConfig, and RaftInvariantError when the storage contradicts itself. */
+  /** Throws RaftError invalidConfig, or RaftInvariantError if the storage is inconsistent. */
   constructor(config: RaftConfig) {
     const raft = new Raft(config);
     const { hardState, confState } = config.storage.initialState();
@@ -55,30 +55,27 @@ export class RawNode {
     this.#lastHardState = raft.hardState();
   }
 
-  /** One tick of the logical clock, which counts for so many, at most 1, of the election timeout. */
+  /** Advances the logical clock. `electionTicks`, at most 1, is the tick's weight towards the election timeout. */
   tick(electionTicks = 1): void {
     tick(this.#raft, electionTicks);
   }
 
-  /** Stands for election now. */
+  /** Starts an election now. */
   campaign(): void {
     step(this.#raft, localMessage('MsgHup', NONE));
   }
 
-  /** Asks for data to be appended to the log; it may still be lost. Throws RaftError proposalDropped. */
+  /** Proposes a log entry, which may still be lost. Throws RaftError proposalDropped. */
   propose(data: Uint8Array): void {
     throwOn(this.offer([data]));
   }
 
-  /** The same for several, each an entry of its own. All of them are taken, or none: then it returns why, since a group without a leader refuses often. */
+  /** Proposes several entries, all or none. Returns the fault instead of throwing, since rejections are frequent without a leader. */
   offer(data: readonly Uint8Array[]): RaftFault | undefined {
     return this.#propose('EntryNormal', data);
   }
 
-  /**
-   * Asks for a change of the members. One that must not be made now becomes an empty entry. Throws RaftError
-   * proposalDropped.
-   */
+  /** Proposes a membership change. If it is not allowed now, it becomes an empty entry. Throws RaftError proposalDropped. */
   proposeConfChange(change: AnyConfChange): void {
     const { type, data } = encodeConfChange(change);
     throwOn(this.#propose(type, [data]));
@@ -91,15 +88,14 @@ export class RawNode {
   }
 
   /**
-   * A change of the members that was committed takes effect; the application calls this as it applies the entry, unless it
-   * rejects the change. Throws MEMBER_CHANGE_REFUSED, and changes nothing, when it does not fit the members, which is the
-   * same on every member.
+   * Call when applying a committed membership change, unless the application rejects it. Throws MEMBER_CHANGE_REFUSED, changing
+   * nothing, if it is invalid for the current members; every member reaches the same result.
    */
   applyConfChange(change: AnyConfChange): ConfState {
     return applyConfChange(this.#raft, change);
   }
 
-  /** Takes in a message of another member, or of the local threads. Throws RaftError. */
+  /** Handles a message from another member or a local storage thread. Throws RaftError. */
   step(message: Message): void {
     if (!isLocalTarget(message.from)) {
       if (isLocalMessage(message.type)) {
@@ -112,7 +108,7 @@ export class RawNode {
     throwOn(step(this.#raft, message));
   }
 
-  /** Whether ready() has anything to say. */
+  /** Whether ready() has any work. */
   hasReady(): boolean {
     const raft = this.#raft;
     return (
@@ -130,7 +126,7 @@ export class RawNode {
     );
   }
 
-  /** What is to be done, as told at Ready. It is handed out once. */
+  /** Returns the pending work, each item once. See Ready. */
   ready(): Ready {
     const raft = this.#raft;
     const hardState = raft.hardState();
@@ -174,7 +170,10 @@ export class RawNode {
     if (ready.committedEntries.length > 0) ready.messages.push(storageApply(this.#raft, ready.committedEntries));
   }
 
-  /** What waits for the disk: to others it follows the other messages, to itself it is stepped by advance(). */
+  /**
+   * Routes messages that wait for the write: those to peers go after the other messages, and those to this member are stepped by
+   * advance().
+   */
   #addAfterAppend(ready: Ready): void {
     if (this.#stepsOnAdvance.length > 0) throw new RaftInvariantError('ready() was called twice without advance()');
     for (const message of this.#raft.messagesAfterAppend) {
@@ -189,7 +188,7 @@ export class RawNode {
     }
   }
 
-  /** What the last ready() asked for is done. Not with asyncStorageWrites. */
+  /** Call when the last Ready has been processed. Not used with asyncStorageWrites. */
   advance(): void {
     if (this.#isAsync) throw new RaftInvariantError('advance() was called with asyncStorageWrites');
     const steps = this.#stepsOnAdvance;
@@ -202,12 +201,12 @@ export class RawNode {
     return status(this.#raft);
   }
 
-  /** Whether it leads and somebody was asked to take over. */
+  /** Whether a leadership transfer from this member is in progress. */
   get isHandingOver(): boolean {
     return this.#raft.leadTransferee !== NONE;
   }
 
-  /** Whether it leads and would make nothing of a change of the members: there is another one, or may be, that has yet to take effect. */
+  /** Whether this leader would ignore a membership change because an earlier one may still be pending. */
   get isChangingMembers(): boolean {
     const { role, pendingConfIndex, log, tracker } = this.#raft;
     return role === 'StateLeader' && (pendingConfIndex > log.applied || tracker.config.voters.isJoint);
@@ -217,39 +216,39 @@ export class RawNode {
     return basicStatus(this.#raft);
   }
 
-  /** Looks at each member's progress, which must not be changed. */
+  /** Visits each member's progress, which must not be modified. */
   withProgress(visit: (id: NodeId, progress: Readonly<Progress>) => void): void {
     for (const [id, progress] of this.#raft.tracker.progress) visit(id, progress);
   }
 
-  /** The last message to that member did not arrive. */
+  /** Reports that the last message to that member was not delivered. */
   reportUnreachable(id: NodeId): void {
     step(this.#raft, localMessage('MsgUnreachable', id));
   }
 
-  /** How sending a snapshot to that member ended. It gets nothing else until this is told, or it has answered. */
+  /** Reports the result of sending a snapshot. Appends to that member are paused until this is called or the member responds. */
   reportSnapshot(id: NodeId, isDelivered: boolean): void {
     const message = localMessage('MsgSnapStatus', id);
     message.reject = !isDelivered;
     step(this.#raft, message);
   }
 
-  /** Asks the leader to hand over to that member, which takes an election timeout at most or comes to nothing. */
+  /** Asks the leader to transfer leadership to that member. The transfer is aborted after an election timeout. */
   transferLeader(id: NodeId): void {
     step(this.#raft, localMessage('MsgTransferLeader', id));
   }
 
   /**
-   * A follower that has other evidence that its leader is gone may vote for another at once. It is taken back by the
-   * leader's next message.
+   * Lets a follower with outside evidence that its leader is dead vote for another immediately. The leader's next message undoes
+   * this.
    */
   forgetLeader(): void {
     step(this.#raft, localMessage('MsgForgetLeader', NONE));
   }
 
   /**
-   * Asks for a linearizable read, which comes as a read state with this context; not at all when it got lost. The context
-   * must be the read's own within the group: a leader takes two of the same for one.
+   * Requests a linearizable read. The result is a ReadState with this context, or nothing if the request is lost. The context
+   * must be unique in the group, because the leader merges equal ones.
    */
   readIndex(context: Uint8Array): void {
     const message = localMessage('MsgReadIndex', NONE);

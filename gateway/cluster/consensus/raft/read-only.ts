@@ -1,22 +1,22 @@
 import { asBuffer } from '../../../../core/bytes/index.ts';
 import type { Message, NodeId } from './types.ts';
 
-/** A read that waits for a majority to confirm that its leader still is one. */
+/** A read waiting for a majority to confirm the leader. */
 export interface PendingRead {
-  /** The MsgReadIndex that asked; its context tells one read from another. */
+  /** The MsgReadIndex, whose context identifies the read. */
   request: Message;
-  /** The commit index when it was asked: what has to be applied before it may be answered. */
+  /** The commit index at request time, which must be applied before responding. */
   index: number;
-  /** Who has confirmed. Only true is in it; the form is that of votes. */
+  /** The members that have confirmed. Values are always true; the map has the shape that vote counting expects. */
   acks: Map<NodeId, boolean>;
 }
 
 /**
- * Reads that a leader holds until a majority has answered a heartbeat sent after them, in the order in which they came
- * (Raft thesis, section 6.4). A confirmed read confirms all before it.
+ * Queue of reads that a leader holds until a majority has acknowledged a later heartbeat (Raft thesis, section 6.4). Confirming a
+ * read confirms all earlier ones.
  */
 export class ReadOnly {
-  /** In the order of insertion, which is the order of the queue. */
+  /** The map's insertion order is the queue order. */
   readonly #pending = new Map<string, PendingRead>();
   #lastContext: Uint8Array | undefined;
 
@@ -24,7 +24,7 @@ export class ReadOnly {
     return this.#pending.size;
   }
 
-  /** A context that waits already is left as it is. */
+  /** Ignores a context that is already queued. */
   add(request: Message, index: number): void {
     const key = keyOf(request.context);
     if (this.#pending.has(key)) return;
@@ -32,13 +32,13 @@ export class ReadOnly {
     this.#lastContext = request.context;
   }
 
-  /** Notes that a member has confirmed. Gives everybody who has; undefined when no such read waits. */
+  /** Records a member's confirmation and returns all confirmations so far; undefined for an unknown read. */
   receiveAck(id: NodeId, context: Uint8Array | undefined): ReadonlyMap<NodeId, boolean> | undefined {
     const read = this.#pending.get(keyOf(context));
     return read?.acks.set(id, true);
   }
 
-  /** Takes out the read with that context and all before it. */
+  /** Dequeues the read with that context and all earlier ones. */
   advance(context: Uint8Array | undefined): PendingRead[] {
     const last = keyOf(context);
     if (!this.#pending.has(last)) return [];
@@ -52,7 +52,7 @@ export class ReadOnly {
     return confirmed;
   }
 
-  /** Context of the newest read that waits: a heartbeat that carries it confirms all. */
+  /** Context of the newest pending read. A heartbeat that carries it confirms all of them. */
   lastContext(): Uint8Array | undefined {
     return this.#lastContext;
   }
@@ -63,7 +63,6 @@ export class ReadOnly {
   }
 }
 
-/** Equal bytes, equal key. */
 function keyOf(context: Uint8Array | undefined): string {
   if (context === undefined) return '';
   return asBuffer(context).toString('latin1');

@@ -4,11 +4,11 @@ import { broadcastHeartbeat } from './replication.ts';
 import { type Message, NONE } from './types.ts';
 
 /*
- * Linearizable reads without a log entry (Raft thesis, section 6.4): the leader notes its commit index, makes sure that it
- * still leads, and whoever has applied that index may answer the read.
+ * Linearizable reads without a log entry (Raft thesis, section 6.4): the leader records its commit index and confirms that it
+ * still leads. Any member that has applied that index can then serve the read.
  */
 
-/** The leader is asked for a read, by itself or by a follower. */
+/** Handles a local or forwarded read request at the leader. */
 export function handleReadIndex(raft: Raft, request: Message): void {
   if (raft.readOnly.size + raft.earlyReads.length >= raft.config.maxPendingReads) {
     raft.readsDropped++;
@@ -16,12 +16,12 @@ export function handleReadIndex(raft: Raft, request: Message): void {
   } else if (raft.committedInCurrentTerm) {
     confirmRead(raft, request);
   } else {
-    // Even alone: a commit index is not synced, so after a restart it may be behind what was acknowledged before.
+    // Even a sole voter must wait: the commit index is not fsynced, so after a restart it may lag acknowledged writes.
     raft.earlyReads.push(request);
   }
 }
 
-/** The term has its first commit: the reads that waited for it can begin. */
+/** Starts the reads that were waiting for the term's first commit. */
 export function releaseEarlyReads(raft: Raft): void {
   if (raft.earlyReads.length === 0 || !raft.committedInCurrentTerm) return;
   const released = raft.earlyReads;
@@ -39,7 +39,7 @@ function confirmRead(raft: Raft, request: Message): void {
   broadcastHeartbeat(raft, request.context);
 }
 
-/** A member has answered a heartbeat that carried a read. */
+/** Handles the response to a heartbeat that carried a read context. */
 export function acknowledgeRead(raft: Raft, response: Message): void {
   if (raft.config.readOnlyOption !== 'ReadOnlySafe' || !response.context?.length) return;
   const acks = raft.readOnly.receiveAck(response.from, response.context);
@@ -47,7 +47,7 @@ export function acknowledgeRead(raft: Raft, response: Message): void {
   for (const { request, index } of raft.readOnly.advance(response.context)) answerRead(raft, request, index);
 }
 
-/** To the member itself as a read state, to another as a message. */
+/** Responds with a ReadState to a local request, and with a message to a forwarded one. */
 function answerRead(raft: Raft, request: Message, index: number): void {
   const requestContext = request.context ?? new Uint8Array(0);
   if (request.from === NONE || request.from === raft.id) {

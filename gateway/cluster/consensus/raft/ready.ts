@@ -1,33 +1,31 @@
 import type { Entry, HardState, Message, ReadState, Snapshot, SoftState } from './types.ts';
 
 /**
- * What a member wants done. Without asyncStorageWrites in this order, and then advance():
+ * Work for the caller. Without asyncStorageWrites, do it in this order and then call advance():
  *
- *   1. Write the snapshot, the entries and the hard state to disk, and wait for it if mustSync or if there is a snapshot.
- *   2. Send the messages. Not before: some of them say that 1 is done.
- *   3. Apply the snapshot and then the committed entries; a membership change also goes to applyConfChange.
+ *   1. Write the snapshot, the entries and the hard state, and fsync if mustSync or if there is a snapshot.
+ *   2. Send the messages. Not earlier: some of them acknowledge step 1.
+ *   3. Apply the snapshot and then the committed entries; pass membership changes to applyConfChange.
  *
- * With asyncStorageWrites each of the messages goes where it is addressed to, at once: the local append thread does 1 and
- * then delivers the responses that its message carries, the local apply thread does 3 and the same. Each thread takes its
- * messages in order. advance() is not called.
+ * With asyncStorageWrites, deliver every message immediately and do not call advance(). The local append thread does step 1 and
+ * the local apply thread step 3. Each processes its messages in order, and delivers a message's responses when it is done.
  */
 export interface Ready {
-  /** Who leads and in which role this member is, when that has changed. Need not be kept. */
+  /** The leader and this member's role, if they changed. Need not be persisted. */
   softState?: SoftState;
-  /** When it has changed. */
+  /** Present if it changed. */
   hardState?: HardState;
   /** Reads that may be answered once the application has applied their index. */
   readStates: ReadState[];
-  /** To be written. They replace what the storage has from the index of the first of them on. */
+  /** Entries to persist, overwriting the stored log from the first entry's index on. */
   entries: Entry[];
-  /** To be written and applied: it replaces everything. */
+  /** A snapshot to persist and apply, replacing all state. */
   snapshot?: Snapshot;
-  /** To be applied. */
   committedEntries: Entry[];
   messages: Message[];
   /**
-   * False when entries and hard state may also be lost: a commit index alone is found again. It says nothing of a
-   * snapshot, which has to be on disk before its messages go out in any case: they acknowledge it.
+   * False if the entries and hard state need no fsync, since a lost commit index can be relearned. A snapshot must always be
+   * durable before the messages are sent, because they acknowledge it.
    */
   mustSync: boolean;
 }

@@ -4,13 +4,13 @@ import { newMessage } from './message.ts';
 import type { Raft } from './raft.ts';
 import type { Message, Snapshot } from './types.ts';
 
-/* A follower's side of log replication: what the leader sends is taken in and answered. */
+/* The follower's side of log replication. */
 
 export function handleAppend(raft: Raft, message: Message): void {
   const { log } = raft;
   const response = newMessage('MsgAppResp', message.from);
   if (message.index < log.committed) {
-    // An old message: what is committed is the leader's in any case, so it may go on from there.
+    // A stale message. Committed entries always match the leader's, so it can continue from our commit index.
     response.index = log.committed;
     raft.send(response);
     return;
@@ -26,8 +26,8 @@ export function handleAppend(raft: Raft, message: Message): void {
     `${raft.id} rejected MsgApp after ${message.logTerm}/${message.index} from ${message.from}: ` +
       `it has term ${log.term(message.index) ?? 'none'} there`,
   );
-  // Where the logs may part, so that the leader need not try one index after the other. Beyond the leader's term at its
-  // index nothing in this log can match; see findNextProbe for the leader's half.
+  // Hint where the logs may diverge, so that the leader need not probe index by index. No entry of ours with a term above the
+  // message's logTerm can match. See handleAppendRejected for the leader's side.
   const hint = log.findConflictByTerm(Math.min(message.index, log.lastIndex()), message.logTerm);
   response.index = message.index;
   response.reject = true;
@@ -55,12 +55,12 @@ export function handleSnapshot(raft: Raft, message: Message): void {
   raft.send(response);
 }
 
-/** Begins anew from a snapshot: log and members. False when it brings nothing, or must not be taken. */
+/** Resets the log and members from a snapshot. Returns false if the snapshot is redundant or not acceptable. */
 function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   if (index <= raft.log.committed) return false;
   if (raft.role !== 'StateFollower') throw new RaftInvariantError(`a snapshot came to ${raft.id} in ${raft.role}`);
-  // Much rests on a member being among the members that it knows. learnersNext are all in votersOutgoing.
+  // Much of the code assumes that a member is in its own configuration. learnersNext is a subset of votersOutgoing.
   const isMember = [confState.voters, confState.learners, confState.votersOutgoing].some((ids) =>
     ids.includes(raft.id),
   );
@@ -69,7 +69,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
     return false;
   }
   if (raft.log.matchTerm(index, term)) {
-    // It has the entries already, and they are worth more than a snapshot; that they are committed is news.
+    // We already have these entries, so keep them and only advance the commit index.
     raft.log.commitTo(index);
     return false;
   }

@@ -6,17 +6,16 @@ import type { Progress } from './tracker/index.ts';
 import { type Entry, type NodeId, type Snapshot, StorageError } from './types.ts';
 
 /*
- * The leader's side of log replication (Raft, section 5.3). While it does not know where a follower's log parts from its
- * own it probes: one append at a time. Then it streams, without waiting for answers, within the window of Inflights. A
- * follower that needs what was compacted gets a snapshot.
+ * The leader's side of log replication (Raft, section 5.3). Until it knows where a follower's log diverges, it probes with one
+ * append at a time. Then it streams appends within the Inflights window. A follower that needs compacted entries gets a snapshot.
  */
 
-/** Sends what the member lacks, or an empty append that tells the commit index. Nothing while it is paused. */
+/** Sends the entries that the member lacks, or an empty append with the commit index. Does nothing while its flow is paused. */
 export function sendAppend(raft: Raft, to: NodeId): void {
   maybeSendAppend(raft, to, true);
 }
 
-/** The same; without sendIfEmpty only if there is something to send. True when a message went out. */
+/** Like sendAppend, but skips an empty append unless sendIfEmpty. Returns whether a message was sent. */
 export function maybeSendAppend(raft: Raft, to: NodeId, sendIfEmpty: boolean): boolean {
   const progress = raft.tracker.progress.get(to)!;
   if (progress.isPaused) return false;
@@ -25,7 +24,7 @@ export function maybeSendAppend(raft: Raft, to: NodeId, sendIfEmpty: boolean): b
   const prevTerm = raft.log.term(prevIndex);
   if (prevTerm === undefined) return maybeSendSnapshot(raft, to, progress);
 
-  // With a full window an empty append still goes out: should all that fills the window be lost, its answer empties it.
+  // With a full window, still send an empty append: if all in-flight messages were lost, its response frees the window.
   const isThrottled = progress.state === 'StateReplicate' && progress.inflights.isFull;
   const entries = isThrottled ? [] : raft.log.entries(progress.next, raft.config.maxSizePerMsg);
   if (entries === undefined) return maybeSendSnapshot(raft, to, progress);
@@ -43,7 +42,7 @@ export function maybeSendAppend(raft: Raft, to: NodeId, sendIfEmpty: boolean): b
 }
 
 function maybeSendSnapshot(raft: Raft, to: NodeId, progress: Progress): boolean {
-  // A snapshot is large: it waits until the member is there again.
+  // Snapshots are large, so do not send one to an inactive member.
   if (!progress.recentActive) return false;
   const snapshot = availableSnapshot(raft);
   if (snapshot === undefined) {
@@ -69,19 +68,18 @@ function availableSnapshot(raft: Raft): Snapshot | undefined {
   }
 }
 
-/** To every other member. */
 export function broadcastAppend(raft: Raft): void {
   for (const id of raft.tracker.progress.keys()) {
     if (id !== raft.id) sendAppend(raft, id);
   }
 }
 
-/** A heartbeat to every other member; with the context of a read, their answers confirm that read. */
+/** Sends a heartbeat to every other member. With a read's context, the responses confirm that read. */
 export function broadcastHeartbeat(raft: Raft, context: Uint8Array | undefined): void {
   for (const [id, progress] of raft.tracker.progress) {
     if (id === raft.id) continue;
     const message = newMessage('MsgHeartbeat', id);
-    // No more than what is known to match: beyond it the follower's entries may be others.
+    // Do not commit beyond the match index, where the follower's entries may differ.
     message.commit = Math.min(progress.match, raft.log.committed);
     if (context !== undefined) message.context = context;
     raft.send(message);
@@ -90,8 +88,8 @@ export function broadcastHeartbeat(raft: Raft, context: Uint8Array | undefined):
 }
 
 /**
- * Appends to the leader's own log, giving the entries their term and index. False, and nothing done, when that would
- * exceed maxUncommittedEntriesSize.
+ * Appends to the leader's log, assigning term and index. Returns false, changing nothing, if that would exceed
+ * maxUncommittedEntriesSize.
  */
 export function appendEntries(raft: Raft, proposed: readonly Entry[]): boolean {
   if (!increaseUncommittedBytes(raft, payloadBytes(proposed))) {
@@ -99,24 +97,24 @@ export function appendEntries(raft: Raft, proposed: readonly Entry[]): boolean {
     return false;
   }
   const after = raft.log.lastIndex();
-  // New objects: a proposal that the network brings twice is two entries.
+  // Copy the entries: a proposal that is delivered twice becomes two entries.
   const entries = proposed.map(({ type, data }, at) => ({ term: raft.term, index: after + 1 + at, type, data }));
   raft.log.append(entries);
-  // The leader counts its own copy only once it is on disk, so it answers itself as a follower would.
+  // The leader's own copy counts only once it is durable, so it acknowledges to itself like a follower.
   const ack = newMessage('MsgAppResp', raft.id);
   ack.index = after + entries.length;
   raft.send(ack);
   return true;
 }
 
-/** Commits what a majority has. True when that is more than before, and the others should be told. */
+/** Advances the commit index to what a majority has. Returns true if it moved and should be broadcast. */
 export function maybeCommit(raft: Raft): boolean {
   return raft.log.maybeCommit(raft.tracker.committed(), raft.term);
 }
 
 /**
- * One proposal may exceed the bound when nothing else is uncommitted, and what is empty always passes: the first entry of
- * a term and the leaving of a joint configuration must not be refused.
+ * One proposal may exceed the limit if nothing else is uncommitted. Empty entries always pass, because a term's first entry and
+ * leaving a joint configuration must not be rejected.
  */
 function increaseUncommittedBytes(raft: Raft, bytes: number): boolean {
   const total = raft.uncommittedBytes + bytes;
@@ -125,7 +123,7 @@ function increaseUncommittedBytes(raft: Raft, bytes: number): boolean {
   return true;
 }
 
-/** Entries were applied, so they are not uncommitted any more; some of them may never have been counted. */
+/** Call when entries are applied. Clamps at 0, since some of them may never have been counted. */
 export function reduceUncommittedBytes(raft: Raft, bytes: number): void {
   raft.uncommittedBytes = Math.max(0, raft.uncommittedBytes - bytes);
 }

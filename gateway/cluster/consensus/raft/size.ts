@@ -9,10 +9,7 @@ function varintBytes(value: number): number {
   return bytes;
 }
 
-/**
- * Bytes of an entry in the encoding of raftpb, which every size limit counts in. That encoding is the measure whatever
- * the wire uses, so that the limits act as they do in etcd.
- */
+/** An entry's size in raftpb encoding. All size limits use this measure, whatever the wire format, so that they behave as in etcd. */
 export function entryBytes(entry: Entry): number {
   const dataBytes = entry.data.length;
   // Three tags and the type, one byte each; empty data is not written.
@@ -26,17 +23,14 @@ export function entriesBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** Bytes of the data alone: what proposals are accounted by, since it stays the same when the term or index changes. */
+/** Size of the data alone. Used to account for proposals, since it does not depend on term or index. */
 export function payloadBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (let at = 0; at < entries.length; at++) bytes += entries[at]!.data.length;
   return bytes;
 }
 
-/**
- * How many of entries[from, to) fit in bytesMax, at least one: an entry above the limit has to pass too, or it would
- * stop the log for good.
- */
+/** How many of entries[from, to) fit in bytesMax. At least one, or an oversized entry would block the log forever. */
 export function countWithin(entries: readonly Entry[], from: number, to: number, bytesMax: number): number {
   if (bytesMax === NO_LIMIT || to - from <= 1) return to - from;
   let bytes = entryBytes(entries[from]!);

@@ -8,15 +8,15 @@ export interface BasicStatus {
   softState: SoftState;
   /** Index that the application has confirmed. */
   applied: number;
-  /** Whom the leader is handing over to; 0 for nobody. */
+  /** Target of a leadership transfer in progress, or 0. */
   leadTransferee: NodeId;
-  /** Reads refused since maxPendingReads were waiting. */
+  /** Reads dropped because maxPendingReads was reached. */
   readsDropped: number;
 }
 
 export interface Status extends BasicStatus {
   config: TrackerConfig;
-  /** Copies, and at the leader only: nobody else knows. */
+  /** Copies. Filled only at the leader. */
   progress: Map<NodeId, Progress>;
 }
 

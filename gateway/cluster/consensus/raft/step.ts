@@ -10,9 +10,9 @@ import { entriesBytes, payloadBytes } from './size.ts';
 import { becomeFollower } from './transitions.ts';
 import { type Entry, type Message, NONE, type Snapshot } from './types.ts';
 
-/** Takes in one message. What comes of it is in the messages, the log and the state of the member. */
+/** Handles one message, updating the member's state, log and outgoing messages. */
 export function step(raft: Raft, message: Message): RaftFault | undefined {
-  // Term 0 is a message within the member, or one of no term.
+  // Term 0 marks a local or forwarded message.
   if (message.term > raft.term) {
     if (!meetHigherTerm(raft, message)) return undefined;
   } else if (message.term !== 0 && message.term < raft.term) {
@@ -51,14 +51,14 @@ function stepRole(raft: Raft, message: Message): RaftFault | undefined {
   }
 }
 
-/** Steps into the message's term (Raft, section 5.1), unless that would disturb a leader. False when it is ignored. */
+/** Moves to the message's term (Raft, section 5.1), unless that would disrupt a live leader. Returns false if the message is ignored. */
 function meetHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message;
   if ((type === 'MsgVote' || type === 'MsgPreVote') && isInLease(raft) && !isTransferVote(message)) {
     raft.onLog?.('info', `${raft.id} ignored ${type} of ${from} at term ${term}: it hears of leader ${raft.lead}`);
     return false;
   }
-  // A pre-vote asks about a term that nobody is in yet, and a granted one answers for it.
+  // A pre-vote request or a granted response carries a future term, which we must not adopt.
   if (type === 'MsgPreVote' || (type === 'MsgPreVoteResp' && !message.reject)) return true;
   raft.onLog?.('info', `${raft.id} at term ${raft.term} received ${type} of higher term ${term} from ${from}`);
   const isLeaders = type === 'MsgApp' || type === 'MsgHeartbeat' || type === 'MsgSnap';
@@ -66,26 +66,27 @@ function meetHigherTerm(raft: Raft, message: Message): boolean {
   return true;
 }
 
-/** Whether it has heard of its leader for less than the shortest election timeout (Raft thesis, section 4.2.3). */
+/** Whether the leader was heard within the minimum election timeout (Raft thesis, section 4.2.3). */
 function isInLease(raft: Raft): boolean {
   return raft.config.checkQuorum && raft.lead !== NONE && raft.electionElapsed < raft.config.electionTick;
 }
 
-/** What comes from an earlier term is ignored, but some senders have to learn that they are behind. */
+/** Messages from an earlier term are ignored, but some senders must learn that they are behind. */
 function meetLowerTerm(raft: Raft, message: Message): void {
   const { type, term, from } = message;
   if ((raft.config.checkQuorum || raft.config.preVote) && (type === 'MsgHeartbeat' || type === 'MsgApp')) {
-    // This member's term is ahead, by an election that it could not win. With these two options its requests for votes
-    // are not listened to, so without this answer it would stay shut out: it makes the leader step down.
+    // Our term is ahead because of an election that we could not win. With these options our vote requests are ignored, so we
+    // would stay shut out. This response makes the leader step down.
     raft.send(newMessage('MsgAppResp', from));
   } else if (type === 'MsgPreVote') {
-    // Else a group could hang in which the one with the higher term has the shorter log, as after an upgrade to pre-votes.
+    // Reject explicitly, or a group could deadlock when the member with the higher term has the shorter log, e.g. after enabling
+    // pre-vote.
     const response = newMessage('MsgPreVoteResp', from);
     response.term = raft.term;
     response.reject = true;
     raft.send(response);
   } else if (type === 'MsgStorageAppendResp' && message.snapshot !== undefined) {
-    // Its entries may have been overwritten since; see storage-messages. A snapshot is committed, whatever the term.
+    // The entries may have been overwritten since (see storage-messages.ts), but a snapshot is committed in any term.
     snapshotApplied(raft, message.snapshot);
   } else {
     raft.onLog?.('info', `${raft.id} at term ${raft.term} ignored ${type} of lower term ${term} from ${from}`);
@@ -93,8 +94,8 @@ function meetLowerTerm(raft: Raft, message: Message): void {
 }
 
 /**
- * One tick of the logical clock: elections and heartbeats come of these alone. It counts for `electionTicks` of the election timeout,
- * 1 or less: so a leader can be as patient with the others as they are with it, and yet send its heartbeats in time.
+ * Advances the logical clock, which drives elections and heartbeats. `electionTicks`, at most 1, is the tick's weight towards the
+ * election timeout. It lets a leader lengthen that timeout without slowing its heartbeats.
  */
 export function tick(raft: Raft, electionTicks = 1): void {
   raft.electionElapsed += electionTicks;
@@ -110,7 +111,7 @@ function tickLeader(raft: Raft): void {
   if (raft.electionElapsed >= raft.config.electionTick) {
     raft.electionElapsed = 0;
     if (raft.config.checkQuorum) step(raft, localMessage('MsgCheckQuorum', raft.id));
-    // A transfer that took an election timeout has failed; proposals are taken in again.
+    // A transfer that took a whole election timeout has failed; accept proposals again.
     raft.leadTransferee = NONE;
     leaveJointIfDue(raft);
   }
@@ -138,8 +139,8 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
 
 function leaveJointIfDue(raft: Raft): void {
   if (!raft.tracker.config.autoLeave || raft.log.applied < raft.pendingConfIndex || raft.role !== 'StateLeader') return;
-  // The joint configuration is in effect here, so it can be left. Dropped while leadership is handed over: then whoever
-  // leads next does it, or this one once that has come to nothing.
+  // The joint configuration is applied, so propose leaving it. During a leadership transfer the proposal is dropped; the next
+  // leader repeats it, or this one if the transfer fails.
   const leave = localMessage('MsgProp', raft.id);
   leave.entries = [{ term: 0, index: 0, type: 'EntryConfChangeV2', data: new Uint8Array(0) }];
   if (step(raft, leave) === undefined) raft.onLog?.('info', `${raft.id} leaves the joint configuration`);

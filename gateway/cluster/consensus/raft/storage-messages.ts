@@ -4,11 +4,11 @@ import type { Ready } from './ready.ts';
 import { type Entry, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type Message } from './types.ts';
 
 /*
- * The messages between a member and its own storage. Without asyncStorageWrites they are not sent, but the responses are
- * stepped by advance() all the same, so that there is one way only in which the core learns of its storage.
+ * Messages between a member and its local storage threads. Without asyncStorageWrites they are not sent, but advance() still
+ * steps the responses, so that the core learns about storage in only one way.
  */
 
-/** Tells the append thread what to write. It delivers the responses once that is on disk. */
+/** Builds the write request for the append thread, which delivers its responses once the write is durable. */
 export function storageAppend(raft: Raft, ready: Ready): Message {
   const message = newMessage('MsgStorageAppend', LOCAL_APPEND_THREAD);
   message.from = raft.id;
@@ -19,7 +19,7 @@ export function storageAppend(raft: Raft, ready: Ready): Message {
     message.commit = ready.hardState.commit;
   }
   if (ready.snapshot !== undefined) message.snapshot = ready.snapshot;
-  // Last the one that ends the unstable part: until then what the others ask about it is found in memory.
+  // The response that trims the unstable log goes last, so that the others can still read those entries from memory.
   message.responses = raft.messagesAfterAppend;
   if (needsStorageAppendResponse(raft, ready)) message.responses.push(storageAppendResponse(raft, ready));
   return message;
@@ -39,11 +39,10 @@ export function needsStorageAppendResponse(raft: Raft, ready: Ready): boolean {
 }
 
 /**
- * Says that the log is on disk as it ends now. Entries that are overwritten while they are being written, and then
- * overwritten by the very same ones of before, would make an old response look like the newest (an ABA problem: the disk
- * still has the middle ones to write). So it carries the term, and is ignored once that has changed. And so that the
- * unstable part does get confirmed, every response says so while there is one, not only that to the entries themselves: a
- * new term always writes its hard state.
+ * Confirms that the log is durable up to its current end. If entries being written are overwritten and then restored, an old
+ * response would look current while the intermediate write is still pending (the ABA problem). So the response carries the term
+ * and is ignored once the term changes. To guarantee progress, every response confirms the unstable log while there is one, even
+ * if its write had no entries; a new term always writes its hard state.
  */
 export function storageAppendResponse(raft: Raft, ready: Ready): Message {
   const message = newMessage('MsgStorageAppendResp', raft.id);
@@ -57,7 +56,7 @@ export function storageAppendResponse(raft: Raft, ready: Ready): Message {
   return message;
 }
 
-/** Tells the apply thread what to apply. Of no term: what is committed stays so. */
+/** Builds the request for the apply thread. It has no term, because committed entries stay committed. */
 export function storageApply(raft: Raft, committedEntries: Entry[]): Message {
   const message = newMessage('MsgStorageApply', LOCAL_APPLY_THREAD);
   message.from = raft.id;

@@ -18,7 +18,7 @@ export function becomeFollower(raft: Raft, term: number, lead: NodeId): void {
   raft.onLog?.('info', `${raft.id} became follower at term ${raft.term}`);
 }
 
-/** Changes neither the term nor the vote: nothing has happened yet that others would have to know of. */
+/** Changes neither the term nor the vote. */
 export function becomePreCandidate(raft: Raft): void {
   refuseFrom(raft, 'StateLeader', 'StatePreCandidate');
   raft.tracker.resetVotes();
@@ -43,9 +43,9 @@ export function becomeLeader(raft: Raft): void {
   const own = raft.tracker.progress.get(raft.id)!;
   own.becomeReplicate();
   own.recentActive = true;
-  // Somewhere in what is not applied there may be a change of the members; it is cheaper to wait than to look.
+  // The unapplied entries may contain a membership change. Waiting for all of them is cheaper than scanning.
   raft.pendingConfIndex = raft.log.lastIndex();
-  // Only with an entry of its own term can it commit those of earlier ones: Raft, section 5.4.2.
+  // A leader can commit entries of earlier terms only through one of its own: Raft, section 5.4.2.
   if (!appendEntries(raft, FIRST_OF_TERM)) throw new RaftInvariantError('the empty entry of a new term was refused');
   raft.onLog?.('info', `${raft.id} became leader at term ${raft.term}`);
 }

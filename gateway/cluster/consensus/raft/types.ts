@@ -1,14 +1,14 @@
 /*
- * The words of Raft as etcd's library has them (raftpb), so that its recorded cases and its readers find them again.
- * Terms, indexes and ids are whole numbers from 0 to 2^53 - 1; 0 stands for none.
+ * Raft types, named as in etcd's raftpb so that its test data and documentation apply. Terms, indexes and ids are integers from 0
+ * to 2^53 - 1; 0 means none.
  */
 
-/** Id of a member within its group, 1 or more. 0 stands for nobody. */
+/** A member's id within its group: 1 or more, or 0 for none. */
 export type NodeId = number;
 
 export const NONE: NodeId = 0;
 
-/** Pseudo-members of asynchronous storage: where MsgStorageAppend and MsgStorageApply go to. */
+/** Pseudo-ids of the local storage threads, the recipients of MsgStorageAppend and MsgStorageApply. */
 export const LOCAL_APPEND_THREAD: NodeId = Number.MAX_SAFE_INTEGER;
 export const LOCAL_APPLY_THREAD: NodeId = Number.MAX_SAFE_INTEGER - 1;
 
@@ -18,11 +18,11 @@ export interface Entry {
   term: number;
   index: number;
   type: EntryType;
-  /** Empty in the entry that a leader begins its term with. Never changed once it is in a log. */
+  /** Empty in a term's first entry. Immutable once in a log. */
   data: Uint8Array;
 }
 
-/** What has to be on disk before a message that depends on it is sent. */
+/** State that must be durable before any message that depends on it is sent. */
 export interface HardState {
   term: number;
   vote: NodeId;
@@ -36,7 +36,7 @@ export interface SoftState {
 
 export type Role = 'StateFollower' | 'StatePreCandidate' | 'StateCandidate' | 'StateLeader';
 
-/** The members of a group. votersOutgoing is not empty while a joint change is under way. */
+/** The members of a group. votersOutgoing is non-empty only during a joint change. */
 export interface ConfState {
   voters: NodeId[];
   learners: NodeId[];
@@ -81,7 +81,7 @@ export type ConfChangeTransition =
   | 'ConfChangeTransitionJointImplicit'
   | 'ConfChangeTransitionJointExplicit';
 
-/** Any number of changes at once, by joint consensus where it takes more than one (the entry type EntryConfChangeV2). */
+/** Any number of changes at once, using joint consensus for more than one (the entry type EntryConfChangeV2). */
 export interface ConfChangeV2 {
   transition: ConfChangeTransition;
   changes: ConfChangeSingle[];
@@ -114,7 +114,7 @@ export type MessageType =
   | 'MsgStorageApplyResp'
   | 'MsgForgetLeader';
 
-/** A message between members, or within one (MsgHup, MsgBeat, MsgStorage…). What a type does not use is 0, empty or absent. */
+/** A message between members, or a local one (MsgHup, MsgBeat, MsgStorage…). Unused fields are 0, empty or absent. */
 export interface Message {
   type: MessageType;
   to: NodeId;
@@ -124,14 +124,14 @@ export interface Message {
   index: number;
   entries: Entry[];
   commit: number;
-  /** Of MsgStorageAppend only, with `term` and `commit`. */
+  /** Used only by MsgStorageAppend, together with `term` and `commit`. */
   vote: NodeId;
   snapshot?: Snapshot;
   reject: boolean;
   rejectHint: number;
-  /** Of MsgVote and MsgPreVote of a leadership transfer, and the id of a ReadIndex request. */
+  /** Marks a vote request as a leadership transfer, or identifies a ReadIndex request. */
   context?: Uint8Array;
-  /** Messages to hand on when a MsgStorage… has been carried out. */
+  /** Messages to deliver once a MsgStorage… request is done. */
   responses?: Message[];
 }
 
@@ -142,8 +142,8 @@ export interface ReadState {
 }
 
 /**
- * The log as the core reads it: what the storage has taken, its end perhaps not yet on disk. Synchronous, so an
- * implementation keeps it in memory. Throws StorageError.
+ * Read access to the stored log, whose tail may not be durable yet. Synchronous, so implementations keep the log in memory.
+ * Throws StorageError.
  */
 export interface Storage {
   initialState(): { hardState: HardState; confState: ConfState };
@@ -152,7 +152,7 @@ export interface Storage {
   /** Term of the entry at that index, in [firstIndex - 1, lastIndex]. */
   term(index: number): number;
   lastIndex(): number;
-  /** Index of the first entry that is there; those below are in the snapshot. */
+  /** Index of the first available entry; earlier ones are in the snapshot. */
   firstIndex(): number;
   /** The newest snapshot. */
   snapshot(): Snapshot;
@@ -160,7 +160,7 @@ export interface Storage {
 
 export type StorageFault = 'compacted' | 'unavailable' | 'snapshotOutOfDate' | 'snapshotTemporarilyUnavailable';
 
-/** Not an error of the user's: the core asks and goes on by what the storage says. */
+/** An expected condition that the core handles, not a user-facing error. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
 

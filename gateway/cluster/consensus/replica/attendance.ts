@@ -1,9 +1,9 @@
 import type { NodeId, RawNode } from '../raft/index.ts';
 
-/** Whoever was silent for longer catches up by a snapshot. The large state that it has just been sent may keep it busy for that long. */
+/** A member silent for longer than this catches up by snapshot. Restoring a large snapshot can keep a member busy this long. */
 const AWAITED_TICKS = 200;
 
-/** Which of the others are there, be they behind. Raft forgets that at each check of the quorum. */
+/** Tracks which members are alive, even if lagging. Raft's own record is reset at every quorum check. */
 export class Attendance {
   readonly #heardAtTick = new Map<NodeId, number>();
 
@@ -11,12 +11,12 @@ export class Attendance {
     this.#heardAtTick.set(id, tick);
   }
 
-  /** Its process has ended. */
+  /** The member's process has exited. */
   left(id: NodeId): void {
     this.#heardAtTick.delete(id);
   }
 
-  /** Of a leader: the first entry that another member is to be sent next, of those that are there, or will be once they have the snapshot that is on its way. */
+  /** At a leader: the lowest index still to be sent to any member that is alive or receiving a snapshot. */
   awaitedIndex(raft: RawNode, tick: number): number {
     let index = Number.POSITIVE_INFINITY;
     raft.withProgress((id, { state, next }) => {

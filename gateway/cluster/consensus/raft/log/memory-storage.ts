@@ -15,11 +15,11 @@ function emptySnapshot(): Snapshot {
   return { metadata: { confState, index: 0, term: 0 }, data: new Uint8Array(0) };
 }
 
-/** A Storage in memory. What is durable underneath writes through to disk first and keeps one of these for reading. */
+/** In-memory Storage. A durable storage writes to disk first and keeps one of these for reads. */
 export class MemoryStorage implements Storage {
   #hardState: HardState = { term: 0, vote: NONE, commit: 0 };
   #snapshot: Snapshot = emptySnapshot();
-  /** The entry before the first: its index and term are known, itself is gone. */
+  /** Index and term of the last compacted entry. */
   #before = { index: 0, term: 0 };
   #entries: Entry[] = [];
 
@@ -31,7 +31,7 @@ export class MemoryStorage implements Storage {
     this.#hardState = hardState;
   }
 
-  /** Throws StorageError: compacted when low is not there any more, unavailable when it never was. */
+  /** Throws StorageError: compacted if `low` was compacted, unavailable if the log has no entries. */
   entries(low: number, high: number, bytesMax: number): Entry[] {
     if (low <= this.#before.index) throw new StorageError('compacted');
     if (high > this.lastIndex() + 1) {
@@ -63,7 +63,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** Replaces everything by a snapshot that was received. Throws StorageError snapshotOutOfDate for one that is not newer. */
+  /** Replaces all state with a received snapshot. Throws StorageError snapshotOutOfDate unless it is newer. */
   applySnapshot(snapshot: Snapshot): void {
     if (this.#snapshot.metadata.index >= snapshot.metadata.index) throw new StorageError('snapshotOutOfDate');
     this.#snapshot = snapshot;
@@ -84,7 +84,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** Drops the entries up to and including index. Throws StorageError compacted when they are gone already. */
+  /** Drops the entries up to and including index. Throws StorageError compacted if they are already gone. */
   compact(index: number): void {
     if (index <= this.#before.index) throw new StorageError('compacted');
     if (index > this.lastIndex()) {
@@ -95,9 +95,9 @@ export class MemoryStorage implements Storage {
     this.#before = { index, term };
   }
 
-  /** Puts the entries at their indexes, replacing what is there from the first of them on. They must not leave a gap. */
+  /** Appends entries, overwriting the log from the first entry's index on. They must not leave a gap. */
   append(entries: readonly Entry[]): void {
-    // What a snapshot covers by now is left out.
+    // Skip entries that a snapshot already covers.
     const known = entries.length === 0 ? 0 : Math.max(0, this.firstIndex() - entries[0]!.index);
     if (known >= entries.length) return;
     const from = entries[known]!.index;

@@ -4,19 +4,19 @@ import { type Entry, type Snapshot, type Storage, StorageError } from '../types.
 import { Unstable } from './unstable.ts';
 
 /**
- * The log as one: what the storage holds, and after it what it has not confirmed yet (`unstable`). Always
- * applied <= applying <= committed <= lastIndex.
+ * The whole log: the entries in storage, followed by the `unstable` ones not yet persisted. Invariant: applied <= applying <=
+ * committed <= lastIndex.
  */
 export class RaftLog {
   readonly storage: Storage;
   readonly unstable: Unstable;
-  /** Known to be on the disks of a majority. */
+  /** Highest index known to be durable on a majority. */
   committed: number;
-  /** Given to the application. */
+  /** Highest index delivered to the application. */
   applying: number;
-  /** Confirmed by the application. */
+  /** Highest index that the application has confirmed as applied. */
   applied: number;
-  /** Bound of what is given to the application and not confirmed, in bytes. */
+  /** Size limit for entries delivered to the application but not yet confirmed. */
   readonly #applyingBytesMax: number;
   #applyingBytes = 0;
   #applyingPaused = false;
@@ -45,7 +45,7 @@ export class RaftLog {
     return term;
   }
 
-  /** Undefined when the index is compacted or beyond the end. The one before the first still has a term. */
+  /** Undefined if the index is compacted or beyond the end. The term of firstIndex - 1 is still available. */
   term(index: number): number | undefined {
     const unstableTerm = this.unstable.term(index);
     if (unstableTerm !== undefined) return unstableTerm;
@@ -53,7 +53,7 @@ export class RaftLog {
     try {
       return this.storage.term(index);
     } catch (error) {
-      // The storage may compact between the question for its bounds and this one.
+      // The storage may have been compacted since the bounds check above.
       if (isFault(error, 'compacted') || isFault(error, 'unavailable')) return undefined;
       throw error;
     }
@@ -63,15 +63,15 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** Whether a log that ends in (term, index) is at least as complete as this one. Raft, section 5.4.1. */
+  /** Whether a log that ends in (term, index) is at least as up to date as this one. Raft, section 5.4.1. */
   isUpToDate(index: number, term: number): boolean {
     const lastTerm = this.lastTerm();
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
   }
 
   /**
-   * A follower takes entries that follow (prevTerm, prevIndex), and learns what is committed. Returns the index of the
-   * last of them, or undefined when this log has no such entry to follow.
+   * Appends a leader's entries after (prevTerm, prevIndex) and advances the commit index. Returns the index of the last entry, or
+   * undefined if this log has no such previous entry.
    */
   maybeAppend(prevIndex: number, prevTerm: number, entries: readonly Entry[], committed: number): number | undefined {
     if (!this.matchTerm(prevIndex, prevTerm)) return undefined;
@@ -88,7 +88,7 @@ export class RaftLog {
     return lastNew;
   }
 
-  /** Place of the first entry that this log does not have, or has with another term; the length when it has them all. */
+  /** Position of the first entry that is missing from this log or has another term; entries.length if there is none. */
   #findNews(entries: readonly Entry[]): number {
     for (let at = 0; at < entries.length; at++) {
       if (!this.matchTerm(entries[at]!.index, entries[at]!.term)) return at;
@@ -108,8 +108,8 @@ export class RaftLog {
   }
 
   /**
-   * The greatest index up to `index` whose term is at most `term` or unknown: the best guess at where two logs part,
-   * from one entry of the other. Its term is 0 when unknown.
+   * Estimates where two logs diverge: the greatest index up to `index` whose term is at most `term` or unknown. An unknown term
+   * is returned as 0.
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number } {
     for (let guess = index; guess > 0; guess--) {
@@ -120,14 +120,14 @@ export class RaftLog {
     return { index: 0, term: 0 };
   }
 
-  /** Commits what a majority has, if its last entry is of this term: Raft, section 5.4.2 and figure 8. */
+  /** Commits up to `index` only if that entry is from this term: Raft, section 5.4.2 and figure 8. */
   maybeCommit(index: number, term: number): boolean {
     if (index <= this.committed || term === 0 || !this.matchTerm(index, term)) return false;
     this.commitTo(index);
     return true;
   }
 
-  /** Never goes back. */
+  /** Never lowers the commit index. */
   commitTo(index: number): void {
     if (index <= this.committed) return;
     if (index > this.lastIndex()) {
@@ -138,7 +138,7 @@ export class RaftLog {
     this.committed = index;
   }
 
-  /** The application has confirmed everything up to index; bytes is the size of what it confirms by that. */
+  /** Records that the application has applied entries up to `index`, with a total size of `bytes`. */
   appliedTo(index: number, bytes: number): void {
     if (index > this.committed || index < this.applied) {
       throw new RaftInvariantError(`applied ${index} is out of [${this.applied}, ${this.committed}]`);
@@ -150,8 +150,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries up to index have been given to the application. Pauses at the bound, and also just below it when there was
-   * more to give: the next entry would not fit.
+   * Records that entries up to `index` were delivered to the application. Pauses delivery at the size limit, or just below it if
+   * the next entry did not fit.
    */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     if (index > this.committed) {
@@ -167,13 +167,13 @@ export class RaftLog {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }
 
-  /** A snapshot goes before entries, and the bound of what is being applied may stop them. */
+  /** False while a snapshot must be applied first, or while delivery is paused by the size limit. */
   hasNextCommittedEntries(allowUnstable: boolean): boolean {
     if (this.#applyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.applying < this.#appliableIndexMax(allowUnstable);
   }
 
-  /** Committed entries to give to the application. Those that the storage has not confirmed only if allowUnstable. */
+  /** Committed entries to deliver to the application. Includes entries not yet persisted only if allowUnstable. */
   nextCommittedEntries(allowUnstable: boolean): Entry[] {
     if (!this.hasNextCommittedEntries(allowUnstable)) return [];
     const low = this.applying + 1;
@@ -215,7 +215,7 @@ export class RaftLog {
     const roomBytes = bytesMax - entriesBytes(stable);
     if (roomBytes <= 0) return stable;
     const rest = limit(this.unstable.slice(offset, high), roomBytes);
-    // The one entry that always passes a limit is the first of all, and that is a stable one.
+    // `limit` always returns one entry, but only the very first entry of the result may exceed the size limit.
     if (rest.length === 1 && entriesBytes(rest) > roomBytes) return stable;
     return stable.concat(rest);
   }

@@ -2,8 +2,8 @@ import { RaftInvariantError } from '../errors.ts';
 import type { Entry, Snapshot } from '../types.ts';
 
 /**
- * The end of the log that the storage has not confirmed yet: entries from `offset` on, and a received snapshot that
- * comes before them. Entries below `offsetInProgress` have been given to the storage, those from it on have not.
+ * The tail of the log that is not yet persisted: entries from `offset` on, and any received snapshot that precedes them. Entries
+ * below `offsetInProgress` are being written.
  */
 export class Unstable {
   snapshot: Snapshot | undefined;
@@ -17,7 +17,7 @@ export class Unstable {
     this.offsetInProgress = offset;
   }
 
-  /** How many entries the storage has not confirmed, given to it or not. */
+  /** Number of entries not yet persisted, including those being written. */
   get length(): number {
     return this.#entries.length;
   }
@@ -33,7 +33,7 @@ export class Unstable {
     return this.snapshot?.metadata.index;
   }
 
-  /** Undefined when the index is not in here. */
+  /** Undefined if the index is outside the unstable part. */
   term(index: number): number | undefined {
     if (index >= this.offset) return this.#entries[index - this.offset]?.term;
     return this.snapshot?.metadata.index === index ? this.snapshot.metadata.term : undefined;
@@ -43,25 +43,25 @@ export class Unstable {
     return this.offset + this.#entries.length > this.offsetInProgress;
   }
 
-  /** The entries that the storage has not been given yet. */
+  /** The entries not yet submitted to storage. */
   nextEntries(): Entry[] {
     return this.hasNextEntries() ? this.#entries.slice(this.offsetInProgress - this.offset) : [];
   }
 
-  /** The snapshot, unless the storage has been given it. */
+  /** The snapshot, unless it was already submitted to storage. */
   nextSnapshot(): Snapshot | undefined {
     return this.#snapshotInProgress ? undefined : this.snapshot;
   }
 
-  /** All of it has been given to the storage. */
+  /** Marks all entries and the snapshot as submitted to storage. */
   acceptInProgress(): void {
     this.offsetInProgress = this.offset + this.#entries.length;
     if (this.snapshot !== undefined) this.#snapshotInProgress = true;
   }
 
   /**
-   * The storage has confirmed what ends in (term, index). Ignored when that entry is no longer here: it was overwritten
-   * while it was being written, and what overwrote it has to be confirmed for itself.
+   * Marks entries up to (term, index) as persisted. Ignored if that entry was overwritten during the write: its replacement needs
+   * its own confirmation.
    */
   stableTo(index: number, term: number): void {
     if (index < this.offset || this.term(index) !== term) return;
@@ -77,7 +77,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Begins anew after a received snapshot. */
+  /** Resets to a received snapshot. */
   restore(snapshot: Snapshot): void {
     this.offset = snapshot.metadata.index + 1;
     this.offsetInProgress = this.offset;
@@ -86,11 +86,11 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Puts the entries at their indexes; what was there from the first of them on goes. */
+  /** Appends entries, overwriting the log from the first entry's index on. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = entries[0]!.index;
     if (from <= this.offset) {
-      // Entries that the storage has confirmed are replaced as well, so it is given these again.
+      // This also replaces persisted entries, so all the new ones must be written.
       this.offset = from;
       this.offsetInProgress = from;
       this.#entries = [];

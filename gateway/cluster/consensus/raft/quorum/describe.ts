@@ -1,7 +1,7 @@
 import type { NodeSet } from './node-set.ts';
 import type { AckedIndex } from './types.ts';
 
-/** Draws what each voter has acknowledged; "?" where nothing was heard. The form is the one of etcd's recorded cases. */
+/** Draws each voter's acknowledged index, with "?" if unknown, in the format of etcd's test data. */
 export function describeProgress(voters: NodeSet, ackedIndex: AckedIndex): string {
   if (voters.size === 0) return '<empty majority quorum>';
   const width = voters.size;

@@ -5,8 +5,8 @@ import { NodeSet } from './node-set.ts';
 import type { AckedIndex, VoteResult } from './types.ts';
 
 /**
- * Two sets of voters that both have to agree, while the members change from the one to the other (section 4.3 of Ongaro's
- * thesis). Outside of a change the outgoing one is empty. After etcd-io/raft, quorum/joint.go.
+ * Two sets of voters that both need a majority during a membership change (section 4.3 of Ongaro's thesis). Otherwise the
+ * outgoing set is empty. Based on etcd-io/raft, quorum/joint.go.
  */
 export class JointConfig {
   readonly incoming: MajorityConfig;
@@ -17,7 +17,7 @@ export class JointConfig {
     this.outgoing = new MajorityConfig(outgoing);
   }
 
-  /** True while the members change. */
+  /** True during a joint membership change. */
   get isJoint(): boolean {
     return this.outgoing.size > 0;
   }
@@ -36,7 +36,7 @@ export class JointConfig {
     return Math.min(this.incoming.committedIndex(ackedIndex), this.outgoing.committedIndex(ackedIndex));
   }
 
-  /** Won when both halves are, lost when one is. */
+  /** Won if both halves are won, lost if either is lost. */
   voteResult(votes: ReadonlyMap<NodeId, boolean>): VoteResult {
     const incoming = this.incoming.voteResult(votes);
     const outgoing = this.outgoing.voteResult(votes);

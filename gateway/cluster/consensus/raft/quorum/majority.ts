@@ -4,8 +4,8 @@ import { NodeSet } from './node-set.ts';
 import type { AckedIndex, VoteResult } from './types.ts';
 
 /**
- * Voters of which more than half decide. The empty set agrees with everything, so that a joint configuration whose other
- * half is empty decides as its one half does. After etcd-io/raft, quorum/majority.go.
+ * A set of voters that decides by majority. The empty set approves everything, so that a joint configuration with an empty half
+ * behaves like its other half. Based on etcd-io/raft, quorum/majority.go.
  */
 export class MajorityConfig extends NodeSet {
   /** The highest index that more than half of the voters have. Infinity without voters. */
@@ -17,7 +17,7 @@ export class MajorityConfig extends NodeSet {
     return acked[this.size >> 1]!;
   }
 
-  /** What the votes so far (true is yes) come to; a voter that is not in the map may still vote either way. */
+  /** The result of the votes so far (true is yes). Voters missing from the map may still vote either way. */
   voteResult(votes: ReadonlyMap<NodeId, boolean>): VoteResult {
     if (this.size === 0) return 'VoteWon';
     let yes = 0;
@@ -32,7 +32,7 @@ export class MajorityConfig extends NodeSet {
     return yes + missing >= quorum ? 'VotePending' : 'VoteLost';
   }
 
-  /** Several lines for a person: a bar per voter, longer the more voters it is ahead of. */
+  /** A text chart with one bar per voter, as long as the number of voters that it is ahead of. */
   describe(ackedIndex: AckedIndex): string {
     return describeProgress(this, ackedIndex);
   }

@@ -1,7 +1,7 @@
 import type { NodeId } from '../types.ts';
 
-/** The index up to which a member is known to have the log; undefined where nothing was heard of it. */
+/** The highest log index that a member has acknowledged; undefined if unknown. */
 export type AckedIndex = (id: NodeId) => number | undefined;
 
-/** Lost: no quorum of yes can come together any more. */
+/** VoteLost: a majority of yes votes is no longer possible. */
 export type VoteResult = 'VotePending' | 'VoteLost' | 'VoteWon';

@@ -1,18 +1,18 @@
 import { JointConfig, NodeSet } from '../quorum/index.ts';
 import type { NodeId } from '../types.ts';
 
-/** Who the members are. */
+/** The group's membership. */
 export interface TrackerConfig {
   readonly voters: JointConfig;
-  /** A joint configuration is left as soon as it is committed, without being asked. */
+  /** Leave a joint configuration automatically once it is committed. */
   readonly autoLeave: boolean;
-  /** Get the log and have no vote. No voter of either half is among them. */
+  /** Members that receive the log but do not vote. Disjoint from both sets of voters. */
   readonly learners: NodeSet;
-  /** Voters of the outgoing half that become learners when it is left; until then they are voters and nothing else. */
+  /** Outgoing voters that become learners when the joint configuration is left. Until then they are only voters. */
   readonly learnersNext: NodeSet;
 }
 
-/** What is given, all else empty. The sets are copied. */
+/** Builds a config from copies of the given sets; the rest are empty. */
 export function trackerConfig(
   members: {
     voters?: Iterable<NodeId>;
@@ -30,7 +30,7 @@ export function trackerConfig(
   };
 }
 
-/** One line as etcd's log has it, for example "voters=(1 2 3)&&(1) learners=(4) autoleave". */
+/** One line in etcd's log format, for example "voters=(1 2 3)&&(1) learners=(4) autoleave". */
 export function describeConfig(config: TrackerConfig): string {
   return [
     `voters=${config.voters}`,

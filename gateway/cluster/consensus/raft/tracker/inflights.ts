@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../../../core/errors/index.ts';
 
 /**
- * The appends on their way to one follower, oldest first. A leader that finds it full sends no more entries until one is
- * acknowledged, which bounds what a slow follower makes it hold. After etcd-io/raft, tracker/inflights.go.
+ * The appends in flight to one follower, oldest first. When it is full, the leader sends no more entries until one is
+ * acknowledged, which limits the memory that a slow follower costs. Based on etcd-io/raft, tracker/inflights.go.
  */
 export class Inflights {
   readonly #messagesMax: number;
@@ -10,7 +10,7 @@ export class Inflights {
   readonly #sent: { lastIndex: number; bytes: number }[] = [];
   #bytes = 0;
 
-  /** bytesMax 0 is no limit. The message that goes beyond bytesMax is the last one that fits. */
+  /** bytesMax 0 means no limit. The last message may exceed bytesMax. */
   constructor(messagesMax: number, bytesMax: number) {
     this.#messagesMax = messagesMax;
     this.#bytesMax = bytesMax;
@@ -24,14 +24,14 @@ export class Inflights {
     return this.#sent.length >= this.#messagesMax || (this.#bytesMax > 0 && this.#bytes >= this.#bytesMax);
   }
 
-  /** A message was sent whose last entry has that index; indexes only rise. Throws INTERNAL when full. */
+  /** Records a sent message by its last index, which must increase. Throws INTERNAL when full. */
   add(lastIndex: number, bytes: number): void {
     if (this.isFull) throw new LatticeError('INTERNAL', `append to index ${lastIndex} sent beyond the window`);
     this.#sent.push({ lastIndex, bytes });
     this.#bytes += bytes;
   }
 
-  /** The follower has the log up to that index: every message that ends there or below has arrived. */
+  /** Frees all messages that end at or below the acknowledged index. */
   freeUpTo(index: number): void {
     let freed = 0;
     for (const message of this.#sent) {

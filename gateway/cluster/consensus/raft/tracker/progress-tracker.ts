@@ -4,23 +4,20 @@ import { type TrackerConfig, trackerConfig } from './config.ts';
 import { Inflights } from './inflights.ts';
 import { Progress, type ProgressMap } from './progress.ts';
 
-/** Who the members are and how far each has got. They change together. */
+/** The configuration and each member's progress, which are always replaced together. */
 export interface Members {
   readonly config: TrackerConfig;
   readonly progress: ProgressMap;
 }
 
-/**
- * The members, how far each has got, and the votes of the election that is under way.
- * After etcd-io/raft, tracker/tracker.go.
- */
+/** Tracks the members, their replication progress and the votes of the current election. Based on etcd-io/raft, tracker/tracker.go. */
 export class ProgressTracker {
   #members: Members = { config: trackerConfig(), progress: new Map() };
   readonly #inflightMessagesMax: number;
   readonly #inflightBytesMax: number;
   readonly #votes = new Map<NodeId, boolean>();
 
-  /** The bounds of the appends on their way to one member; bytes 0 is no limit. */
+  /** Limits for the appends in flight to one member; 0 bytes means no limit. */
   constructor(inflightMessagesMax: number, inflightBytesMax: number) {
     this.#inflightMessagesMax = inflightMessagesMax;
     this.#inflightBytesMax = inflightBytesMax;
@@ -38,7 +35,7 @@ export class ProgressTracker {
     this.#members = members;
   }
 
-  /** Forgets what the members have, as a term begins: all but `self` are probed from the end of the own log. */
+  /** Resets progress for a new term: all members but `self` are probed from the end of our log. */
   resetProgress(self: NodeId, lastIndex: number): void {
     const fresh = new Map<NodeId, Progress>();
     for (const [id, { isLearner }] of this.progress) {
@@ -71,17 +68,17 @@ export class ProgressTracker {
     };
   }
 
-  /** True when one member decides alone. */
+  /** Whether there is only one voter. */
   get isSingleton(): boolean {
     return this.config.voters.incoming.size === 1 && !this.config.voters.isJoint;
   }
 
-  /** The highest index that is committed as far as the acknowledgements tell. Infinity without voters. */
+  /** The highest index acknowledged by a quorum. Infinity without voters. */
   committed(): number {
     return this.config.voters.committedIndex((id) => this.progress.get(id)?.match);
   }
 
-  /** True when enough voters to decide were heard of since the last check. */
+  /** Whether a quorum of voters has been active since the last check. */
   quorumActive(): boolean {
     const heard = new Map<NodeId, boolean>();
     for (const [id, member] of this.progress) {
@@ -90,7 +87,7 @@ export class ProgressTracker {
     return this.config.voters.voteResult(heard) === 'VoteWon';
   }
 
-  /** Of both halves, in the order of the ids. */
+  /** The voters of both halves, sorted by id. */
   voterNodes(): NodeId[] {
     return this.config.voters.ids().sorted();
   }
@@ -99,7 +96,7 @@ export class ProgressTracker {
     this.#votes.clear();
   }
 
-  /** The first vote of a member counts. */
+  /** Only a member's first vote counts. */
   recordVote(id: NodeId, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
@@ -108,7 +105,7 @@ export class ProgressTracker {
     let granted = 0;
     let rejected = 0;
     for (const [id, vote] of this.#votes) {
-      // A member that has left since, or has become a learner, is not counted.
+      // Skip members that have since been removed or demoted to learner.
       if (this.progress.get(id)?.isLearner !== false) continue;
       if (vote) granted++;
       else rejected++;

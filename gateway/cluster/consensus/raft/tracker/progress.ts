@@ -3,8 +3,8 @@ import type { NodeId } from '../types.ts';
 import type { Inflights } from './inflights.ts';
 
 /**
- * Probe: one append, then wait for what the follower says. Replicate: one append after the other, `next` running ahead of
- * what is acknowledged. Snapshot: nothing until the snapshot has arrived or failed.
+ * Probe: send one append and wait for the response. Replicate: stream appends, with `next` ahead of the acknowledgements.
+ * Snapshot: send nothing until the snapshot has arrived or failed.
  */
 export type ProgressState = 'StateProbe' | 'StateReplicate' | 'StateSnapshot';
 
@@ -16,22 +16,22 @@ export interface ProgressOptions {
   recentActive: boolean;
 }
 
-/** What a leader knows of one member's log. After etcd-io/raft, tracker/progress.go. */
+/** The leader's view of one member's log. Based on etcd-io/raft, tracker/progress.go. */
 export class Progress {
-  /** The follower's log is known to be the leader's up to here. match < next always. */
+  /** Highest index at which the follower's log is known to match the leader's. Always below `next`. */
   match: number;
   /** Index of the next entry to send. */
   next: number;
   state: ProgressState = 'StateProbe';
   /** In StateSnapshot the index of the snapshot that was sent, else 0. */
   pendingSnapshot = 0;
-  /** Something was heard of the member since the last check of the quorum. */
+  /** Whether the member has responded since the last quorum check. */
   recentActive: boolean;
-  /** No more appends until an answer or a heartbeat's answer comes. */
+  /** Appends are paused until an append or heartbeat response arrives. */
   msgAppFlowPaused = false;
   isLearner: boolean;
   readonly inflights: Inflights;
-  /** Highest commit index that is on its way or there. */
+  /** Highest commit index sent to the follower. */
   #sentCommit = 0;
 
   constructor({ match, next, inflights, isLearner, recentActive }: ProgressOptions) {
@@ -42,7 +42,7 @@ export class Progress {
     this.recentActive = recentActive;
   }
 
-  /** A copy that shares the window of messages on their way. */
+  /** The copy shares `inflights`. */
   clone(): Progress {
     const copy = new Progress(this);
     copy.state = this.state;
@@ -52,7 +52,7 @@ export class Progress {
     return copy;
   }
 
-  /** Goes on after the snapshot where one was sent, else after what is known to match. */
+  /** Probes from after the snapshot if one was sent, otherwise from after `match`. */
   becomeProbe(): void {
     const arrived = this.state === 'StateSnapshot' ? this.pendingSnapshot : 0;
     this.#become('StateProbe');
@@ -90,9 +90,9 @@ export class Progress {
     }
   }
 
-  /** True when sending that commit index may let the follower commit more than it was told before. */
+  /** Whether sending this commit index could advance the follower's commit index. */
   canBumpCommit(index: number): boolean {
-    // It cannot commit beyond next - 1, so once that was sent a higher index brings nothing.
+    // The follower cannot commit beyond next - 1, so once that was sent a higher index has no effect.
     return index > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
 
@@ -100,7 +100,7 @@ export class Progress {
     this.#sentCommit = commit;
   }
 
-  /** The follower has acknowledged that index. False when that was known. */
+  /** Records an acknowledged index. Returns false if it is not new. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -110,8 +110,8 @@ export class Progress {
   }
 
   /**
-   * The follower has refused an append after the entry `rejected`; `matchHint` is where the logs may meet. Lowers `next`.
-   * False when the answer is an old one.
+   * Lowers `next` after the follower rejected an append following index `rejected`. `matchHint` is where the logs may match.
+   * Returns false for a stale rejection.
    */
   maybeDecrTo(rejected: number, matchHint: number): boolean {
     if (this.state === 'StateReplicate') {
@@ -120,7 +120,7 @@ export class Progress {
       this.#sentCommit = Math.min(this.#sentCommit, this.next - 1);
       return true;
     }
-    // One append at a time is on its way here, so an answer to another one is old.
+    // Only one append is in flight while probing, so a rejection of any other is stale.
     if (this.next - 1 !== rejected) return false;
     this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1);
     this.#sentCommit = Math.min(this.#sentCommit, this.next - 1);
@@ -133,7 +133,7 @@ export class Progress {
     return this.state === 'StateSnapshot' || this.msgAppFlowPaused;
   }
 
-  /** One line as etcd's status has it, for example "StateReplicate match=11 next=15 paused inflight=3[full]". */
+  /** One line in etcd's status format, for example "StateReplicate match=11 next=15 paused inflight=3[full]". */
   toString(): string {
     const { count, isFull } = this.inflights;
     return [
@@ -154,7 +154,7 @@ export class Progress {
   }
 }
 
-/** In the order of the ids: whoever builds one keeps to it, since messages go out in this order. */
+/** Must be sorted by id, because messages are sent in iteration order. */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
 
 /** One line per member. */
