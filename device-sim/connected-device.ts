@@ -86,7 +86,11 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   const link =
     shared.createLink?.(plan, events) ?? linkOf(plan, index, { ...shared, random: random.fork('link'), login }, events);
   const device = new SimDevice({
-    ...{ plan, boot, link, clock, stats },
+    plan,
+    boot,
+    link,
+    clock,
+    stats,
     stamp: () => clocks.stamp(plan.id),
     queueReadingsMax: queueReadingsMax(scenario, shared.devices),
     windowMax: scenario.windowMax,
@@ -98,9 +102,14 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   const updates =
     scenario.updates &&
     new SimUpdates({
-      ...{ config: scenario.updates, trustedKeys: () => login.releaseKeys, clock },
-      ...{ device: plan.id, account: login },
-      ...{ random: random.fork('updates'), acknowledged: () => device.acknowledged, isUp: () => link.isUp },
+      config: scenario.updates,
+      trustedKeys: () => login.releaseKeys,
+      clock,
+      device: plan.id,
+      account: login,
+      random: random.fork('updates'),
+      acknowledged: () => device.acknowledged,
+      isUp: () => link.isUp,
       tls: scenario.brokers.every(isTlsUrl) ? shared.tls : undefined,
       onStarted: () => shadow?.linkUp(),
       onChange: () => shadow?.report(),
@@ -120,7 +129,15 @@ function linkOf(
   const { scenario, clock, random, tls, clocks, gate, network } = shared;
   const { site, brokers, shadows, commands } = scenario;
   return new DeviceLink({
-    ...{ site, brokers, tls, clock, random, gate, events, device: plan.id, meta: plan.meta },
+    site,
+    brokers,
+    tls,
+    clock,
+    random,
+    gate,
+    events,
+    device: plan.id,
+    meta: plan.meta,
     ownBroker: index % brokers.length,
     login: shared.login,
     foreign: plan.dialect?.topics(plan.id),

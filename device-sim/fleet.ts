@@ -110,7 +110,10 @@ class RunningFleet implements Fleet {
     this.#deps = deps;
     this.#startedMs = deps.clock.monotonicMs();
     this.#clocks = new FleetClocks({
-      ...{ time: scenario.time, plans, clock: deps.clock, random: deps.random.fork('clocks') },
+      time: scenario.time,
+      plans,
+      clock: deps.clock,
+      random: deps.random.fork('clocks'),
       publish: (device, payload) => this.#links.get(device)?.publish('time', payload, { qos: 0 }),
     });
     if (scenario.phases.some(({ network }) => network !== undefined)) {
@@ -120,8 +123,16 @@ class RunningFleet implements Fleet {
     if (deps.isChecked) this.#subscriber = this.#createSubscriber();
     const { clock, random, ca, cert, key, onProblem, createLink } = deps;
     const shared: Shared = {
-      ...{ scenario, clock, random, tls: { ca, cert, key }, onProblem, createLink, devices: plans.length },
-      ...{ stats: this.#stats, clocks: this.#clocks, network: this.#network },
+      scenario,
+      clock,
+      random,
+      tls: { ca, cert, key },
+      onProblem,
+      createLink,
+      devices: plans.length,
+      stats: this.#stats,
+      clocks: this.#clocks,
+      network: this.#network,
       gate: new ConnectGate(scenario.connectConcurrencyMax),
       mayProduce: () => this.#mayProduce(),
       onProduced: () => {
@@ -236,7 +247,11 @@ class RunningFleet implements Fleet {
     this.#stats.arrivals = arrivals;
     const clientId = `lattice-sim-${bootId(random.fork('subscriber'))}`;
     return new Subscriber({
-      ...{ site, brokers, clientId, tls: { ca, cert, key }, clock },
+      site,
+      brokers,
+      clientId,
+      tls: { ca, cert, key },
+      clock,
       filters: this.#scenario.fleets.flatMap(({ dialect }) => DIALECTS[dialect]?.topics('+').state ?? []),
       ...subscriberCredentials(this.#scenario, clientId),
       onMessage: (topic, payload) => arrivals.arrived(topic, payload, clock.monotonicMs(), this.#stats.now),

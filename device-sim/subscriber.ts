@@ -112,7 +112,10 @@ export class Subscriber {
     // Each attempt goes to the next broker; the session is forgotten where it was last.
     const broker = brokers[(clean ? Math.max(0, this.#attempts - 1) : this.#attempts++) % brokers.length] as string;
     const options: IClientOptions = {
-      ...{ clientId, protocolVersion: 4, reconnectPeriod: 0, connectTimeout: CONNECT_TIMEOUT_MS },
+      clientId,
+      protocolVersion: 4,
+      reconnectPeriod: 0,
+      connectTimeout: CONNECT_TIMEOUT_MS,
       // See DeviceLink: 10 MB, and for all clients of the process.
       writeCache: false,
       ...(clean === undefined ? {} : { clean }),

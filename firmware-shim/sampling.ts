@@ -45,12 +45,15 @@ export class Sampling {
     this.#names = names;
     this.#doneMs = clock.monotonicMs();
     this.#sensors = new Sensors({
-      ...{ fs, clock, names },
+      fs,
+      clock,
+      names,
       isEnabled: (driver) => config.drivers[driver],
       onLate: (driver, sensor) => log.warn({ driver, sensor }, 'sensors are not responding; marked unavailable'),
     });
     this.#inputs = new GpioInputs({
-      ...{ lines: config.gpio.inputs, clock },
+      lines: config.gpio.inputs,
+      clock,
       onChange: () => this.#record(this.#inputs.values),
       onFault: (input, error) => log.warn({ input, err: messageOf(error) }, 'a GPIO line cannot be read'),
     });

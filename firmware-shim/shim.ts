@@ -87,14 +87,22 @@ export async function startShim(
   };
   const account = await openShimLogin(config, logger);
   const time = await openShimTime(config, {
-    ...{ fs, readings: log, clock, random: random.fork('time'), log: logger, account },
+    fs,
+    readings: log,
+    clock,
+    random: random.fork('time'),
+    log: logger,
+    account,
     publish: (payload) => link.publish('time', payload, { qos: 0 }),
   });
   const live =
     config.buffer.wear === 'normal'
       ? undefined
       : await LiveReadings.open({
-          ...{ clock, timestamps: time.timestamps, boot: newBootId(random), windowMax: config.windowMax },
+          clock,
+          timestamps: time.timestamps,
+          boot: newBootId(random),
+          windowMax: config.windowMax,
           source: { site: config.site, device: config.device },
           link: {
             get isUp() {
@@ -114,13 +122,20 @@ export async function startShim(
     logger.warn({ reason }, 'could not read the saved shadow settings; requesting them again'),
   );
   const updater = await openShimUpdates(config, {
-    ...{ account, clock, log: logger, random: random.fork('updates'), restart: deps.restart },
+    account,
+    clock,
+    log: logger,
+    random: random.fork('updates'),
+    restart: deps.restart,
     tls: config.brokers.every(isTlsUrl) ? tls : undefined,
     acknowledged: () => publisher.acknowledged + (live?.acknowledged ?? 0),
     onChange: () => shadow.report(),
   });
   const sampling = await Sampling.open(config, {
-    ...{ fs, clock, log: logger, recorder },
+    fs,
+    clock,
+    log: logger,
+    recorder,
     settings: () => settings.current,
   });
   const shadow = new ShadowClient({
@@ -149,7 +164,11 @@ export async function startShim(
     ...(config.area === undefined ? {} : { area: config.area }),
   };
   const calls = await openShimCalls(config, {
-    ...{ clock, log: logger, fs, meta, recentLog },
+    clock,
+    log: logger,
+    fs,
+    meta,
+    recentLog,
     nowMs: () => time.timestamps.nowMs(),
     read: () => sampling.readNow(),
     answer: (reply) =>

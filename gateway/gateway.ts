@@ -139,7 +139,9 @@ class Gateway {
       publish: (topic, payload) => this.#client.publish(topic, payload, { qos: 0, retain: false }),
     });
     this.#fleet = new FleetParts({
-      ...{ config, deps, site: this.#site },
+      config,
+      deps,
+      site: this.#site,
       publish: (topic, payload) => this.#topics.publish(topic, payload),
       publishSurely: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
       buffer,
@@ -157,8 +159,15 @@ class Gateway {
       () => this.#client.localFeed,
     );
     this.#readings = new Readings({
-      ...{ config, deps, buffer, recovered, letters, meshClock: this.#site.meshClock },
-      ...{ stores: this.#copies, asked: asked.length, group: asGroup(this.#store) },
+      config,
+      deps,
+      buffer,
+      recovered,
+      letters,
+      meshClock: this.#site.meshClock,
+      stores: this.#copies,
+      asked: asked.length,
+      group: asGroup(this.#store),
       knowsTime: () => this.#site.knowsTime && !UNKNOWN_TIME.has(this.#site.timeTrust.doubt()),
       publish: async (topic, payload, retain, qos = 1) => {
         const isUnwanted = qos === 0 && !retain && this.#client.localFeed?.hasSubscribers(topic) === false;
@@ -178,7 +187,9 @@ class Gateway {
       beforeCommit: () => this.#shards?.watermarks.publish(),
     });
     this.#client = new MeshClient({
-      ...{ clock, log, random: random.fork('brokers') },
+      clock,
+      log,
+      random: random.fork('brokers'),
       brokers: brokersOf(config.broker),
       tls: config.tls,
       gatewayId: config.id,
@@ -206,7 +217,11 @@ class Gateway {
     await this.#openShards();
     this.#site.duties?.start();
     this.#alerts = createAlerts({
-      ...{ config: this.#config, deps: this.#deps, site: this.#site, fleet: this.#fleet, readings: this.#readings },
+      config: this.#config,
+      deps: this.#deps,
+      site: this.#site,
+      fleet: this.#fleet,
+      readings: this.#readings,
       stores: [this.#store, ...this.#copies.slice(this.#copies.length - this.#config.copies.length)],
       publish: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
       owns: (shard) => this.#owns(shard),
@@ -264,8 +279,11 @@ class Gateway {
 
   async #openShards(): Promise<void> {
     this.#shards = await ShardParts.open({
-      ...{ config: this.#config, deps: this.#deps, site: this.#site },
-      ...{ readings: this.#readings, client: this.#client },
+      config: this.#config,
+      deps: this.#deps,
+      site: this.#site,
+      readings: this.#readings,
+      client: this.#client,
     });
     if (this.#shards !== undefined) this.#client.setShards(this.#shards.service.wanted);
   }
@@ -274,13 +292,13 @@ class Gateway {
     const { http, tls } = this.#config;
     const { registry, replicator } = this.#readings;
     this.#inspector = new SiteInspector({
-      ...{
-        config: this.#config,
-        clock: this.#site.meshClock,
-        random: this.#deps.random.fork('trace'),
-        log: this.#deps.log,
-      },
-      ...{ watch: this.#readings.watch, feed: this.#feedClient, agreement: this.#site.agreement },
+      config: this.#config,
+      clock: this.#site.meshClock,
+      random: this.#deps.random.fork('trace'),
+      log: this.#deps.log,
+      watch: this.#readings.watch,
+      feed: this.#feedClient,
+      agreement: this.#site.agreement,
       owners: () =>
         this.#shards?.service.roles.entries.map(({ owner }) => owner) ??
         Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, this.#config.members)[0] ?? ''),
@@ -443,7 +461,9 @@ class Gateway {
       written: { ...this.#readings.recovered.tally.written },
       ...(sharding === undefined ? {} : { sharding }),
       buffer: {
-        ...{ readings: account.buffered, bytes: this.#buffer.bytes, lostPositions: lostPositions(this.#buffer) },
+        readings: account.buffered,
+        bytes: this.#buffer.bytes,
+        lostPositions: lostPositions(this.#buffer),
         givenUp: this.#readings.givenUp,
         ...(refusal === undefined ? {} : { refuses: refusal }),
       },

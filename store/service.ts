@@ -37,7 +37,9 @@ export async function startStore(
   const authenticator = new Authenticator({ ...config, clock });
   const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
   const engine = await openEngine({
-    ...{ dataDir: config.dataDir, clock, limits: config.limits },
+    dataDir: config.dataDir,
+    clock,
+    limits: config.limits,
     onRepaired: (file) => log.warn({ file }, 'repaired a damaged file; nothing was lost'),
     onClockAhead: (aheadMs) =>
       log.warn(

@@ -49,7 +49,10 @@ export async function chooseStore(
   if (options.storeOrg !== undefined && !hasBucket)
     throw new LatticeError('USAGE', `--store-org is for InfluxDB 2, but the driver of ${url} is ${driver}.`);
   const target = storeTargetSchema.parse({
-    ...{ driver: hasBucket ? 'influx' : driver, url, database: name, ...credentials },
+    driver: hasBucket ? 'influx' : driver,
+    url,
+    database: name,
+    ...credentials,
     ...(queryUrl !== undefined && { queryUrl }),
     ...(hasBucket && { bucket: name, ...(org !== undefined && { org }) }),
   });

@@ -19,8 +19,12 @@ export function shardRows({ map, gateways }: MeshShards): ShardRow[] {
   return map.shards.map(({ shard, owner, standBy, next }) => {
     const told = accounts.get(owner)?.find((each) => each.shard === shard);
     return {
-      ...{ shard, owner, standBy: standBy ?? null, next: next ?? null },
-      ...{ devices: told?.devices ?? null, lag: told?.account.buffered ?? null },
+      shard,
+      owner,
+      standBy: standBy ?? null,
+      next: next ?? null,
+      devices: told?.devices ?? null,
+      lag: told?.account.buffered ?? null,
     };
   });
 }

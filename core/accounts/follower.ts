@@ -59,8 +59,11 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     const url = brokers[attempt % brokers.length];
     if (url === undefined) return;
     const current = connectBroker(brokerUrlFor(options.tls, url), {
-      ...{ ...ownLogin(options, 'console', 'console'), clientId: '' },
-      ...{ reconnectPeriod: 0, keepalive: KEEPALIVE_S, connectTimeout: CONNECT_TIMEOUT_MS },
+      ...ownLogin(options, 'console', 'console'),
+      clientId: '',
+      reconnectPeriod: 0,
+      keepalive: KEEPALIVE_S,
+      connectTimeout: CONNECT_TIMEOUT_MS,
     });
     client = current;
     // A lock-out that was lifted while this process was disconnected leaves no retained message.

@@ -51,7 +51,10 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       name: id,
       kind: 'store',
       config: {
-        ...{ ...common, dataDir: join(dataDir, id), listen: { host: bindAddress, port }, database },
+        ...common,
+        dataDir: join(dataDir, id),
+        listen: { host: bindAddress, port },
+        database,
         credentials: storeCredentials(keys, id, [...members, ...layout.stores.map((store) => store.id)]),
         brokers: brokerUrls,
         ...(group === undefined ? {} : { group: { ...group, name: id } }),

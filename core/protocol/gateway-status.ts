@@ -97,7 +97,9 @@ export const gatewayStatusSchema = z.object({
    * nothing is taken in now.
    */
   buffer: z.object({
-    ...{ readings: count, bytes: count, lostPositions: count },
+    readings: count,
+    bytes: count,
+    lostPositions: count,
     givenUp: count.optional(),
     refuses: z.string().optional(),
   }),
@@ -108,7 +110,11 @@ export const gatewayStatusSchema = z.object({
   stores: z
     .array(
       z.object({
-        ...{ name: z.string(), isUp: z.boolean(), behind: count, rejected: count, missed: count },
+        name: z.string(),
+        isUp: z.boolean(),
+        behind: count,
+        rejected: count,
+        missed: count,
         rewrites: z.enum(['overwrites', 'keeps-both', 'unknown']).optional(),
         /** Why it is down. */
         fault: z.object({ code: z.string(), reason: z.string() }).optional(),
@@ -126,8 +132,14 @@ export const gatewayStatusSchema = z.object({
   repairs: z
     .array(
       z.object({
-        ...{ from: z.string(), to: z.string(), state: z.enum(['waits', 'compares', 'done', 'failed']) },
-        ...{ compared: count, differed: count, copied: count, refused: count, atMs: z.number().optional() },
+        from: z.string(),
+        to: z.string(),
+        state: z.enum(['waits', 'compares', 'done', 'failed']),
+        compared: count,
+        differed: count,
+        copied: count,
+        refused: count,
+        atMs: z.number().optional(),
         reason: z.string().optional(),
       }),
     )

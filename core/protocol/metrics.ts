@@ -22,8 +22,12 @@ export interface Metric {
 }
 
 const particulates = (label: string): Metric => ({
-  ...{ unit: 'ug/m3', label, symbol: 'µg/m³' },
-  ...{ haUnit: 'µg/m³', grafanaUnit: 'conμgm3', decimals: 1 },
+  unit: 'ug/m3',
+  label,
+  symbol: 'µg/m³',
+  haUnit: 'µg/m³',
+  grafanaUnit: 'conμgm3',
+  decimals: 1,
 });
 
 export const METRICS = {

@@ -61,7 +61,11 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
     for (const each of [panel, ...(panel.targets ?? [])]) Object.assign(each, { datasource });
   }
   const annotation = (state: 'firing' | 'resolved', iconColor: string) => ({
-    ...{ name: `Alerts ${state}`, datasource, enable: true, hide: false, iconColor },
+    name: `Alerts ${state}`,
+    datasource,
+    enable: true,
+    hide: false,
+    iconColor,
     ...dialect.alerts(state, spec.scope),
   });
   dashboard.annotations = { list: [annotation('firing', 'red'), annotation('resolved', 'green')] };

@@ -22,7 +22,9 @@ export interface NodePanels<Field extends string> {
 export function nodePanels<Field extends string>(dialect: Dialect, measurement: string): NodePanels<Field> {
   const of = (field: Field): Selection => ({ measurement, field, scope: ['site'], by: 'node' });
   const lines = (aggregate: 'mean' | 'rate', fields: Field[]) => ({
-    ...{ min: 0, width: 12, gapMs: GAP_MS.health },
+    min: 0,
+    width: 12,
+    gapMs: GAP_MS.health,
     targets: fields.map((field) =>
       dialect.series(aggregate, { ...of(field), ...(fields.length > 1 && { name: field }) }),
     ),

@@ -25,7 +25,9 @@ function say(message: FromPart): void {
 
 async function plan({ scenario, part, isChecked, tls }: Extract<ToPart, { type: 'plan' }>): Promise<void> {
   fleet = await createFleet(scenario, {
-    ...{ part, isChecked, ...tls },
+    part,
+    isChecked,
+    ...tls,
     onProblem: (device, { code, message }) => say({ type: 'problem', device, code, message }),
     onTruth: (truth) => say({ type: 'truth', truth }),
   });

@@ -40,7 +40,10 @@ export function truthOfFault(site: string, device: string, note: FaultNote, star
   const { kind, metric, fromMs, toMs } = note;
   const wallMs = (elapsedMs: number): number => Math.round(startWallMs + elapsedMs);
   return {
-    ...{ type: 'fault', site, device, kind },
+    type: 'fault',
+    site,
+    device,
+    kind,
     ...(metric === undefined ? {} : { metric }),
     fromMs: wallMs(fromMs),
     toMs: Number.isFinite(toMs) ? wallMs(toMs) : null,

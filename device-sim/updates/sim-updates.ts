@@ -76,7 +76,11 @@ export class SimUpdates {
     }
     const isSilent = this.#hasFault(state, 'silent');
     const updater = await Updater.open({
-      ...{ ...this.#options, random, program: config.program, gate: config, store: this.#releases },
+      ...this.#options,
+      random,
+      program: config.program,
+      gate: config,
+      store: this.#releases,
       acknowledged: isSilent ? () => 0 : this.#options.acknowledged,
       restart: () => {
         this.#starting = this.#restart();

@@ -7,9 +7,25 @@ import type { MetricName } from '../../core/protocol/index.ts';
 
 /** Factors from a sysfs unit to the unit of the metric. */
 const FACTORS = {
-  ...{ '°C': 1, 'm°C': 1e-3, '%': 1, 'm%': 1e-3, kPa: 10, lx: 1, 'µg/m³': 1, Ω: 1, index: 1, rpm: 1 },
-  ...{ mV: 1e-3, µV: 1e-6, mA: 1e-3, µA: 1e-6, mW: 1e-3, µW: 1e-6 },
-  ...{ '% by volume': 1e4, '10⁶ ppm': 1e6, '10⁹ ppb': 1e9 },
+  '°C': 1,
+  'm°C': 1e-3,
+  '%': 1,
+  'm%': 1e-3,
+  kPa: 10,
+  lx: 1,
+  'µg/m³': 1,
+  Ω: 1,
+  index: 1,
+  rpm: 1,
+  mV: 1e-3,
+  µV: 1e-6,
+  mA: 1e-3,
+  µA: 1e-6,
+  mW: 1e-3,
+  µW: 1e-6,
+  '% by volume': 1e4,
+  '10⁶ ppm': 1e6,
+  '10⁹ ppb': 1e9,
 };
 
 export type Quantity = readonly [metric: MetricName, unit: keyof typeof FACTORS | 'kPa or hPa'];
@@ -44,7 +60,10 @@ const range = (first: number, last: number): number[] => Array.from({ length: la
 const modelIn =
   (subsystem: SensorModel['subsystem']) =>
   (driver: string, addresses: number[], channels: Channels, more: Partial<SensorModel> = {}): SensorModel => ({
-    ...{ subsystem, driver, addresses, channels },
+    subsystem,
+    driver,
+    addresses,
+    channels,
     ...more,
   });
 const iio = modelIn('iio');

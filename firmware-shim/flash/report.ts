@@ -19,7 +19,10 @@ export async function report(
   if (labels !== undefined && !dryRun) await writeFile(labels, labelSheet(plans.map(({ identity }) => identity)));
   if (json) {
     const cards = plans.map(({ identity: { node, site, instance }, firstBoot, files }) => ({
-      ...{ node, site, instance, firstBoot },
+      node,
+      site,
+      instance,
+      firstBoot,
       files: files.map(({ path, content, isSecret }) => ({ path, bytes: content.byteLength, isSecret })),
     }));
     process.stdout.write(`${JSON.stringify({ target, dryRun, cards })}\n`);

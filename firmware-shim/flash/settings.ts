@@ -78,7 +78,9 @@ export async function identitiesOf(
   const isForeign = options.broker !== undefined && (options.siteKeyFile ?? options.passwordFile) !== undefined;
   const { brokers, ca } = cardTls(
     {
-      ...{ brokers: given, isWanted: options.tls !== false, ca: caIn(options.caFile) },
+      brokers: given,
+      isWanted: options.tls !== false,
+      ca: caIn(options.caFile),
       mesh: isForeign ? undefined : readableEndpoints(dataDir),
       isDirect: (url) => direct.has(url) || isAdvertised(url, dataDir),
     },
@@ -95,7 +97,14 @@ export async function identitiesOf(
     );
   }
   return names.map((node) => ({
-    ...{ node, site, brokers, ca, wifi, user, sshKeys, releaseKeys },
+    node,
+    site,
+    brokers,
+    ca,
+    wifi,
+    user,
+    sshKeys,
+    releaseKeys,
     password: passwordOf(node),
     instance: `lattice-${node}-${randomBytes(6).toString('hex')}`,
   }));

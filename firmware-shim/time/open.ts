@@ -115,7 +115,10 @@ function wayOf(
       return undefined;
     case 'mqtt': {
       const way = new MqttTime({
-        ...{ clock, random, onNote, servers: [device] },
+        clock,
+        random,
+        onNote,
+        servers: [device],
         publish: (_device, payload) => publish(payload),
       });
       return { clock: way.clock, stop: () => way.clock.stop(), heard: (payload) => way.heard(payload) };

@@ -27,8 +27,11 @@ export interface TimeLine {
 }
 
 const lineSchema = z.object({
-  ...{ atMs: z.number(), shownMs: z.number(), rate: z.number().min(0.99).max(1.01) },
-  ...{ uncertaintyMs: z.number().min(0), growthPpm: z.number().min(0) },
+  atMs: z.number(),
+  shownMs: z.number(),
+  rate: z.number().min(0.99).max(1.01),
+  uncertaintyMs: z.number().min(0),
+  growthPpm: z.number().min(0),
 });
 
 const lifeSchema = z.object({

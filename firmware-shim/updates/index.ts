@@ -35,7 +35,10 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
   const folder = folderOf(config, log);
   return Updater.open({
     ...rest,
-    ...{ program: updates.program, trustedKeys: () => deps.account.releaseKeys, gate: updates, restart },
+    program: updates.program,
+    trustedKeys: () => deps.account.releaseKeys,
+    gate: updates,
+    restart,
     device,
     store: {
       load: async () => asItRuns(await folder.load()),
@@ -53,7 +56,9 @@ export async function launch(config: UpdatesConfig, args: readonly string[], log
   // Only this file: the rest of the data folder is for the release to check, which may be newer than this program.
   await checkJsonVersion(join(config.dataDir, 'releases', 'state.json'));
   return launchRelease({
-    ...{ folder: folderOf(config, log), args, clock: systemClock },
+    folder: folderOf(config, log),
+    args,
+    clock: systemClock,
     // What is on trial gives up by itself; this is for one that cannot.
     trialMsMax: 2 * updates.withinMs,
     onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'release management failed'),

@@ -36,8 +36,11 @@ const savedSchema = z.object({
   provenVersion: z.int(),
   failed: z
     .object({
-      ...{ version: z.int(), attempt: z.int(), isReturned: z.boolean() },
-      ...{ code: z.string(), reason: z.string() },
+      version: z.int(),
+      attempt: z.int(),
+      isReturned: z.boolean(),
+      code: z.string(),
+      reason: z.string(),
     })
     .optional(),
 });

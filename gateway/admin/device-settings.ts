@@ -17,7 +17,15 @@ export function deviceSettings(
   const topic = meshTopic(site, device, 'state');
   return {
     connection: {
-      ...{ site, device, username: device, password, url, urls, host, port, topic },
+      site,
+      device,
+      username: device,
+      password,
+      url,
+      urls,
+      host,
+      port,
+      topic,
       ...(ca !== undefined && { tlsUrl: tlsUrlOf(url), tlsUrls: urls.map(tlsUrlOf), ca }),
     },
     setup: kind && kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired }),

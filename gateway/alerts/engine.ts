@@ -164,7 +164,10 @@ export class Engine {
     const active = activeAlerts(mirror, this.#options.clock.wallMs());
     const firing = active.filter(({ state }) => state === 'firing').length;
     return {
-      ...{ rules: mirror.rules.size, pending: active.length - firing, firing, deliveries: deliveriesOf(mirror) },
+      rules: mirror.rules.size,
+      pending: active.length - firing,
+      firing,
+      deliveries: deliveriesOf(mirror),
       unsent: this.#writer.unsent,
       discarded: this.#writer.discarded + this.watcher.untracked + this.#evaluator.untracked,
     };

@@ -72,17 +72,17 @@ export class QuorumAlarm {
   #firing({ id, name, when }: Rule, sinceMs: number): AlertNotification {
     const { site, clock } = this.#options;
     return {
-      ...{
-        id: `${id}-quorum-${sinceMs}`,
-        site,
-        rule: name,
-        when,
-        state: 'firing',
-        device: 'site',
-        devices: [],
-        count: 1,
-      },
-      ...{ sinceMs, atMs: Math.round(clock.wallMs()), summary: SUMMARIES.firing },
+      id: `${id}-quorum-${sinceMs}`,
+      site,
+      rule: name,
+      when,
+      state: 'firing',
+      device: 'site',
+      devices: [],
+      count: 1,
+      sinceMs,
+      atMs: Math.round(clock.wallMs()),
+      summary: SUMMARIES.firing,
     };
   }
 

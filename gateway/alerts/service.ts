@@ -89,8 +89,17 @@ export class AlertService {
     const rule = await this.#book.noteTest(name, by);
     const atMs = Math.floor(clock.wallMs());
     const notification: AlertNotification = {
-      ...{ id: `test-${this.#newId()}`, site, rule: name, when: rule.when, state: 'test', atMs, sinceMs: atMs },
-      ...{ device: 'site', devices: [], count: 0, summary: `This is a test of the rule ${name} (${rule.when})` },
+      id: `test-${this.#newId()}`,
+      site,
+      rule: name,
+      when: rule.when,
+      state: 'test',
+      atMs,
+      sinceMs: atMs,
+      device: 'site',
+      devices: [],
+      count: 0,
+      summary: `This is a test of the rule ${name} (${rule.when})`,
     };
     const results = targetsOf(rule).map((target) => {
       const destination = targets.labelOf(target, name);

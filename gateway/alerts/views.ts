@@ -23,8 +23,13 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
     for (const [device, { phase, end, sinceMs, firedAtMs, value }] of mirror.alertsOf(rule)) {
       if (phase === 'over' || end !== undefined) continue;
       active.push({
-        ...{ rule: rule.name, device, state: phase, sinceMs: Math.floor(sinceMs), value },
-        ...{ firedAtMs: firedAtMs && Math.floor(firedAtMs), isSilenced: isSilenced(rule, device, nowMs) },
+        rule: rule.name,
+        device,
+        state: phase,
+        sinceMs: Math.floor(sinceMs),
+        value,
+        firedAtMs: firedAtMs && Math.floor(firedAtMs),
+        isSilenced: isSilenced(rule, device, nowMs),
       });
     }
   }
@@ -45,7 +50,13 @@ export function historyOf({ events }: Mirror, query: HistoryQuery): AlertEvent[]
     .sort((a, b) => b.sequence - a.sequence)
     .slice(0, query.limit)
     .map(({ notification: { rule, device, state, atMs, value, count, summary }, isSilenced }) => ({
-      ...{ rule, device, state: state === 'firing' ? 'firing' : 'resolved' },
-      ...{ atMs, value, count, summary, isSilenced },
+      rule,
+      device,
+      state: state === 'firing' ? 'firing' : 'resolved',
+      atMs,
+      value,
+      count,
+      summary,
+      isSilenced,
     }));
 }

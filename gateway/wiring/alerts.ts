@@ -29,8 +29,17 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
   if (agreement === undefined || author === undefined || fleet.state === undefined) return undefined;
   const { delivery } = readings.recovered;
   const service = new AlertService({
-    ...{ site: config.site, gateway: config.id, keys: config, agreement, author, publish, stores },
-    ...{ clock, random: deps.random.fork('alerts'), log: deps.log, devices: fleet.state.devices },
+    site: config.site,
+    gateway: config.id,
+    keys: config,
+    agreement,
+    author,
+    publish,
+    stores,
+    clock,
+    random: deps.random.fork('alerts'),
+    log: deps.log,
+    devices: fleet.state.devices,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: site.timeTrust,
     detector: () => readings.alerts.detector,

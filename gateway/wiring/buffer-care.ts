@@ -43,7 +43,9 @@ export class BufferCare {
       onGivenUp: (givenUp) => logger.warn({ code, ...givenUp }, what),
     });
     this.#scrubber = new Scrubber({
-      ...{ log, clock, bytesPerSecond: config.buffer.scrubBytesPerSecond },
+      log,
+      clock,
+      bytesPerSecond: config.buffer.scrubBytesPerSecond,
       onDamage: (gap) => logger.error({ code: 'BUFFER_DAMAGED', ...gap }, ERROR_CODES.BUFFER_DAMAGED.what),
       onError: (error) => logger.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the buffer'),
     });

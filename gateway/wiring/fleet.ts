@@ -85,8 +85,14 @@ export class FleetParts implements DeviceNotes {
   async open(): Promise<void> {
     const { config, deps, site, buffer, takenPosition, owns } = this.#options;
     this.#state = await FleetState.open({
-      ...{ ...deps, config: config.state, site: config.site, name: config.id, dataDir: config.dataDir },
-      ...{ agreement: site.agreement, stamps: site.stamps, siteLink: this.#siteLink },
+      ...deps,
+      config: config.state,
+      site: config.site,
+      name: config.id,
+      dataDir: config.dataDir,
+      agreement: site.agreement,
+      stamps: site.stamps,
+      siteLink: this.#siteLink,
       isAlone: config.members.length === 1,
       isLowWear: config.buffer.wear === 'low',
       otherSites: otherSitesOf(config).map((other) => other.site),
@@ -194,10 +200,17 @@ export class FleetParts implements DeviceNotes {
     const { agreement, author, meshClock } = site;
     if (agreement === undefined || author === undefined) return;
     this.#shadows = new ShadowService({
-      ...{ site: config.site, shared, agreement, author, isOwner, publish: publishSurely },
+      site: config.site,
+      shared,
+      agreement,
+      author,
+      isOwner,
+      publish: publishSurely,
       otherSites: otherSitesOf(config).map((other) => other.site),
       isOffline: (of, device) => devices.get(of, device)?.availability === 'offline',
-      ...{ clock: meshClock, random: deps.random.fork('shadows'), log: deps.log },
+      clock: meshClock,
+      random: deps.random.fork('shadows'),
+      log: deps.log,
     });
     this.#shadows.start();
   }
@@ -208,7 +221,11 @@ export class FleetParts implements DeviceNotes {
     const shadows = this.#shadows?.shadows;
     if (agreement === undefined || sites === undefined || artifacts === undefined || shadows === undefined) return;
     this.#rollouts = new Rollouts({
-      ...{ group: agreement.coordinator, sites, artifacts, clock: meshClock, log: deps.log },
+      group: agreement.coordinator,
+      sites,
+      artifacts,
+      clock: meshClock,
+      log: deps.log,
       onLeadership: (listener) => agreement.onLeadership(listener),
       scope: `${config.site}/rollouts/${agreement.driver}`,
       outcomeOf: (device, plan, progress) => outcomeIn(shadows.records.reported(device).state, plan, progress),

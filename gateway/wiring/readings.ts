@@ -135,12 +135,16 @@ export class Readings {
     this.#options = options;
     this.#rewrites = new RewriteProbes(clock);
     const notices = new DeadLetters({
-      ...{ site: config.site, gatewayId: config.id, clock: meshClock, log },
+      site: config.site,
+      gatewayId: config.id,
+      clock: meshClock,
+      log,
       publish: (topic, payload) => publish(topic, payload, false),
       onLetter: (site) => devices.gatherer?.add(site, 'deadletters'),
     });
     this.watch = new PipelineWatch({
-      ...{ gateway: config.id, clock: meshClock },
+      gateway: config.id,
+      clock: meshClock,
       matcher: new DeviceMatcher(config.site, createInputRouter(config.inputs)),
       storesOf: (record) => this.replicator.storesOf(record),
       stores: () => this.replicator.status(),
@@ -158,7 +162,10 @@ export class Readings {
       },
     });
     this.discovery = new Discovery({
-      ...{ clock, registry: this.registry, softwareVersion: VERSION, form: config.discovery },
+      clock,
+      registry: this.registry,
+      softwareVersion: VERSION,
+      form: config.discovery,
       publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
       isInUse: options.isInUse,
       retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
@@ -171,7 +178,8 @@ export class Readings {
       },
     });
     this.alerts = new Alerts({
-      ...{ gatewayId: config.id, config: config.anomalies },
+      gatewayId: config.id,
+      config: config.anomalies,
       publish: (topic, payload) => publish(topic, payload, false),
     });
     this.#decoded = new DecodedPublisher({
@@ -184,7 +192,11 @@ export class Readings {
       {
         observer: this.watch,
         table: this.table,
-        ...{ clock: meshClock, knowsTime, buffer, dedupIndex, tally },
+        clock: meshClock,
+        knowsTime,
+        buffer,
+        dedupIndex,
+        tally,
         registry: liveStateSink({
           registry: this.registry,
           discovery: this.discovery,
@@ -212,7 +224,11 @@ export class Readings {
     );
     const owners = group && placedOwners(new Placement(group), asked, stores.length);
     this.replicator = new Replicator({
-      ...{ buffer, stores, clock: meshClock, random, latency: this.latency },
+      buffer,
+      stores,
+      clock: meshClock,
+      random,
+      latency: this.latency,
       start: recovered.replication,
       owners,
       handOffBytesMax: config.buffer.bytesMax / 2,
@@ -235,13 +251,25 @@ export class Readings {
       },
     });
     this.#progress = new ProgressSaver({
-      ...{ path: progressFileOf(config), buffer, log, clock },
+      path: progressFileOf(config),
+      buffer,
+      log,
+      clock,
       current: () => this.#currentProgress(),
       isCheckpointAhead: recovered.isCheckpointAhead,
     });
     this.#care = new BufferCare({
-      ...{ config, log: buffer.log, buffer, logger: log, clock: meshClock, knowsTime, dedupIndex, tally },
-      ...{ intake: this.intake, replicator: this.replicator, save: () => this.#progress.save() },
+      config,
+      log: buffer.log,
+      buffer,
+      logger: log,
+      clock: meshClock,
+      knowsTime,
+      dedupIndex,
+      tally,
+      intake: this.intake,
+      replicator: this.replicator,
+      save: () => this.#progress.save(),
       onDropped: (reading) => this.#unstored.dropped(reading),
       onMoved: (below) => {
         for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.end);
@@ -260,8 +288,16 @@ export class Readings {
     });
     options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
     this.feed = new FeedConsumer({
-      ...{ site: config.site, gateway: config.id, clock: meshClock, log, delivery, buffer },
-      ...{ client: options.feedClient, owns: options.owns, beforeCommit: options.beforeCommit, intake: this.intake },
+      site: config.site,
+      gateway: config.id,
+      clock: meshClock,
+      log,
+      delivery,
+      buffer,
+      client: options.feedClient,
+      owns: options.owns,
+      beforeCommit: options.beforeCommit,
+      intake: this.intake,
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,

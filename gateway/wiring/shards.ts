@@ -66,8 +66,13 @@ export class ShardParts {
     this.#losses = handOverLosses(transport, recovered.delivery);
     let peers: string[] = [];
     this.service = new ShardService({
-      ...{ ...deps, random: deps.random.fork('shards'), mapFile, savedMap },
-      ...{ gateway: config.id, members: config.members, group: coordinator },
+      ...deps,
+      random: deps.random.fork('shards'),
+      mapFile,
+      savedMap,
+      gateway: config.id,
+      members: config.members,
+      group: coordinator,
       load: () => this.#load.report(),
       subscribe: (shards, gained) => {
         client.setShards(shards, gained);
@@ -81,7 +86,9 @@ export class ShardParts {
     const { roles } = this.service;
     this.mirrored = new Set([...roles.with('standBy'), ...roles.with('next')]);
     this.watermarks = new Watermarks({
-      ...{ transport, dedupIndex: recovered.dedupIndex, journals: recovered.delivery.journals },
+      transport,
+      dedupIndex: recovered.dedupIndex,
+      journals: recovered.delivery.journals,
       recipients: (shard) => roles.othersOf(shard),
     });
     const { takeoverAfterMs: afterMs } = config.membership;
@@ -133,7 +140,9 @@ export class ShardParts {
   async #migrate({ config, deps, readings }: ShardPartsOptions): Promise<void> {
     try {
       await migrateStandbyLog({
-        ...{ dataDir: config.dataDir, clock: deps.clock, dedupIndex: readings.recovered.dedupIndex },
+        dataDir: config.dataDir,
+        clock: deps.clock,
+        dedupIndex: readings.recovered.dedupIndex,
         owns: (shard) => this.service.roles.of(shard) === 'owner',
         take: ({ topic, payload, receivedMs, position }) => readings.intake.take(topic, payload, receivedMs, position),
       });

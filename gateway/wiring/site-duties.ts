@@ -69,7 +69,8 @@ export class SiteDuties {
     const { config, agreement, author, suspicions, touched, meshClock, clock, random, log } = options;
     this.#options = options;
     const shared = {
-      ...{ clock, log },
+      clock,
+      log,
       onLeadership: (listener: (token: number | undefined) => void) => agreement.onLeadership(listener),
       // Terms of Raft and revisions of etcd are not to be compared.
       scope: `${config.site}/leader/${agreement.driver}`,
@@ -87,7 +88,9 @@ export class SiteDuties {
     this.#repairs =
       pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onMadeUp });
     this.#runner = new JobRunner({
-      ...{ ...shared, coordinator, gateway: config.id },
+      ...shared,
+      coordinator,
+      gateway: config.id,
       jobs: this.#jobs(),
       random: random.fork('jobs'),
     });
@@ -95,7 +98,10 @@ export class SiteDuties {
       ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
       : undefined;
     this.#shards = new MapReconciler({
-      ...{ ...shared, group: coordinator, author, suspicions },
+      ...shared,
+      group: coordinator,
+      author,
+      suspicions,
       random: random.fork('shards'),
     });
   }

@@ -102,8 +102,11 @@ export class SiteParts {
     const { id, site, artifacts } = this.#config;
     if (this.#artifacts === undefined || this.#agreement === undefined) return;
     void keepAddressesAnnounced(this.#agreement.coordinator, {
-      ...{ site, name: id, urls: () => reachableUrls(url, artifacts.url) },
-      ...{ clock: this.#deps.clock, signal: this.#stopped.signal },
+      site,
+      name: id,
+      urls: () => reachableUrls(url, artifacts.url),
+      clock: this.#deps.clock,
+      signal: this.#stopped.signal,
     });
   }
 
@@ -145,12 +148,22 @@ export class SiteParts {
       author,
     });
     this.#membership = await openMembership({
-      ...{ ...this.#deps, config: this.#config.membership, own: { site, name: id }, siteKey, agreement },
+      ...this.#deps,
+      config: this.#config.membership,
+      own: { site, name: id },
+      siteKey,
+      agreement,
     });
     const suspicions = this.#membership;
     this.#duties = new SiteDuties({
-      ...{ ...this.#deps, config: this.#config, agreement, author },
-      ...{ ...readings, store, suspicions, meshClock: this.meshClock },
+      ...this.#deps,
+      config: this.#config,
+      agreement,
+      author,
+      ...readings,
+      store,
+      suspicions,
+      meshClock: this.meshClock,
       timeTrust: this.timeTrust,
     });
   }
@@ -161,8 +174,16 @@ export class SiteParts {
     if (agreement === undefined) return;
     const own = { site, name: id };
     const time = new ClockService({
-      ...{ config, agreement, own, siteKey, previousSiteKeys, dataDir, topics, gateways: members },
-      ...{ ...this.#deps, random: this.#deps.random.fork('clock') },
+      config,
+      agreement,
+      own,
+      siteKey,
+      previousSiteKeys,
+      dataDir,
+      topics,
+      gateways: members,
+      ...this.#deps,
+      random: this.#deps.random.fork('clock'),
       onStep: (step) => this.timeTrust.record(step),
     });
     await time.start();
@@ -183,8 +204,15 @@ export class SiteParts {
       return [id, ...members.filter((name) => name !== id && dead?.has(name) !== true)];
     };
     this.#artifacts = await Artifacts.open({
-      ...{ ...this.#deps, random: this.#deps.random.fork('artifacts'), clock: this.meshClock },
-      ...{ site, own: id, config, transport, group: coordinator, gateways },
+      ...this.#deps,
+      random: this.#deps.random.fork('artifacts'),
+      clock: this.meshClock,
+      site,
+      own: id,
+      config,
+      transport,
+      group: coordinator,
+      gateways,
       directory: join(dataDir, 'artifacts'),
     });
     this.#artifacts.start();

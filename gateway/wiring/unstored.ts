@@ -103,8 +103,15 @@ export class Unstored {
     if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
     const [refusal] = await intake.takeOne(
       {
-        ...{ topic, tieBreak, account, payload: Buffer.from(payloadBase64, 'base64'), receivedMs: atMs },
-        ...{ isLive: false, isInherited: false, mayBeReplay: false, counts: undefined },
+        topic,
+        tieBreak,
+        account,
+        payload: Buffer.from(payloadBase64, 'base64'),
+        receivedMs: atMs,
+        isLive: false,
+        isInherited: false,
+        mayBeReplay: false,
+        counts: undefined,
       },
       nowMs,
     );

@@ -78,7 +78,9 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const { position, seenMs, logLoss } = load(state, places, log, options);
     const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });
     const compactor = new Compactor(state, {
-      ...{ places, clock, expiry },
+      places,
+      clock,
+      expiry,
       headBytesMax: limits.headBytesMax,
       isLogLong: () => log.bytes >= logBytesMax * LOG_PART_PACKED,
       sealer: helper(),

@@ -285,6 +285,8 @@ function nothingOf({ body }: WriteRequest, fencedBy?: number): IngestResult {
   const outcome = { stored: 0, malformed: [], dropped: 0 };
   return {
     outcome: fencedBy === undefined ? outcome : { ...outcome, fencedBy },
-    ...{ refused: [0, body.byteLength], quarantined: 0, taken: body.byteLength },
+    refused: [0, body.byteLength],
+    quarantined: 0,
+    taken: body.byteLength,
   };
 }

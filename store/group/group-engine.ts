@@ -152,7 +152,9 @@ export class GroupEngine implements Engine {
     });
     const byName = new Map(found.map((one) => [one.name, one]));
     return {
-      ...{ name: place.policy, durationNs: first.durationNs, isDefault: first.isDefault },
+      name: place.policy,
+      durationNs: first.durationNs,
+      isDefault: first.isDefault,
       measurement: (name) => byName.get(name),
       measurements: () => found.toSorted((a, b) => compareBytes(a.name, b.name)),
     };

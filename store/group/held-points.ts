@@ -75,7 +75,10 @@ export class HeldPoints {
 
   #runOf({ era, timesNs, columns }: Piece): Run {
     return {
-      ...{ era, timesNs, from: 0, to: timesNs.length },
+      era,
+      timesNs,
+      from: 0,
+      to: timesNs.length,
       column: (id) => {
         const place = this.#places.get(id);
         return place === undefined ? undefined : columns[place];

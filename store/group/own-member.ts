@@ -67,7 +67,9 @@ export class OwnMember implements Member {
     const databases = this.#engine.databases().map(({ name, policies }) => ({
       name,
       policies: policies.map((policy) => ({
-        ...{ name: policy.name, durationNs: policy.durationNs, isDefault: policy.isDefault },
+        name: policy.name,
+        durationNs: policy.durationNs,
+        isDefault: policy.isDefault,
         measurements: policy.measurements().map((measurement) => ({
           name: measurement.name,
           fields: [...measurement.fields.values()].map(({ name, type }): [string, Field['type']] => [name, type]),

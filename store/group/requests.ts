@@ -16,13 +16,19 @@ const fieldType = z.enum(['float', 'integer', 'string', 'boolean'] satisfies Fie
 export const placeSchema = z.object(place);
 
 export const columnsSchema = z.object({
-  ...{ ...place, ...range, series: ids, fields: z.array(name), isDescending: z.boolean() },
+  ...place,
+  ...range,
+  series: ids,
+  fields: z.array(name),
+  isDescending: z.boolean(),
   rowsMax: z.int().min(1).optional(),
   bytesMax: z.int().min(0),
 });
 
 export const foldsSchema = z.object({
-  ...{ ...place, ...range, lists: z.array(ids) },
+  ...place,
+  ...range,
+  lists: z.array(ids),
   calls: z.array(z.object({ name, field: name, type: fieldType, size: z.number() })),
   grid: z.object({ lengthNs: ns, offsetNs: ns }).optional(),
 });
@@ -40,7 +46,9 @@ export const changeSchema = z.discriminatedUnion('type', [
 ]);
 
 export const policySchema = z.object({
-  ...{ name, durationNs: ns, isDefault: z.boolean() },
+  name,
+  durationNs: ns,
+  isDefault: z.boolean(),
   measurements: z.array(z.object({ name, fields: z.array(z.tuple([name, fieldType])), version: z.string() })),
 });
 export const schemaSchema = z.object({
@@ -53,7 +61,9 @@ export const schemaSchema = z.object({
 export const behindSchema = z.object({ members: z.array(name) });
 export const seriesSchema = z.object({ ids, keys: z.array(name) });
 export const outcomeSchema = z.object({
-  ...{ stored: z.int(), malformed: z.array(z.string()), dropped: z.int() },
+  stored: z.int(),
+  malformed: z.array(z.string()),
+  dropped: z.int(),
   dropReason: z.string().optional(),
   fencedBy: z.int().optional(),
 });

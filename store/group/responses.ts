@@ -48,7 +48,8 @@ export function decodePoints(frame: Buffer): SeriesPoints[] {
     pieces: pieces.map(({ era, columns }) => {
       const timesNs = next();
       return {
-        ...{ era, timesNs },
+        era,
+        timesNs,
         columns: columns.map((head): Column | undefined => {
           if (head === null) return undefined;
           const wide = head.wide && new Map(head.wide.map(([row, exact]) => [row, BigInt(exact)]));

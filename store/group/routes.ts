@@ -48,7 +48,9 @@ export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedS
     const fence = fenceOf(request);
     return toJson(
       await own.write({
-        ...{ database: db ?? '', body: request.body as Buffer, stampUnitNs: BigInt(unit ?? '1') },
+        database: db ?? '',
+        body: request.body as Buffer,
+        stampUnitNs: BigInt(unit ?? '1'),
         ...(rp === undefined ? {} : { policy: rp }),
         ...(fence === undefined ? {} : { fence }),
       }),

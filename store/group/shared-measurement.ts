@@ -84,8 +84,13 @@ export class SharedMeasurement implements FarMeasurement {
     await this.#each(wanted, async (member, ids, places) => {
       const answer = await member.columns(
         {
-          ...{ ...this.#place, fromNs, toNs, isDescending, bytesMax },
-          ...{ series: ids, fields: fields.map(({ name }) => name) },
+          ...this.#place,
+          fromNs,
+          toNs,
+          isDescending,
+          bytesMax,
+          series: ids,
+          fields: fields.map(({ name }) => name),
           ...(Number.isFinite(rowsMax) ? { rowsMax } : {}),
         },
         this.#warn,

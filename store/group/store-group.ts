@@ -105,7 +105,10 @@ export class StoreGroup {
   write(request: WriteRequest): Promise<WriteOutcome> {
     const { members, placement, clock } = this.#options;
     return spreadWrite(request, {
-      ...{ members, placement, splitter: this.#splitter, wallMs: clock.wallMs() },
+      members,
+      placement,
+      splitter: this.#splitter,
+      wallMs: clock.wallMs(),
       isAway: (member) => this.#away.has(member),
       onAway: (error) => this.#noteAway(error.member, error),
       onMissed: (member, missed) => {
@@ -189,7 +192,8 @@ export class StoreGroup {
     const behind = new Set([...schemas.values()].flatMap((schema) => schema.behind));
     const sources = sourcesByPart(placement, schemas, (at) => behind.has(this.#member(at).name));
     const reading = {
-      ...{ members, bytesMax: gatherBytesMax },
+      members,
+      bytesMax: gatherBytesMax,
       sourcesOf: (part: number) => sources[part] as PartSources,
       hold(bytes: number) {
         onHold?.(bytes);

@@ -68,7 +68,13 @@ Examples:
   $ npm run bench:ingest -- --json | tail -1`;
 
 const options = readOptions(HELP, {
-  ...{ quick: FLAG, case: TEXTS, 'without-peer': FLAG, rate: TEXT, brokers: TEXT, gateways: TEXT, profile: TEXT },
+  quick: FLAG,
+  case: TEXTS,
+  'without-peer': FLAG,
+  rate: TEXT,
+  brokers: TEXT,
+  gateways: TEXT,
+  profile: TEXT,
   rules: TEXT,
   encrypt: FLAG,
   tls: FLAG,

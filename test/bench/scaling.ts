@@ -116,8 +116,10 @@ async function measure(site: Site, { title, driver, hasEtcd }: Engines, size: nu
       sample(site, load),
       sample({ pids: [site.store.pid] }, load),
       generator.publish({
-        ...{ boot: 'scaling', startMs: Math.ceil(systemClock.wallMs()) },
-        ...{ perSecond: (size * 1_000) / INTERVAL_MS, durationMs: warmUpMs + pace.measureMs },
+        boot: 'scaling',
+        startMs: Math.ceil(systemClock.wallMs()),
+        perSecond: (size * 1_000) / INTERVAL_MS,
+        durationMs: warmUpMs + pace.measureMs,
       }),
     ]);
     say('counting');

@@ -79,8 +79,12 @@ function startShim({ wear, hasBroker }: Case, program: string, folder: string, b
   const environment = (/^Environment=(.*)$/m.exec(unit)?.[1] ?? '').split(' ').map((pair) => pair.split('='));
   mkdirSync(folder);
   const config = {
-    ...{ device: 'pi', brokers: [hasBroker ? brokerUrl : 'mqtt://127.0.0.1:1'], intervalMs: INTERVAL_MS },
-    ...{ dataDir: join(folder, 'data'), socketPath: join(folder, 'readings.sock'), buffer: { wear } },
+    device: 'pi',
+    brokers: [hasBroker ? brokerUrl : 'mqtt://127.0.0.1:1'],
+    intervalMs: INTERVAL_MS,
+    dataDir: join(folder, 'data'),
+    socketPath: join(folder, 'readings.sock'),
+    buffer: { wear },
     time: { waitMsMax: 0 },
   };
   writeFileSync(join(folder, 'shim.yaml'), JSON.stringify(config));

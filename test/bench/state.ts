@@ -116,21 +116,27 @@ async function apartFigures(rounds: number, merges: number): Promise<StateFigure
     for (const [name, unit, digits, value, goal] of KINDS) {
       const own = statistic(value)(ours);
       figures.push({
-        ...{ name: `${what}: ${name}`, value: rounded(own, digits), unit },
-        ...{
-          goal: goal === undefined ? '' : `<= ${goal}`,
-          ok: goal === undefined || own <= goal,
-          peer: null,
-          ratio: null,
-        },
+        name: `${what}: ${name}`,
+        value: rounded(own, digits),
+        unit,
+
+        goal: goal === undefined ? '' : `<= ${goal}`,
+        ok: goal === undefined || own <= goal,
+        peer: null,
+        ratio: null,
       });
       for (const library of LIBRARIES) {
         if (library === 'lattice') continue;
         const peers = of(library, updates);
         if (peers.length === 0) continue;
         figures.push({
-          ...{ name: `${what}: ${name}, beside ${library}`, value: rounded(own, digits), unit, goal: '', ok: true },
-          ...{ peer: rounded(statistic(value)(peers), digits), ratio: ratioOf(ours, peers, statistic(value)) },
+          name: `${what}: ${name}, beside ${library}`,
+          value: rounded(own, digits),
+          unit,
+          goal: '',
+          ok: true,
+          peer: rounded(statistic(value)(peers), digits),
+          ratio: ratioOf(ours, peers, statistic(value)),
         });
       }
     }
@@ -138,8 +144,13 @@ async function apartFigures(rounds: number, merges: number): Promise<StateFigure
   const [few, many] = UPDATES.map((updates) => statistic(worstBytes)(of('lattice', updates))) as [number, number];
   const growth = many / few;
   figures.push({
-    ...{ name: 'bytes after 100 updates to those after 20', value: rounded(growth, 2), unit: 'times' },
-    ...{ goal: `<= ${FLAT_MAX}`, ok: growth <= FLAT_MAX, peer: null, ratio: null },
+    name: 'bytes after 100 updates to those after 20',
+    value: rounded(growth, 2),
+    unit: 'times',
+    goal: `<= ${FLAT_MAX}`,
+    ok: growth <= FLAT_MAX,
+    peer: null,
+    ratio: null,
   });
   return figures;
 }
@@ -167,8 +178,13 @@ function sizeFigures(size: SizeResult): StateFigure[] {
 
 function atMost(name: string, value: number, unit: string, digits: number, goal?: number): StateFigure {
   return {
-    ...{ name, value: rounded(value, digits), unit, goal: goal === undefined ? '' : `<= ${goal}` },
-    ...{ ok: goal === undefined || value <= goal, peer: null, ratio: null },
+    name,
+    value: rounded(value, digits),
+    unit,
+    goal: goal === undefined ? '' : `<= ${goal}`,
+    ok: goal === undefined || value <= goal,
+    peer: null,
+    ratio: null,
   };
 }
 

@@ -47,7 +47,9 @@ Examples:
   $ npm run bench:store -- --json --data /mnt/ssd | tail -1`;
 
 const options = readOptions(HELP, {
-  ...{ quick: FLAG, points: TEXTS, only: TEXT },
+  quick: FLAG,
+  points: TEXTS,
+  only: TEXT,
   data: { ...TEXT, default: tmpdir() },
 });
 const sizes = options.points?.map((each) => wholeNumber('points', each, 0));

@@ -25,7 +25,9 @@ export interface WrittenStore {
 export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenStore): void {
   const nowNs = BigInt(Date.now()) * 1_000_000n;
   const point = (v: number): Point => ({
-    ...{ measurement: 'written', tags: { device: 'd1' }, fields: { v } },
+    measurement: 'written',
+    tags: { device: 'd1' },
+    fields: { v },
     timeNs: nowNs + BigInt(v) * 1_000_000n,
   });
   /** Each way to call the store, as the code that it fails with. */

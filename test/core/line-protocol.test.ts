@@ -61,11 +61,9 @@ describe('line protocol', () => {
     const text = fc.oneof(fc.stringMatching(/^[A-Za-z0-9_.-]{1,12}$/), name);
     const metric = fc.oneof(fc.double({ noNaN: true }), fc.integer(), fc.boolean(), fc.string({ maxLength: 5 }));
     const reading: fc.Arbitrary<StampedReading> = fc.record({
-      ...{
-        site: text,
-        device: fc.oneof(text, fc.constant('lattice-doctor-1')),
-        boot: fc.option(text, { nil: undefined }),
-      },
+      site: text,
+      device: fc.oneof(text, fc.constant('lattice-doctor-1')),
+      boot: fc.option(text, { nil: undefined }),
       seq: fc.option(fc.nat(10_000_000), { nil: undefined }),
       tsMs: fc.nat(1_800_000_000_000),
       timeQuality: fc.constantFrom(...TIME_QUALITIES),

@@ -107,8 +107,11 @@ describe('events', () => {
     const metrics = metricsSchema.parse({ door: { ...shape, ofRoom: true }, motion: shape });
     const valuesOf = (device: string): { door: string; motion: string } => {
       const generator = buildGenerator({
-        ...{ metrics, intervalMs: STEP_MS, startHour: 8 },
-        ...{ device: seededRandom(device), room: seededRandom('room') },
+        metrics,
+        intervalMs: STEP_MS,
+        startHour: 8,
+        device: seededRandom(device),
+        room: seededRandom('room'),
       });
       const values = series(3_600, () => 0).map((_, second) => generator(second * 1_000));
       return { door: values.map(({ door }) => door).join(''), motion: values.map(({ motion }) => motion).join('') };

@@ -62,7 +62,11 @@ describe('lattice sim as a process', () => {
     const { code, output } = await ended;
     const { sent, acknowledged, devices, received, phases, exceeded } = JSON.parse(output);
     expect({ code, devices, acknowledged, phases, exceeded }).toEqual({
-      ...{ code: 0, devices: 6, acknowledged: sent, phases: [], exceeded: [] },
+      code: 0,
+      devices: 6,
+      acknowledged: sent,
+      phases: [],
+      exceeded: [],
     });
     expect(sent).toBe(broker.readings().size);
     expect(received).toMatchObject({ readings: sent, lost: 0, duplicated: 0, reordered: 0 });

@@ -33,8 +33,13 @@ describe.skipIf(!isMounted)(`a card that is full${reason}`, () => {
   });
   const start = async (): Promise<Shim> => {
     const config = shimConfigSchema.parse({
-      ...{ device: 'pi', brokers: [broker.url], dataDir: join(card, 'data'), sysfsRoot: sysfs.root, intervalMs: 500 },
-      ...{ buffer: { wear: 'low', bytesMax: 1024 * 1024 }, time: { waitMsMax: 0 } },
+      device: 'pi',
+      brokers: [broker.url],
+      dataDir: join(card, 'data'),
+      sysfsRoot: sysfs.root,
+      intervalMs: 500,
+      buffer: { wear: 'low', bytesMax: 1024 * 1024 },
+      time: { waitMsMax: 0 },
     });
     shim = await startShim(config, { log: pino({ level: 'silent' }) });
     return shim;

@@ -35,7 +35,11 @@ async function setUp(boot: string) {
     },
   };
   const live = await LiveReadings.open({
-    ...{ clock, boot, link, windowMax: 2, path: join(folder, 'under-way.json') },
+    clock,
+    boot,
+    link,
+    windowMax: 2,
+    path: join(folder, 'under-way.json'),
     timestamps: { published: (record) => record, changed: () => new Promise(() => {}), nowMs: () => clock.wallMs() },
     source: { site: 'home', device: 'pi' },
     keep: async (records) => {

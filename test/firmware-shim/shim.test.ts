@@ -99,7 +99,8 @@ describe('a shim in this process', () => {
     const both = { temperature: { offset: 10, scale: 2 } };
     await eventually(() =>
       expect(reported().at(-1)).toMatchObject({
-        ...{ intervalMs: 100, calibration: both },
+        intervalMs: 100,
+        calibration: both,
         refused: [{ setting: 'intervalMs', reason: expect.stringContaining('100') }, { setting: 'colour' }],
       }),
     );

@@ -11,8 +11,12 @@ it('ends in order though it is told so twice, as a release on trial is: by syste
   const folder = await mkdtemp(join(tmpdir(), 'lattice-signals-'));
   const sysfs = await FakeSysfs.create();
   const config = {
-    ...{ device: 'pi', brokers: ['mqtt://127.0.0.1:1'], dataDir: join(folder, 'data'), sysfsRoot: sysfs.root },
-    ...{ buffer: { wear: 'low' }, intervalMs: 100 },
+    device: 'pi',
+    brokers: ['mqtt://127.0.0.1:1'],
+    dataDir: join(folder, 'data'),
+    sysfsRoot: sysfs.root,
+    buffer: { wear: 'low' },
+    intervalMs: 100,
   };
   await writeFile(join(folder, 'shim.yaml'), JSON.stringify(config));
   const shim = new ShimProcess(join(folder, 'shim.yaml'));

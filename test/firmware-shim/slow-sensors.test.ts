@@ -55,7 +55,10 @@ it('records an SCD4x once, when it has finished, and the other sensors meanwhile
   onTestFinished(() => folder.remove());
   const recorded: Values[] = [];
   const sampling = await Sampling.open(shimConfigSchema.parse({ dataDir: folder.root }), {
-    ...{ fs, clock, log: pino({ enabled: false }), settings: () => ({}) },
+    fs,
+    clock,
+    log: pino({ enabled: false }),
+    settings: () => ({}),
     recorder: { recordOwn: async (values) => void recorded.push(values) },
   });
   await after(2_000, sampling.readNow());

@@ -23,8 +23,13 @@ it('what waits in memory is on the disk in time when it is stopped, though a the
   const start = () =>
     startShim(
       shimConfigSchema.parse({
-        ...{ device: 'pi', brokers: [broker.url], dataDir, sysfsRoot: sysfs.root, intervalMs: 100 },
-        ...{ buffer: { wear: 'low' }, time: { mode: 'system' } },
+        device: 'pi',
+        brokers: [broker.url],
+        dataDir,
+        sysfsRoot: sysfs.root,
+        intervalMs: 100,
+        buffer: { wear: 'low' },
+        time: { mode: 'system' },
       }),
       { log: pino({ level: 'silent' }), clock },
     );

@@ -66,7 +66,12 @@ describe('a removed node', () => {
     const connection = dial(address, { clock, tls, keyPin: target.keyPin });
     return new Promise<string>((resolve) =>
       shakeHands({
-        ...{ connection, role: 'dialer', key, clock, timeoutMs: 30_000, objection: () => undefined },
+        connection,
+        role: 'dialer',
+        key,
+        clock,
+        timeoutMs: 30_000,
+        objection: () => undefined,
         own: { node, incarnation: 'test', nonce: 'test', isLeaf, accepts: [] },
         onEstablished: () => resolve('accepted'),
         onFailed: ({ message }) => resolve(message),
@@ -77,7 +82,8 @@ describe('a removed node', () => {
   const message = (nodes: NodeRecord[]) => ({ siteId: state.siteId, nodes, version: '', settingsHash: '' });
   const sync = (files: TlsFiles, nodes: NodeRecord[]) =>
     nodeRequest(`https://${apiAddress(target)}/v1/sync`, {
-      ...{ ...readTlsFiles(files), ...pinnedTo(target.keyPin) },
+      ...readTlsFiles(files),
+      ...pinnedTo(target.keyPin),
       body: message(nodes),
       schema: syncSchema,
     });

@@ -18,7 +18,9 @@ const FILES = {
   node: Buffer.from(`7f454c46${'00'.repeat(14)}b700`.padEnd(128, '0'), 'hex'),
   'card.img': '',
   'fleet.yaml': JSON.stringify({
-    ...{ commands: true, shadows: true, updates: { program: 'shim', stayMs: 600_000, withinMs: 900_000 } },
+    commands: true,
+    shadows: true,
+    updates: { program: 'shim', stayMs: 600_000, withinMs: 900_000 },
     fleets: [{ kind: 'simulated', prefix: 'pump', count: 1, intervalMs: 2_000 }],
   }),
 };

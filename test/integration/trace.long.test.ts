@@ -29,7 +29,9 @@ const copy = createServer((request, response) => {
 
 async function publish(broker: number, login: Login, topic: string, payloads: string[], qos: 0 | 1 = 1): Promise<void> {
   const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${mesh.broker(broker).port}`, {
-    ...{ ...login, protocolVersion: 5, reconnectPeriod: 0 },
+    ...login,
+    protocolVersion: 5,
+    reconnectPeriod: 0,
   });
   try {
     for (const payload of payloads) await client.publishAsync(topic, payload, { qos });

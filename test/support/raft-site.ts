@@ -138,14 +138,23 @@ export class RaftSite {
     const group = new GroupNode(
       { name, directory: join(this.folder, name), initialMembers, ...options },
       {
-        ...{ clock: systemClock, random, log: pino({ level: 'silent' }), transport, machine, duties: machine },
+        clock: systemClock,
+        random,
+        log: pino({ level: 'silent' }),
+        transport,
+        machine,
+        duties: machine,
         diskOf: (id) => machine.state.query({ key: `${DISKS}${id}` }).keyValues[0]?.value,
         ...(fs === undefined ? {} : { fs }),
       },
     );
     const coordinator = new RaftCoordinator({ group, machine, clock: systemClock, random });
     const member: SiteMember = {
-      ...{ name, group, machine, coordinator, transport },
+      name,
+      group,
+      machine,
+      coordinator,
+      transport,
       kill: async () => {
         await transport.stop();
         await coordinator.close();

@@ -15,7 +15,8 @@ const UNTIMED = { startMs: Date.UTC(2000, 0, 1), stepMs: 1_000 };
 export async function detect(path: string | undefined, options: HistoryOptions): Promise<number> {
   const config = anomaliesConfigSchema.parse({});
   const detector = new Detector({
-    ...{ by: 'lattice-detect', ...config },
+    by: 'lattice-detect',
+    ...config,
     onAlert: (site, device, alert) => {
       const line = { topic: meshTopic(site, device, 'alert'), payload: JSON.stringify(alert) };
       process.stdout.write(`${JSON.stringify(line)}\n`);

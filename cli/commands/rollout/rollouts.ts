@@ -31,7 +31,11 @@ export async function startRollout(options: StartOptions): Promise<number> {
   const at = (names: string[]): string[] => sites.flatMap((site) => names.map((name) => `${site}/${name}`));
   const request = {
     ...partsOf(options.artifact),
-    ...{ devices: at(device), first: at(first), waves, failingMax: failingMax / 100, patienceMs: patienceS * 1_000 },
+    devices: at(device),
+    first: at(first),
+    waves,
+    failingMax: failingMax / 100,
+    patienceMs: patienceS * 1_000,
   };
   print(json, await change({ data, json }, 'rollout.start', '', request));
   return EXIT.ok;

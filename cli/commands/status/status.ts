@@ -213,7 +213,8 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
   try {
     const answer = storeCountSchema.parse(await askGateways({ ...endpoints, gateways }, '/v1/store/count'));
     return {
-      ...{ storeCount: answer.numbered, storePoints: answer.points },
+      storeCount: answer.numbered,
+      storePoints: answer.points,
       ...(answer.mayHaveExpired && { storeLetsGo: true }),
       ...(answer.mayCountTwice && { storeMayCountTwice: true }),
     };

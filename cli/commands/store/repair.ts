@@ -37,7 +37,9 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
     const [from, to] = options.give ? [own, other] : [other, own];
     try {
       const counts = await repair(from, to, {
-        ...{ clock: systemClock, signal: new AbortController().signal, span: [fromMs, nowMs + HOUR_MS] },
+        clock: systemClock,
+        signal: new AbortController().signal,
+        span: [fromMs, nowMs + HOUR_MS],
         onProgress: (now) => {
           replaceLine(process.stderr, `${summaryOf(now)} …`);
         },

@@ -34,7 +34,10 @@ export async function serveTime(options: ServeTimeOptions): Promise<number> {
     const { clock, random } = DEPS;
     const source = new UdpTime({ clock, random, servers, device, password, onNote: (note) => logNote(log, note) });
     const server = new NtpServer({
-      ...{ host: options.host, port: options.port, clock, log },
+      host: options.host,
+      port: options.port,
+      clock,
+      log,
       meshAt: (monotonicMs) => {
         const { ms, uncertaintyMs, kind } = source.clock.at(monotonicMs);
         if (kind === 'none') return { kind };

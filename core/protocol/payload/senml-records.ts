@@ -11,9 +11,17 @@ const value = z.union([z.number(), z.string().regex(DECIMAL), z.null()]).optiona
 /** An error in these would change the meaning of later records, so it rejects the pack. */
 const baseSchema = z.object({ bn: text, bt: number, bu: text, bv: number, bs: number, bver: z.int().optional() });
 const recordSchema = baseSchema.extend({
-  ...{ n: text, u: text, t: number, v: value, s: value },
-  ...{ vb: z.boolean().optional(), vs: z.string().optional(), vd: z.string().optional() },
-  ...{ seq: z.int().optional(), boot: text, tq: text },
+  n: text,
+  u: text,
+  t: number,
+  v: value,
+  s: value,
+  vb: z.boolean().optional(),
+  vs: z.string().optional(),
+  vd: z.string().optional(),
+  seq: z.int().optional(),
+  boot: text,
+  tq: text,
 });
 export const packSchema = z.array(recordSchema).min(1).max(PAYLOAD_LIMITS.readingsMax);
 

@@ -133,8 +133,13 @@ class Watch {
   #connect(viewer: Viewer, filter: string): void {
     const { brokers, password, clock } = this.#options;
     const client = connectBroker(brokers[this.#attempts % brokers.length] as string, {
-      ...{ username: 'console', password, clientId: viewerClientId(viewer, randomUUID()) },
-      ...{ protocolVersion: 5, reconnectPeriod: 0, connectTimeout: 5_000, keepalive: 15 },
+      username: 'console',
+      password,
+      clientId: viewerClientId(viewer, randomUUID()),
+      protocolVersion: 5,
+      reconnectPeriod: 0,
+      connectTimeout: 5_000,
+      keepalive: 15,
     });
     this.#client = client;
     const resumeIn = (delayMs: number): void => {

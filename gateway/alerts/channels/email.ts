@@ -25,32 +25,27 @@ export async function sendEmail(
   const auth = loginOf(url);
   // Nodemailer would take options from the URL's query, including a program to run.
   const transport = createTransport({
-    ...{
-      host,
-      secure,
-      port: Number(url.port) || (secure ? PORTS.implicitTls : PORTS.submission),
-      ...(auth && { auth }),
-    },
+    host,
+    secure,
+    port: Number(url.port) || (secure ? PORTS.implicitTls : PORTS.submission),
+    ...(auth && { auth }),
     // A password crosses a network only with TLS. A relay on this machine rarely has a valid certificate.
     ...(isLoopback(host) ? { ignoreTLS: true } : { requireTLS: auth !== undefined }),
-    ...{
-      connectionTimeout: TIMEOUT_MS,
-      greetingTimeout: TIMEOUT_MS,
-      socketTimeout: TIMEOUT_MS,
-      dnsTimeout: TIMEOUT_MS,
-    },
+
+    connectionTimeout: TIMEOUT_MS,
+    greetingTimeout: TIMEOUT_MS,
+    socketTimeout: TIMEOUT_MS,
+    dnsTimeout: TIMEOUT_MS,
   });
   const { id, site, rule, when, summary, atMs, sinceMs } = notification;
   const facts = [`Site: ${site}`, `Rule: ${rule} (${when})`, `Since: ${new Date(sinceMs).toISOString()}`];
   const { rejected } = await transport
     .sendMail({
-      ...{
-        from,
-        to,
-        subject: titleOf(notification),
-        date: new Date(atMs),
-        text: [summary, '', ...facts, ''].join('\n'),
-      },
+      from,
+      to,
+      subject: titleOf(notification),
+      date: new Date(atMs),
+      text: [summary, '', ...facts, ''].join('\n'),
       messageId: `<${id}@${from.slice(from.lastIndexOf('@') + 1)}>`,
       headers: { 'Auto-Submitted': 'auto-generated' },
     })

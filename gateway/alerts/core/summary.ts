@@ -20,8 +20,15 @@ export function notificationOf(
   const subject = isGroup ? `${members.length} ${isAboutDevices(rule.condition) ? 'devices' : 'nodes'}` : device;
   const text = isGroup ? groupText(rule, transition, devices) : singleText(rule, transition, device, alert);
   return {
-    ...{ id, site, rule: rule.name, when: rule.when, state, device: isGroup ? 'site' : device },
-    ...{ count: members.length, devices: devices.slice(0, NAMED_MAX.payload), ...(value !== undefined && { value }) },
+    id,
+    site,
+    rule: rule.name,
+    when: rule.when,
+    state,
+    device: isGroup ? 'site' : device,
+    count: members.length,
+    devices: devices.slice(0, NAMED_MAX.payload),
+    ...(value !== undefined && { value }),
     atMs: Math.floor(atMs),
     sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
     summary: reason === undefined ? text : `${subject}: ${reason}`,

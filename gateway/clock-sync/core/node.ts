@@ -177,7 +177,8 @@ export class ClockNode {
     }
     this.#resign();
     this.#master = new Master(this.#options, this.clock, this.#reference, {
-      ...{ term, members },
+      term,
+      members,
       isSettled: this.#isSettled,
       stepCount: Math.max(0, this.#stepCount),
       isPinned: this.#isPinned,
@@ -282,7 +283,10 @@ export class ClockNode {
   #report(to: string, term: number, round: number, nowMs: number): void {
     const { uncertaintyMs } = this.clock.at(nowMs);
     this.#send(to, {
-      ...{ type: 'report', term, round, boot: this.#options.boot },
+      type: 'report',
+      term,
+      round,
+      boot: this.#options.boot,
       stretch: this.clock.stretch,
       kind: this.clock.kind,
       uncertaintyMs: Number.isFinite(uncertaintyMs) ? uncertaintyMs : null,

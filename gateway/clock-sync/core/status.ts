@@ -43,7 +43,12 @@ export function memberStatusOf(view: MemberView, nowMs: number): ClockMemberStat
   const estimate = view.estimate(nowMs, Number.POSITIVE_INFINITY);
   const { name, verdict, path, behindMs, impossible, contradictions } = view;
   return {
-    ...{ name, verdict, path, behindMs, impossible, contradictions },
+    name,
+    verdict,
+    path,
+    behindMs,
+    impossible,
+    contradictions,
     uncertaintyMs: estimate?.uncertaintyMs,
     roundTripMsMin: estimate?.roundTripMsMin,
     ratePpm: estimate === undefined ? undefined : (estimate.line.rate - 1) / PPM,

@@ -15,7 +15,12 @@ export function connectionsOf(
   hlc.onRefused = (refusal) =>
     log.warn({ code: 'HLC_STAMP_FUTURE', ...refusal }, 'rejected a peer timestamp too far in the future');
   return new TcpTransport({
-    ...{ own: { site, name }, siteKey, listen, clock, hlc, log },
+    own: { site, name },
+    siteKey,
+    listen,
+    clock,
+    hlc,
+    log,
     certificates: tls && { ...readTlsFiles(tls), keyPins: tls.keyPins },
     random: random.fork('gateway transport'),
   });

@@ -67,7 +67,9 @@ export class EtcdAgreement implements Agreement {
       members: members.map((name) => {
         const address = this.#addresses.of(name);
         return {
-          ...{ name, role: 'voter' as const, ...connectionTo(this.transport, name) },
+          name,
+          role: 'voter' as const,
+          ...connectionTo(this.transport, name),
           ...(address === undefined ? {} : { address }),
         };
       }),

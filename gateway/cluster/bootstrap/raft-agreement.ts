@@ -52,7 +52,11 @@ export class RaftAgreement implements Agreement {
         leaseReads: config.leaseReads,
       },
       {
-        ...{ clock, log, transport: this.#transport, machine: this.#machine, duties: this.#machine },
+        clock,
+        log,
+        transport: this.#transport,
+        machine: this.#machine,
+        duties: this.#machine,
         random: random.fork('consensus'),
         diskOf: (id) => this.#diskOf(id),
         ...(address !== undefined && { salvage: () => salvageConsensus({ ...options, address, gone: [] }) }),
@@ -117,7 +121,9 @@ export class RaftAgreement implements Agreement {
       ...(status === undefined ? {} : { commit: status.commit, applied: status.applied }),
       revision: this.#machine.state.revision,
       members: (status?.members ?? []).map(({ name, role, address, match }) => ({
-        ...{ name, role, address: this.#addresses.get(name) ?? address },
+        name,
+        role,
+        address: this.#addresses.get(name) ?? address,
         ...(isLeader && match !== undefined ? { match } : {}),
         ...connectionTo(this.#transport, name),
       })),

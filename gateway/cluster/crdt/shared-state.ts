@@ -66,14 +66,19 @@ export class SharedState {
     this.#node = new SyncNode(
       { ...SYNC_DEFAULTS, site, name, pullIntervalMs },
       {
-        ...{ state: store.state, random: random.fork('state sync'), isAgreed },
+        state: store.state,
+        random: random.fork('state sync'),
+        isAgreed,
         believes: (stampMs, peer) => hlc.receive(stampMs, peer),
         newReplica: () => newReplica(options),
       },
       store.state.vector(),
     );
     this.#checkpointer = new Checkpointer({
-      ...{ store, log: options.log, counters: this.counters, durable: () => this.#node.durable },
+      store,
+      log: options.log,
+      counters: this.counters,
+      durable: () => this.#node.durable,
       flushed: () => this.#flushed(CHECKPOINT_TIMEOUT_MS),
     });
   }
@@ -82,7 +87,9 @@ export class SharedState {
     const { directory, clock, hlc, log } = options;
     const store = await StateStore.open(
       {
-        ...{ directory, log, turn: () => turn() },
+        directory,
+        log,
+        turn: () => turn(),
         onDamage: options.onDamage,
         stampMs: () => hlc.now(),
         believedMsMax: () => hlc.believedMsMax,

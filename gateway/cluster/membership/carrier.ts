@@ -53,7 +53,12 @@ export interface CarrierCounters {
 export class Carrier {
   readonly refusals: Refusals;
   readonly counters: CarrierCounters = {
-    ...{ packetsSent: 0, packetsReceived: 0, bytesSent: 0, bytesReceived: 0, unsent: 0, framesSent: 0 },
+    packetsSent: 0,
+    packetsReceived: 0,
+    bytesSent: 0,
+    bytesReceived: 0,
+    unsent: 0,
+    framesSent: 0,
   };
   readonly #options: CarrierOptions;
   readonly #sealer: PacketSealer;
@@ -78,7 +83,8 @@ export class Carrier {
     this.#sealer = new PacketSealer(key, own);
     this.refusals = new Refusals(clock, onRefused);
     this.#addresses = new PeerAddresses({
-      ...{ clock, onUnresolved },
+      clock,
+      onUnresolved,
       lookup: async (host) => {
         if (this.#socket === undefined) throw new LatticeError('INTERNAL', 'The socket is not open.');
         return this.#socket.resolve(host);

@@ -31,7 +31,9 @@ const LOOK_EVERY_MS = 1_000;
 export async function openMembership(options: OpenMembershipOptions): Promise<Membership> {
   const { agreement, clock, random, ...rest } = options;
   const membership = new Membership({
-    ...{ ...rest, clock, random: random.fork('membership') },
+    ...rest,
+    clock,
+    random: random.fork('membership'),
     host: agreement.listen.host,
     address: formatAddress(agreement.listen),
     connections: agreement.transport,

@@ -48,11 +48,18 @@ export class Membership {
     this.#options = options;
     this.#swim = new Swim({
       ...SWIM_DEFAULTS,
-      ...{ probePeriodMs, pingTimeoutMs, suspicionPeriods, refusedTimeoutMs },
-      ...{ name: own.name, random: random.fork('swim') },
+      probePeriodMs,
+      pingTimeoutMs,
+      suspicionPeriods,
+      refusedTimeoutMs,
+      name: own.name,
+      random: random.fork('swim'),
     });
     this.#carrier = new Carrier({
-      ...{ own: own.name, key: membershipKey(siteKey, own.site), clock, connections },
+      own: own.name,
+      key: membershipKey(siteKey, own.site),
+      clock,
+      connections,
       onMessage: (from, path, message) => this.#do({ type: 'message', from, path, message }),
       onHere: (from, here, source) => this.#discovery.onHere(from, here, source),
       onRefused: (refusal) => this.#tellRefused(refusal),
@@ -63,10 +70,14 @@ export class Membership {
       listen: { host: listen.host ?? host, port: listen.port },
       onPacket: (bytes, from) => this.#carrier.receive(bytes, from),
       onBroken: (reason, delayMs) => log.warn({ reason, delayMs }, 'membership socket failed; reopening'),
-      ...{ clock, random: random.fork('socket') },
+      clock,
+      random: random.fork('socket'),
     });
     this.#discovery = new Discovery({
-      ...{ config: config.discovery, own, address: options.address, clock },
+      config: config.discovery,
+      own,
+      address: options.address,
+      clock,
       resolve: (name) => this.#socket.resolve(name),
       sendHere: (to, here) => this.#carrier.sendHere(to, here),
       onError: (reason) => log.warn({ reason }, 'multicast discovery failed'),
@@ -116,7 +127,10 @@ export class Membership {
     const nowMs = clock.monotonicMs();
     const { members, incarnation } = this.#swim.status();
     const ofOthers = members.map(({ name, state, incarnation, sinceMs, heardMs }) => ({
-      ...{ name, state, incarnation, forMs: Math.round(nowMs - sinceMs) },
+      name,
+      state,
+      incarnation,
+      forMs: Math.round(nowMs - sinceMs),
       ...(heardMs === undefined ? {} : { heardAgoMs: Math.round(nowMs - heardMs) }),
     }));
     return this.#isAgreed ? [{ name: own.name, state: 'alive', incarnation, forMs: 0 }, ...ofOthers] : ofOthers;
@@ -142,7 +156,10 @@ export class Membership {
     const { counts } = this.#carrier.refusals;
     return {
       ...(this.#socket.port === undefined ? {} : { port: this.#socket.port }),
-      ...{ incarnation, localHealth, members: this.members(), found: this.#foundGateways() },
+      incarnation,
+      localHealth,
+      members: this.members(),
+      found: this.#foundGateways(),
       counters: { ...counted, queued, queueDropped, ...this.#carrier.counters },
       refused: { ...counts, nobody: counts.nobody + fromNobody },
     };

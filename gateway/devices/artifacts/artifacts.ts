@@ -61,7 +61,11 @@ export class Artifacts {
     this.#catalogue = new Catalogue(options);
     this.#exchange = new ChunkExchange({ ...options, files, onAsked: (chunks) => this.#reconciler.noteAsked(chunks) });
     this.#reconciler = new ChunkReconciler({
-      ...{ ...options, copies: options.config.copies, catalogue: this.#catalogue, files, exchange: this.#exchange },
+      ...options,
+      copies: options.config.copies,
+      catalogue: this.#catalogue,
+      files,
+      exchange: this.#exchange,
       fetch: (chunk) => this.#fetch(chunk),
     });
   }

@@ -93,13 +93,18 @@ export class FleetState {
     const link =
       transport &&
       new GatewayLink({
-        ...{ transport, log },
+        transport,
+        log,
         onMessage: (from, message) => opened?.shared.receive(from, message),
         onRefused: (_from, reason) => opened?.shared.noteRefused(reason),
       });
     const directory = join(dataDir, 'state');
     const shared = await SharedState.open({
-      ...{ site, name, clock, random: random.fork('state'), log },
+      site,
+      name,
+      clock,
+      random: random.fork('state'),
+      log,
       directory,
       ...(options.isAlone && {
         onDamage: () => recordDamage(dataDir, { code: 'STATE_DAMAGED', file: directory, lost: STATE_LOSS }),
@@ -115,7 +120,9 @@ export class FleetState {
           else if (opened?.speaksForSite) siteLink?.send(to, message);
         },
       },
-      ...{ flushIntervalMs: config.flushIntervalMs, pullIntervalMs: config.pullIntervalMs, docsMax: config.docsMax },
+      flushIntervalMs: config.flushIntervalMs,
+      pullIntervalMs: config.pullIntervalMs,
+      docsMax: config.docsMax,
       isAgreed: (replica) => members.some((member) => replica.startsWith(`${site}/${member}~`)),
     });
     opened = new FleetState(options, shared, link);
@@ -213,8 +220,13 @@ export class FleetState {
     const { docs, entries, removals, logBytes, checkpointBytes } = shared.sizes;
     const { refused } = shared.counters;
     return {
-      ...{ replica: shared.state.replica, isWhole: shared.isWhole },
-      ...{ docs, entries, removals, logBytes, checkpointBytes },
+      replica: shared.state.replica,
+      isWhole: shared.isWhole,
+      docs,
+      entries,
+      removals,
+      logBytes,
+      checkpointBytes,
       held: shared.sync.heldCount,
       waitsFor: shared.sync.stability.missing(),
       peers: this.#peers().map((name) => ({ name, lag: shared.sync.lagOf(name) })),

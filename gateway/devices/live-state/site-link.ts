@@ -64,7 +64,8 @@ export class SiteLink {
         key: Buffer.from(hkdfSync('sha256', linkKey, '', 'lattice/state-between-sites/v1', 32)),
         topic: meshTopic(site, options.site, 'sync'),
         assembly: new Assembly(() => this.counters.dropped++),
-        ...{ transfer: undefined, hasAsked: false },
+        transfer: undefined,
+        hasAsked: false,
         isTooLargeTold: false,
       });
     }

@@ -73,7 +73,10 @@ export class Sites {
     this.#groups = new Map<string, SiteGroup>([[options.site, options.group], ...this.#remoteSites()]);
     const { decision, clock, random, limits } = options;
     this.#transactor = new Transactor({
-      ...{ sites: this.#groups, decision, clock, random: random.fork('transactions') },
+      sites: this.#groups,
+      decision,
+      clock,
+      random: random.fork('transactions'),
       ...(limits === undefined ? {} : { limits }),
     });
   }
@@ -104,7 +107,11 @@ export class Sites {
     const { site, group, author, clock, random } = this.#options;
     return rollOut(
       {
-        ...{ ownSite: site, group, author, by, guard },
+        ownSite: site,
+        group,
+        author,
+        by,
+        guard,
         fleet: new Fleet({ site, group, clock, random }),
         sites: this.#groups,
         transactor: this.#transactor,
@@ -159,7 +166,11 @@ export class Sites {
     if (token === undefined || this.#stopped.signal.aborted) return;
     const { site, group, author, clock, random, limits, log } = this.#options;
     this.#recovery = new Recovery({
-      ...{ site, sites: this.#groups, clock, random: random.fork(`recovery ${token}`), ...limits },
+      site,
+      sites: this.#groups,
+      clock,
+      random: random.fork(`recovery ${token}`),
+      ...limits,
       onTrouble: (trouble) =>
         log.warn({ code: codeOf(trouble), reason: messageOf(trouble) }, 'cross-site transaction is blocked'),
     });

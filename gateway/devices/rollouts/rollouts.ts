@@ -101,7 +101,9 @@ export class Rollouts {
     const { name, version } = artifact.manifest;
     const first = [...new Set(request.first)];
     const devices = shuffled([...this.#chosen(request.devices)], {
-      ...{ first, isOffline: this.#options.isOffline, seed: `${name}@${version}` },
+      first,
+      isOffline: this.#options.isOffline,
+      seed: `${name}@${version}`,
     });
     if (devices.length === 0 || devices.length > DEVICES_MAX) {
       const why = `${devices.length} devices match; a rollout requires 1 to ${DEVICES_MAX}.`;
@@ -109,9 +111,14 @@ export class Rollouts {
     }
     await this.#publishElsewhere(artifact.release, devices);
     const plan = await createRollout(group, {
-      ...{ name, version, devices, by, startedAtMs: Math.round(clock.wallMs()) },
+      name,
+      version,
+      devices,
+      by,
+      startedAtMs: Math.round(clock.wallMs()),
       waves: planWaves(devices.length, [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves]),
-      ...{ failingMax: request.failingMax, patienceMs: request.patienceMs },
+      failingMax: request.failingMax,
+      patienceMs: request.patienceMs,
     });
     return this.#viewOf(plan.id);
   }
@@ -197,8 +204,14 @@ export class Rollouts {
       standing.is === 'failed' ? [{ device: plan.devices[place] as string, reason: standing.reason }] : [],
     );
     return {
-      ...{ id, name, version, failingMax, by, startedAtMs },
-      ...{ phase: progress.phase, wave: progress.wave + 1 },
+      id,
+      name,
+      version,
+      failingMax,
+      by,
+      startedAtMs,
+      phase: progress.phase,
+      wave: progress.wave + 1,
       ...(progress.reason === undefined ? {} : { reason: progress.reason }),
       waves: plan.waves.map((_, wave) => {
         const { from, to } = waveOf(plan, wave);

@@ -79,7 +79,8 @@ export class ShadowRequests {
     } catch (error) {
       this.counters.refused++;
       const refusal = {
-        ...{ code: shadowStatusOf(error), message: messageOf(error) },
+        code: shadowStatusOf(error),
+        message: messageOf(error),
         timestamp: Math.floor(this.#options.clock.wallMs() / 1_000),
       };
       this.#publish(device, `${kind}/rejected`, refusal, clientToken);

@@ -47,7 +47,9 @@ export class ShadowService {
     this.requests = new ShadowRequests({ ...options, shadows });
     this.#deltaPublisher = new DeltaPublisher({ ...options, shadows });
     this.#reconciler = new ShadowReconciler({
-      ...{ ...options, fleet, records: shadows.records },
+      ...options,
+      fleet,
+      records: shadows.records,
       onLeadership: (listener) => agreement.onLeadership(listener),
     });
   }

@@ -103,7 +103,9 @@ function conflictsOf({ agreed, waiting }: ShadowParts): Record<string, ShadowCon
     found.map(([setting, written]) => {
       const value = agreed?.settings[setting];
       const told = written.map((one) => ({
-        ...{ value: one.value, by: one.by, gateway: one.gateway },
+        value: one.value,
+        by: one.by,
+        gateway: one.gateway,
         timestamp: seconds(one.atMs),
       }));
       return [setting, { ...(value === undefined ? {} : { agreed: value }), written: told }];

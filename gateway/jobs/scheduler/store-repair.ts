@@ -106,7 +106,11 @@ export class StoreRepairs {
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
     const counts = await repair(from, to, {
-      ...{ clock, fence, signal, isDefaultOnly, isWanted },
+      clock,
+      fence,
+      signal,
+      isDefaultOnly,
+      isWanted,
       span: [isAll ? 0 : last.toMs - OVERLAP_MS, toMs],
       ...(wasAsked ? { onCopied: onMadeUp } : {}),
       onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),

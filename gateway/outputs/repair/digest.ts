@@ -63,7 +63,8 @@ export function digestsIn(answer: readonly ExactSeries[], fields: readonly Repai
     for (const { timeNs, values } of rows) {
       const at = (place: number | undefined): number => Number(values[place ?? -1] ?? 0);
       const digest = places.map(([count, sum, least, greatest]) => ({
-        ...{ count: at(count), sum: at(sum) },
+        count: at(count),
+        sum: at(sum),
         scale: Math.max(Math.abs(at(least)), Math.abs(at(greatest))),
       }));
       digests.set(cellKey(Number(timeNs / NS_PER_MS), tags[GROUP] ?? ''), digest);

@@ -17,7 +17,8 @@ export function parseMetricsPage(text: string): MetricsPage | undefined {
   if (startedS === undefined || uptimeS === undefined) return undefined;
   const flags = [...text.matchAll(/^flag\{name="([^"]+)", ?value="([^"]*)"/gm)];
   return {
-    ...{ startedS, uptimeS },
+    startedS,
+    uptimeS,
     brokenConnections: valuesOf('vm_rpc_connection_errors_total').reduce((sum, count) => sum + count, 0),
     flags: new Map(flags.map(([, name, value]) => [name as string, value as string])),
   };
@@ -25,8 +26,14 @@ export function parseMetricsPage(text: string): MetricsPage | undefined {
 
 const DAY_MS = 86_400_000;
 const UNIT_MS: Record<string, number> = {
-  ...{ ms: 1, s: 1_000, m: 60_000, h: 3_600_000 },
-  ...{ d: DAY_MS, w: 7 * DAY_MS, M: 31 * DAY_MS, y: 365 * DAY_MS },
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: DAY_MS,
+  w: 7 * DAY_MS,
+  M: 31 * DAY_MS,
+  y: 365 * DAY_MS,
 };
 
 /** A duration flag such as `1m30s` or `2y`; a bare number is months. Undefined if it cannot be read. */

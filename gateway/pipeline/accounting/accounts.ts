@@ -30,7 +30,12 @@ export function ownAccount(
   const { taken, stored, rejected, buffered, dropped } = tally.unnumbered;
   const unnumbered = {
     ...NOTHING,
-    ...{ sent: taken, unnumbered: taken, stored, rejected, buffered, dropped },
+    sent: taken,
+    unnumbered: taken,
+    stored,
+    rejected,
+    buffered,
+    dropped,
     lost: Math.max(0, taken - stored - rejected - buffered - dropped),
   };
   const counted = { ...NOTHING, ...counters, duplicates: dedupIndex.duplicates };

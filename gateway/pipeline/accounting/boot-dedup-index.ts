@@ -166,7 +166,10 @@ export class BootDedupIndex {
     let dropped = this.#below.dropped;
     for (const [from, to] of this.#dropped.ranges) dropped += this.#taken.missingIn(from, to);
     return {
-      ...{ sent, taken, dropped, missing: sent - taken - dropped },
+      sent,
+      taken,
+      dropped,
+      missing: sent - taken - dropped,
       stored: this.#below.stored + this.#stored.size,
       rejected: this.#below.rejected + outside(this.#rejected, [this.#stored]),
       // What another gateway has stored meanwhile waits here for nothing.
@@ -184,8 +187,14 @@ export class BootDedupIndex {
     // What is still to be settled here is told once it is.
     const below = { taken: stored + rejected, dropped, stored, rejected };
     return {
-      ...{ boot, floor: this.#floor, skipped: this.#skipped, below, run: this.run.marks },
-      ...{ stored: copy(this.#stored), rejected: copy(this.#rejected), dropped: copy(this.#dropped) },
+      boot,
+      floor: this.#floor,
+      skipped: this.#skipped,
+      below,
+      run: this.run.marks,
+      stored: copy(this.#stored),
+      rejected: copy(this.#rejected),
+      dropped: copy(this.#dropped),
     };
   }
 
@@ -209,10 +218,20 @@ export class BootDedupIndex {
   snapshot(boot: string): BootSnapshot {
     const { taken, dropped, stored, rejected } = this.#below;
     return {
-      ...{ boot, taken: copy(this.#taken), dropped: copy(this.#dropped), floor: this.#floor },
-      ...{ takenBelow: taken, droppedBelow: dropped, skipped: this.#skipped, run: this.run.marks },
-      ...{ stored: copy(this.#stored), rejected: copy(this.#rejected), buffered: copy(this.#buffered) },
-      ...{ storedBelow: stored, rejectedBelow: rejected, bufferedBelow: this.#bufferedBelow },
+      boot,
+      taken: copy(this.#taken),
+      dropped: copy(this.#dropped),
+      floor: this.#floor,
+      takenBelow: taken,
+      droppedBelow: dropped,
+      skipped: this.#skipped,
+      run: this.run.marks,
+      stored: copy(this.#stored),
+      rejected: copy(this.#rejected),
+      buffered: copy(this.#buffered),
+      storedBelow: stored,
+      rejectedBelow: rejected,
+      bufferedBelow: this.#bufferedBelow,
     };
   }
 

@@ -97,7 +97,9 @@ export class Delivery {
     this.#gaps.set(loss.id, {
       ...loss,
       count: loss.count === null ? null : loss.count + (known?.count ?? 0),
-      ...{ fromMs: known?.fromMs ?? fromMs, toMs: atMs, acknowledged: false },
+      fromMs: known?.fromMs ?? fromMs,
+      toMs: atMs,
+      acknowledged: false,
       devices: [...new Set([...(known?.devices ?? []), ...loss.devices])].slice(0, GAP_DEVICES_MAX),
     });
     this.version++;

@@ -95,7 +95,10 @@ export class Journals {
 
   snapshot(): JournalsSnapshot {
     return this.all.map(({ broker, epoch, state, caughtUpMs, partitions }) => ({
-      ...{ broker, epoch, caughtUpMs, isLost: state === 'lost' },
+      broker,
+      epoch,
+      caughtUpMs,
+      isLost: state === 'lost',
       partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot()),
     }));
   }
@@ -108,7 +111,10 @@ export function journalId({ broker, epoch }: Pick<Journal, 'broker' | 'epoch'>):
 function journalOf({ broker, epoch, isLost, caughtUpMs, partitions }: JournalsSnapshot[number]): Journal {
   const saved = new Map(partitions.map((partition) => [partition.shard, partition]));
   return {
-    ...{ broker, epoch, caughtUpMs, state: isLost ? 'lost' : 'unreachable' },
+    broker,
+    epoch,
+    caughtUpMs,
+    state: isLost ? 'lost' : 'unreachable',
     partitions: Array.from({ length: SHARD_COUNT }, (_, shard) => new Partition(shard, saved.get(shard))),
   };
 }

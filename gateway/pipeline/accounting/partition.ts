@@ -201,7 +201,11 @@ export class Partition {
     const { shard, received, replayEnd } = this;
     const durable = pending.filter(({ to }) => Number.isFinite(to));
     return {
-      ...{ shard, received, replayEnd, offset: cursor.offset, counts: withoutZeros(cursor.counts) },
+      shard,
+      received,
+      replayEnd,
+      offset: cursor.offset,
+      counts: withoutZeros(cursor.counts),
       pending: durable.map((stretch) => ({ ...stretch, counts: withoutZeros(stretch.counts) })),
     };
   }

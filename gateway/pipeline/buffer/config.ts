@@ -56,7 +56,9 @@ const gatheringOf = ({ wear }: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'gr
 
 /** Of the buffer's log, but for its folder. What goes at a bound that is not `reject` the gateway itself gives up, since the log cannot tell what it is. */
 export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'> => ({
-  ...{ atBound: 'reject', bytesMax: config.bytesMax, segmentBytes: segmentBytesOf(config) },
+  atBound: 'reject',
+  bytesMax: config.bytesMax,
+  segmentBytes: segmentBytesOf(config),
   ...gatheringOf(config),
 });
 

@@ -159,8 +159,11 @@ export class Replicator {
     const { buffer, replayRecordsMax: recordsMax } = this.#options;
     const { end } = buffer;
     return this.#targets.map(({ store, coverage, counters, window, isUp, fault }) => ({
-      ...{ name: store.name, isUp, behind: Math.max(0, coverage.missingBelow(end) - window.records) },
-      ...{ rejected: counters.rejected, missed: counters.missed },
+      name: store.name,
+      isUp,
+      behind: Math.max(0, coverage.missingBelow(end) - window.records),
+      rejected: counters.rejected,
+      missed: counters.missed,
       ...(fault !== undefined && { fault }),
       ...(store.volatility !== undefined && {
         replay: { records: window.records, recordsMax, resent: counters.resent },

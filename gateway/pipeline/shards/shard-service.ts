@@ -89,10 +89,14 @@ export class ShardService {
     const { map, epoch, entries } = this.#roles;
     const members = map?.members ?? this.#options.members;
     return {
-      ...{ gateway: this.#options.gateway, epoch, term: map?.term ?? 0, members: [...members] },
+      gateway: this.#options.gateway,
+      epoch,
+      term: map?.term ?? 0,
+      members: [...members],
       weights: Object.fromEntries(members.map((name) => [name, map?.weights[name] ?? { set: 1, factor: 1 }])),
       shards: entries.map(({ owner, standBy, next }, shard) => ({
-        ...{ shard, owner },
+        shard,
+        owner,
         ...(standBy === undefined ? {} : { standBy }),
         ...(next === undefined ? {} : { next }),
       })),

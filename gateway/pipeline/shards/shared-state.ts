@@ -19,8 +19,11 @@ export interface SharedShards {
 export async function readShards(group: Pick<Coordinator, 'range'>, options?: ReadOptions): Promise<SharedShards> {
   const { keyValues, revision } = await group.range({ prefix: SHARDS_KEY }, options);
   const shared: SharedShards = {
-    ...{ map: undefined, modRevision: 0, revision },
-    ...{ setWeights: new Map(), reports: new Map() },
+    map: undefined,
+    modRevision: 0,
+    revision,
+    setWeights: new Map(),
+    reports: new Map(),
   };
   for (const found of keyValues) {
     const of = kindOfKey(found.key);

@@ -144,7 +144,11 @@ export class SiteInspector {
       answers.length > 0 &&
       (topic === undefined || (topics.includes(topic) && !answers.some((each) => each.hiddenTopics.includes(topic))));
     return {
-      ...{ gateway: config.id, via: origins[0]?.id, brokers, owners: owners(), ...state },
+      gateway: config.id,
+      via: origins[0]?.id,
+      brokers,
+      owners: owners(),
+      ...state,
       rejections: rejections.filter(isVisible),
       sightings: sightings?.filter(isVisible),
     };

@@ -51,7 +51,9 @@ function foldRequestOf(call: CallExpr): FoldRequest | undefined {
     return undefined;
   }
   return {
-    ...{ name: call.name, ref, size: numberOf(size) },
+    name: call.name,
+    ref,
+    size: numberOf(size),
     create: accumulatorsFor(call.name, kindOfRef(ref), { size: numberOf(size) }),
   };
 }

@@ -49,7 +49,8 @@ export async function foldColumns(
   const lists = groups.flatMap(({ dimensions, series: members }) => {
     const alike = [...Map.groupBy(members, ({ tags }) => tags.id).values()];
     return alike.map((some) => ({
-      ...{ dimensions, tags: (some[0] as BoundSeries).tags },
+      dimensions,
+      tags: (some[0] as BoundSeries).tags,
       series: some.map(({ series }) => series),
     }));
   });

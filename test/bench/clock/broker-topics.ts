@@ -15,7 +15,11 @@ export async function brokerTopics(
   deps: { clock: Clock; random: Random; log: Logger },
 ): Promise<TimeTopics> {
   const client = new MeshClient({
-    ...{ ...deps, brokers: [brokerUrl], gatewayId: name, shards: [], filters: [meshTopic(SITE, name, 'time')] },
+    ...deps,
+    brokers: [brokerUrl],
+    gatewayId: name,
+    shards: [],
+    filters: [meshTopic(SITE, name, 'time')],
     password: derivedPassword(SITE_KEY, 'gateway', name),
     take: async (topic, payload) => {
       topics.deliver(topic, payload);

@@ -32,7 +32,14 @@ const service = new ClockService({
     probe: { host: HOST, port: spec.probePort },
     peers: spec.probePeers.map((peer) => ({ ...peer, host: HOST })),
   }),
-  ...{ agreement, own, gateways: members, siteKey: SITE_KEY, dataDir: spec.dataDir, clock, random, log },
+  agreement,
+  own,
+  gateways: members,
+  siteKey: SITE_KEY,
+  dataDir: spec.dataDir,
+  clock,
+  random,
+  log,
   topics: spec.brokerUrl === undefined ? NO_BROKER : await openTopics(spec.brokerUrl),
 });
 const sampler = new Sampler((monotonicMs) => service.meshAt(monotonicMs), clock.monotonicMs());
@@ -110,7 +117,11 @@ async function openTopics(brokerUrl: string): Promise<TimeTopics> {
 /** With no bound on how often one address may ask: who is compared with us asks as often as we do. */
 async function serveNtp(port: number): Promise<void> {
   const server = new NtpServer({
-    ...{ host: HOST, port, clock, log, rate: { burst: 1_000, intervalMs: 1, addressesMax: 16 } },
+    host: HOST,
+    port,
+    clock,
+    log,
+    rate: { burst: 1_000, intervalMs: 1, addressesMax: 16 },
     meshAt: (monotonicMs) => {
       const { kind, ms, uncertaintyMs } = service.meshAt(monotonicMs);
       return kind === 'none' ? { kind } : { kind: 'relative', ms, uncertaintyMs };

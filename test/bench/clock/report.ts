@@ -13,10 +13,13 @@ export function pathFigures({ the, errors, faults }: PathResult): ClockFigure[] 
   const { goalP99Us } = the;
   const { p50Us, p99Us, maxUs, uncertaintyP50Us, violations } = summaryOf(errors);
   const figure = (name: string, valueUs: number, goalUs?: number): ClockFigure => ({
-    ...{ name: `${the.title}: ${name}`, value: rounded(valueUs, 1), unit: 'µs' },
+    name: `${the.title}: ${name}`,
+    value: rounded(valueUs, 1),
+    unit: 'µs',
     goal: goalUs === undefined ? '' : `<= ${goalUs}`,
     ok: goalUs === undefined || valueUs <= goalUs,
-    ...{ peer: null, ratio: null },
+    peer: null,
+    ratio: null,
   });
   return [
     figure('error p50', p50Us),
@@ -35,8 +38,13 @@ export function peerFigures({ the, ours, chrony }: PeerResult): ClockFigure[] {
   const figure = (name: string, of: (summary: ErrorSummary) => number): ClockFigure => {
     const statistic = ([errors]: readonly ClockError[][]): number => of(summaryOf(errors as ClockError[]));
     return {
-      ...{ name: `${the.title}: ${name}`, value: rounded(statistic([ours]), 1), unit: 'µs', goal: '', ok: true },
-      ...{ peer: rounded(statistic([chrony]), 1), ratio: ratioOf([ours], [chrony], statistic) },
+      name: `${the.title}: ${name}`,
+      value: rounded(statistic([ours]), 1),
+      unit: 'µs',
+      goal: '',
+      ok: true,
+      peer: rounded(statistic([chrony]), 1),
+      ratio: ratioOf([ours], [chrony], statistic),
     };
   };
   return [

@@ -194,7 +194,12 @@ async function specsOf({ folder, path, members, brokerUrl, seed = '1', route }: 
       const probePeers = others.map(async (other) => ({ name: other.name, port: await portOf(other.probe) }));
       const transport = { port: tcp, peers: others.map((other) => ({ name: other.name, port: other.tcp })) };
       return {
-        ...{ name, members: names, dataDir, probePort, wallAheadMs, seed },
+        name,
+        members: names,
+        dataDir,
+        probePort,
+        wallAheadMs,
+        seed,
         probePeers: await Promise.all(probePeers),
         ...(path === 'mqtt' ? {} : { transport }),
         ...(brokerUrl === undefined ? {} : { brokerUrl }),

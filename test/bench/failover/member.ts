@@ -22,7 +22,9 @@ const transport = new TcpTransport({
   own: { site: 'bench', name },
   siteKey: 'the site key of a benchmark',
   listen: { host: '127.0.0.1', port: place.peerPort },
-  ...{ clock, random, log },
+  clock,
+  random,
+  log,
 });
 await transport.start();
 const machine = new GroupMachine({ client: `leader-${name}-${random.below(2 ** 32)}` });

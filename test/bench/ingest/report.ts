@@ -28,7 +28,10 @@ export function figuresOf(ours: readonly Trial[], peers: readonly Trial[] | unde
   const peersLost = peers?.reduce((sum, { acknowledged, stored }) => sum + Math.max(0, acknowledged - stored), 0);
   return [
     {
-      ...{ name: 'readings from device to store', value: own, unit: 'readings/s', peer },
+      name: 'readings from device to store',
+      value: own,
+      unit: 'readings/s',
+      peer,
       // Where no rate of the peer held there is nothing to compare, and nothing is shown.
       ...(peer === null
         ? { goal: '', ok: own > 0 }
@@ -36,12 +39,22 @@ export function figuresOf(ours: readonly Trial[], peers: readonly Trial[] | unde
       ratio: times === null ? null : { median: times, min: times, max: times },
     },
     {
-      ...{ name: 'stored after, p99 at that rate', value: p99Ms ?? 0, unit: 'ms', goal: `< ${LATENCY_MS_MAX}` },
-      ...{ ok: p99Ms !== null, peer: p99Of(peers, peer), ratio: null },
+      name: 'stored after, p99 at that rate',
+      value: p99Ms ?? 0,
+      unit: 'ms',
+      goal: `< ${LATENCY_MS_MAX}`,
+      ok: p99Ms !== null,
+      peer: p99Of(peers, peer),
+      ratio: null,
     },
     {
-      ...{ name: 'acknowledged and not stored once, any rate', value: lost, unit: 'readings', goal: '= 0' },
-      ...{ ok: lost === 0, peer: peersLost ?? null, ratio: null },
+      name: 'acknowledged and not stored once, any rate',
+      value: lost,
+      unit: 'readings',
+      goal: '= 0',
+      ok: lost === 0,
+      peer: peersLost ?? null,
+      ratio: null,
     },
   ];
 }

@@ -24,7 +24,12 @@ export async function addRules(endpoints: Endpoints, count: number, devices: rea
 export function costFigure(count: number, without: readonly number[], withRules: readonly number[]): Figure {
   const value = rounded(100 * (median(withRules) / median(without) - 1), 1);
   return {
-    ...{ name: `CPU cost of ${count} alert rules`, value, unit: '%', goal: `< ${COST_PERCENT_MAX}` },
-    ...{ ok: value < COST_PERCENT_MAX, peer: 0, ratio: null },
+    name: `CPU cost of ${count} alert rules`,
+    value,
+    unit: '%',
+    goal: `< ${COST_PERCENT_MAX}`,
+    ok: value < COST_PERCENT_MAX,
+    peer: 0,
+    ratio: null,
   };
 }

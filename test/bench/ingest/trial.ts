@@ -57,7 +57,10 @@ export async function tryRate(
   const isWhole = sent === Math.round((perSecond * durationMs) / 1_000) && sent === acknowledged;
   const isSteady = isSeen && growthMs(sightings) <= GROWTH_MS_MAX;
   return {
-    ...{ perSecond, acknowledged, stored, p99Ms },
+    perSecond,
+    acknowledged,
+    stored,
+    p99Ms,
     p50Ms: isSeen ? rounded(percentile(latencies, 0.5), 0) : Number.POSITIVE_INFINITY,
     isHeld: isWhole && stored === acknowledged && p99Ms < LATENCY_MS_MAX && isSteady,
   };

@@ -46,7 +46,11 @@ const startMs = Date.now() - setUp.backlog;
 
 mkdirSync(setUp.directory, { recursive: true });
 const config = gatewayConfigSchema.parse({
-  ...{ id: 'gateway-1', site: 'bench', dataDir: setUp.directory, http: { port: 0 }, members: ['gateway-1'] },
+  id: 'gateway-1',
+  site: 'bench',
+  dataDir: setUp.directory,
+  http: { port: 0 },
+  members: ['gateway-1'],
   broker: { url: 'mqtt://127.0.0.1:1' },
   siteKey: setUp.siteKey,
   store: { url: setUp.url, username: setUp.username, password: setUp.password },
@@ -68,11 +72,17 @@ if (setUp.phase === 'fill') {
 const store = createStore(config.store, { clock: systemClock });
 const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };
 const readings = new Readings({
-  ...{ config, deps, buffer, stores: [store], meshClock: systemClock },
+  config,
+  deps,
+  buffer,
+  stores: [store],
+  meshClock: systemClock,
   recovered: await recover(join(setUp.directory, 'progress.json'), buffer, deps.log),
   letters: await DeadLetterStore.open({ directory: join(setUp.directory, 'dead-letters'), clock: systemClock }),
   publish: async () => {},
-  ...{ feedClient: new FeedClient(systemClock, async () => {}), owns: () => true, beforeCommit: () => {} },
+  feedClient: new FeedClient(systemClock, async () => {}),
+  owns: () => true,
+  beforeCommit: () => {},
   devices: {
     noteAvailability: () => {},
     remove: () => {},

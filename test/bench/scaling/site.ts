@@ -73,7 +73,8 @@ async function startEtcd(folder: string): Promise<Pick<Contender, 'url' | 'pid' 
     if (!(await fetch(`${url}/health`)).ok) throw new Error('etcd is not healthy.');
   });
   return {
-    ...{ url, pid: child.pid as number },
+    url,
+    pid: child.pid as number,
     async stop() {
       child.kill('SIGKILL');
       await exit;

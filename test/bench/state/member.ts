@@ -28,21 +28,34 @@ const spec = JSON.parse(process.argv[2] as string) as MemberSpec;
 const log = pino({ level: 'silent' });
 const hlc = new HlcClock({ clock: systemClock });
 const transport = new TcpTransport({
-  ...{
-    own: { site: 'north', name: spec.name },
-    siteKey: 'a key for a benchmark',
-    listen: { host: '127.0.0.1', port: 0 },
-  },
-  ...{ clock: systemClock, hlc, log, random: systemRandom() },
+  own: { site: 'north', name: spec.name },
+  siteKey: 'a key for a benchmark',
+  listen: { host: '127.0.0.1', port: 0 },
+  clock: systemClock,
+  hlc,
+  log,
+  random: systemRandom(),
 });
 await transport.start();
 const link = new GatewayLink({
-  ...{ transport, log, onRefused: () => {} },
+  transport,
+  log,
+  onRefused: () => {},
   onMessage: (from, message) => shared.receive(from, message),
 });
 const shared = await SharedState.open({
-  ...{ site: 'north', name: spec.name, directory: spec.directory, clock: systemClock, random: systemRandom() },
-  ...{ log, hlc, link, flushIntervalMs: 50, pullIntervalMs: 2_000, docsMax: 250_000, isAgreed: () => true },
+  site: 'north',
+  name: spec.name,
+  directory: spec.directory,
+  clock: systemClock,
+  random: systemRandom(),
+  log,
+  hlc,
+  link,
+  flushIntervalMs: 50,
+  pullIntervalMs: 2_000,
+  docsMax: 250_000,
+  isAgreed: () => true,
 });
 link.start();
 shared.start();

@@ -72,9 +72,18 @@ process.exit();
 
 async function open(): Promise<SharedState> {
   const opened = await SharedState.open({
-    ...{ site: 'north', name: 'gateway-1', directory, clock: systemClock, random: systemRandom() },
-    ...{ log: pino({ level: 'silent' }), hlc: new HlcClock({ clock: systemClock }), link: { send: () => {} } },
-    ...{ flushIntervalMs: 50, pullIntervalMs: 2_000, docsMax: 250_000, isAgreed: () => true },
+    site: 'north',
+    name: 'gateway-1',
+    directory,
+    clock: systemClock,
+    random: systemRandom(),
+    log: pino({ level: 'silent' }),
+    hlc: new HlcClock({ clock: systemClock }),
+    link: { send: () => {} },
+    flushIntervalMs: 50,
+    pullIntervalMs: 2_000,
+    docsMax: 250_000,
+    isAgreed: () => true,
   });
   opened.start();
   return opened;

@@ -150,7 +150,9 @@ export async function startVictoriaMetrics(folder: string): Promise<Contender> {
   const url = `http://${address}`;
   await eventually(async () => (await fetch(`${url}/health`)).text());
   return {
-    ...{ name: 'VictoriaMetrics', url, pid: child.pid as number },
+    name: 'VictoriaMetrics',
+    url,
+    pid: child.pid as number,
     async settledBytes() {
       for (const action of ['force_flush', 'force_merge']) await (await fetch(`${url}/internal/${action}`)).text();
       await sleep(SETTLED_POLLS * SETTLE_POLL_MS);

@@ -11,8 +11,16 @@ it('tells every client at once of another address, and of weights now and then',
   const lists: BrokerList[] = [];
   let fields = { weight: 1, urls: ['mqtt://a'] };
   const balancer = new Balancer({
-    ...{ brokerId: 'b1', site: 'home', clock, random: seededRandom(1), log: pino({ level: 'silent' }) },
-    ...{ healths: () => [], publish: () => {}, leavers: () => [], wasDraining: false, remember: async () => {} },
+    brokerId: 'b1',
+    site: 'home',
+    clock,
+    random: seededRandom(1),
+    log: pino({ level: 'silent' }),
+    healths: () => [],
+    publish: () => {},
+    leavers: () => [],
+    wasDraining: false,
+    remember: async () => {},
     publishHealth: () => brokerHealth('b1', [], fields),
     publishSystem: (_topic, payload) => lists.push(JSON.parse(payload.toString())),
   });

@@ -11,7 +11,11 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
   const store = await openStore();
   const { retained } = store.state;
   const port = new BrokerFederationPort({
-    ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    brokerId: 'a',
+    incarnation: 'ia',
+    renewIncarnation: async () => 'ib',
+    store,
+    noteGap() {},
     messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
   });
@@ -34,7 +38,11 @@ it('a batch does not take the place of one before it that the disk refused', asy
   const journal = new MemoryLog();
   const store = await openStore(journal);
   const port = new BrokerFederationPort({
-    ...{ brokerId: 'a', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    brokerId: 'a',
+    incarnation: 'ia',
+    renewIncarnation: async () => 'ib',
+    store,
+    noteGap() {},
     messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
   });
@@ -64,7 +72,11 @@ it('a batch does not take the place of one before it that the disk refused', asy
 it('a member of a shared subscription gets a retained message that a comparison brought before its stream', async () => {
   const store = await openStore();
   const port = new BrokerFederationPort({
-    ...{ brokerId: 'broker-42', incarnation: 'ia', renewIncarnation: async () => 'ib', store, noteGap() {} },
+    brokerId: 'broker-42',
+    incarnation: 'ia',
+    renewIncarnation: async () => 'ib',
+    store,
+    noteGap() {},
     messageRouter: new MessageRouter(store),
     shares: {
       localTarget: (filter: string) => ({ filter, broker: 'broker-42', clientId: 'member' }),

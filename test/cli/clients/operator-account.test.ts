@@ -30,7 +30,12 @@ it.each([
   const { username, password } = (await loadSecrets(data)).operator;
   await saveEndpoints(data, {
     ready: true,
-    ...{ console: '', username, password, site: 'home', dataDir: data, gateways: [] },
+    console: '',
+    username,
+    password,
+    site: 'home',
+    dataDir: data,
+    gateways: [],
     brokers: [{ id: 'broker-1', host: '127.0.0.1', port: broker.port + portsAway, wsPort: 1, pid: 0 }],
     store: { url: 'http://127.0.0.1:1', db: 'lattice', pid: 0 },
   });

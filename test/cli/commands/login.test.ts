@@ -21,8 +21,13 @@ it('has a row in REMOTE_COMMANDS for every command that follows the context', ()
 
 it("replaces loopback with the responding host, and passes on none of the node's secrets", () => {
   const description = siteDescriptionSchema.parse({
-    ...{ site: 'home', gateway: 'gateway-2', hasLeader: true, settings: {} },
-    ...{ password: 'secret', console: '/?token=secret', reader: { username: 'reader', password: 'secret' } },
+    site: 'home',
+    gateway: 'gateway-2',
+    hasLeader: true,
+    settings: {},
+    password: 'secret',
+    console: '/?token=secret',
+    reader: { username: 'reader', password: 'secret' },
     brokers: ['north.example', '127.0.0.1'].map((host) => ({ id: host, host, port: 1883, wsPort: 9001 })),
     gateways: [
       { id: 'gateway-1', http: 'http://north.example:8181' },

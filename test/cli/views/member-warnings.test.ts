@@ -3,7 +3,11 @@ import { memberWarnings } from '../../../cli/views/member-warnings.ts';
 import type { AgreementStatus } from '../../../core/protocol/index.ts';
 
 const status = (...names: string[]): AgreementStatus => ({
-  ...{ driver: 'raft', role: 'leader', leader: 'g1', term: 1, revision: 1 },
+  driver: 'raft',
+  role: 'leader',
+  leader: 'g1',
+  term: 1,
+  revision: 1,
   members: names.map((name) => ({ name, role: 'voter' })),
 });
 const running = (...ids: string[]) => ids.map((id) => ({ id, address: `host:${id}` }));

@@ -7,7 +7,12 @@ const account = (fields: Partial<ReadingAccount>): ReadingAccount => ({ ...sumAc
 
 function sharding(epoch: number, owned: [number, Partial<ReadingAccount>][], own: Partial<ReadingAccount> = {}) {
   const status: ShardsStatus = {
-    ...{ epoch, own: account(own), standsBy: [], next: [], withoutStandBy: 0, watermarksRefused: 0 },
+    epoch,
+    own: account(own),
+    standsBy: [],
+    next: [],
+    withoutStandBy: 0,
+    watermarksRefused: 0,
     owned: owned.map(([shard, fields]) => ({ shard, devices: 2, account: account(fields) })),
     standByLog: { bytes: 2_048, records: 0, dropped: 0 },
     takeovers: { shards: 0, readings: 0, lastMs: 0, healed: 0 },
@@ -37,7 +42,10 @@ describe('the account of a mesh whose shards move', () => {
 describe('the shards as people read them', () => {
   const mesh: MeshShards = {
     map: {
-      ...{ gateway: 'g1', epoch: 9, term: 1, members: ['g1', 'g2'] },
+      gateway: 'g1',
+      epoch: 9,
+      term: 1,
+      members: ['g1', 'g2'],
       weights: { g1: { set: 1, factor: 1 }, g2: { set: 2, factor: 0.9 } },
       shards: [0, 1, 2, 4]
         .map((shard) => ({ shard, owner: 'g1', standBy: 'g2' }))
@@ -45,8 +53,16 @@ describe('the shards as people read them', () => {
     },
     gateways: [
       {
-        ...{ id: 'g1', site: 's', uptimeS: 1, brokerUp: true, storeUp: true, store: 'x', shards: [], devices: 0 },
-        ...{ buffer: { readings: 0, bytes: 0, lostPositions: 0 }, latencyMs: { p50: 0, p99: 0 } },
+        id: 'g1',
+        site: 's',
+        uptimeS: 1,
+        brokerUp: true,
+        storeUp: true,
+        store: 'x',
+        shards: [],
+        devices: 0,
+        buffer: { readings: 0, bytes: 0, lostPositions: 0 },
+        latencyMs: { p50: 0, p99: 0 },
         ...sharding(9, [[0, { buffered: 3 }]]),
       },
     ],

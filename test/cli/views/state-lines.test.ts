@@ -3,17 +3,18 @@ import { stateLines } from '../../../cli/views/state-lines.ts';
 import type { StateStatus } from '../../../core/protocol/index.ts';
 
 const well: StateStatus = {
-  ...{
-    replica: 'home/a~1',
-    isWhole: true,
-    docs: 34,
-    entries: 183,
-    removals: 2,
-    logBytes: 1,
-    checkpointBytes: 1,
-    held: 0,
-  },
-  ...{ waitsFor: [], peers: [], refused: 0, diverged: 0 },
+  replica: 'home/a~1',
+  isWhole: true,
+  docs: 34,
+  entries: 183,
+  removals: 2,
+  logBytes: 1,
+  checkpointBytes: 1,
+  held: 0,
+  waitsFor: [],
+  peers: [],
+  refused: 0,
+  diverged: 0,
 };
 
 test('one line while all is well, and what is not stands below it', () => {

@@ -4,10 +4,17 @@ import { DISCOVERY_FORMS, discoveryMessages } from '../../../core/protocol/index
 it.each(DISCOVERY_FORMS)('announces a device to %s as the golden file says', async (form) => {
   const messages = discoveryMessages(
     {
-      ...{ site: 'home', device: 'pi.kitchen', hasAvailability: true, softwareVersion: '1.2.3' },
+      site: 'home',
+      device: 'pi.kitchen',
+      hasAvailability: true,
+      softwareVersion: '1.2.3',
       meta: {
-        ...{ name: 'Kitchen', manufacturer: 'lattice-shim', model: 'linux arm64', software: '0.1.0' },
-        ...{ source: 'sensor', area: 'Ground floor' },
+        name: 'Kitchen',
+        manufacturer: 'lattice-shim',
+        model: 'linux arm64',
+        software: '0.1.0',
+        source: 'sensor',
+        area: 'Ground floor',
       },
       metrics: { temperature: 21.5, temperature_2: 35, door: true, under_voltage: false, mode: 'eco', drops: 3 },
     },
@@ -20,7 +27,11 @@ it.each(DISCOVERY_FORMS)('announces a device to %s as the golden file says', asy
 it('gives two sensors of a kind names that tell them apart', () => {
   const [message] = discoveryMessages(
     {
-      ...{ site: 'home', device: 'boiler', hasAvailability: true, softwareVersion: '1.2.3', meta: undefined },
+      site: 'home',
+      device: 'boiler',
+      hasAvailability: true,
+      softwareVersion: '1.2.3',
+      meta: undefined,
       metrics: { temperature: 60, temperature_2: 35 },
     },
     'home-assistant',
@@ -40,7 +51,7 @@ it.each(DISCOVERY_FORMS)('gives no two sensors one id, nor two devices one topic
   ] as const;
   const messages = named.flatMap(([site, device, metric]) =>
     discoveryMessages(
-      { ...{ site, device, hasAvailability: true, softwareVersion: '1', meta: undefined }, metrics: { [metric]: 1 } },
+      { site, device, hasAvailability: true, softwareVersion: '1', meta: undefined, metrics: { [metric]: 1 } },
       form,
     ),
   );

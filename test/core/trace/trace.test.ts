@@ -48,7 +48,10 @@ describe('RejectionLog', () => {
 
 describe('Traces', () => {
   const inquiry = (id: string, username = 'ada', end = false): Inquiry => ({
-    ...{ site: 'home', device: 'plug', user: { username, role: 'reader' }, trace: { id, end } },
+    site: 'home',
+    device: 'plug',
+    user: { username, role: 'reader' },
+    trace: { id, end },
   });
 
   it('ends a trace that is not renewed', async () => {

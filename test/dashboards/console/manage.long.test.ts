@@ -247,7 +247,8 @@ describe('topics', () => {
   it('decodes a message for a reader', async () => {
     const request = { topic: 'tele/lamp/SENSOR', payloadBase64: btoa('{"AM2301":{"Humidity":40}}') };
     expect((await bob.send('POST', '/api/gateway/decode', request)).body).toMatchObject({
-      ...{ outcome: 'accepted', input: 'tasmota' },
+      outcome: 'accepted',
+      input: 'tasmota',
       devices: [{ device: 'lamp', fields: { humidity: 40 } }],
     });
   });

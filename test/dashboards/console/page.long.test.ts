@@ -240,8 +240,15 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
   it('shows the progress of a rollout, and halts and resumes it', async () => {
     const wave = { devices: 10, updated: 4, failed: 1, away: 0, waiting: 5 };
     const rollout = {
-      ...{ id: 'shim-7', name: 'shim', version: 7, by: 'ann', startedAtMs: Date.now(), phase: 'watching' },
-      ...{ wave: 2, waves: [wave, wave], failures: [{ device: 'home/pi-1', reason: 'rolled back' }] },
+      id: 'shim-7',
+      name: 'shim',
+      version: 7,
+      by: 'ann',
+      startedAtMs: Date.now(),
+      phase: 'watching',
+      wave: 2,
+      waves: [wave, wave],
+      failures: [{ device: 'home/pi-1', reason: 'rolled back' }],
     };
     serve('GET /rollouts', () => [rollout]);
     serve('POST /rollouts/shim-7/halt', () => Object.assign(rollout, { phase: 'halted' }));

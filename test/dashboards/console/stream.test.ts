@@ -21,7 +21,10 @@ it('keeps no place for pages that went before their stream began', async () => {
     poller: { refresh: async () => {} },
     demand: { use: async () => {} },
     trends: { load: async () => {} },
-    ...{ site: 'home', names: [], clock: systemClock, log: pino({ level: 'silent' }) },
+    site: 'home',
+    names: [],
+    clock: systemClock,
+    log: pino({ level: 'silent' }),
     model: new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' }),
     login: { userOf },
   } as unknown as ConsoleServerOptions);

@@ -31,7 +31,8 @@ it.each([0, -900, 900])(
     await store.ensureDatabase();
     const points = Array.from({ length: 300 }, (_, at) => ({
       measurement: MEASUREMENTS.reading,
-      ...{ tags: { site: SITE, device: 'pump' }, fields: { tq: 1n } },
+      tags: { site: SITE, device: 'pump' },
+      fields: { tq: 1n },
       timeNs: BigInt(NOW_MS - 500 - at * 1_000) * 1_000_000n,
     }));
     expect(await store.write(points)).toEqual({ rejected: [] });

@@ -215,7 +215,11 @@ export function gapsOf(panel: Panel, line: Line): [fromMs: number, toMs: number]
 /** Grafana's application registers the standard options; the library has none. */
 const OPTIONS = new FieldConfigOptionsRegistry(() =>
   ['unit', 'decimals'].map((id) => ({
-    ...{ id, path: id, name: id, editor: () => null, override: () => null },
+    id,
+    path: id,
+    name: id,
+    editor: () => null,
+    override: () => null,
     process: (value: unknown) => value,
     shouldApply: () => true,
   })),

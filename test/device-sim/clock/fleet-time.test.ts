@@ -41,7 +41,10 @@ function newest(device: string): { aheadMs: number; timeQuality: string } {
 }
 
 const simulated = (prefix: string, count: number, rest: object = {}) => ({
-  ...{ kind: 'simulated', prefix, count, intervalMs: 100 },
+  kind: 'simulated',
+  prefix,
+  count,
+  intervalMs: 100,
   ...rest,
 });
 

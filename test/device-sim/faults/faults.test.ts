@@ -50,8 +50,13 @@ describe('a fault on purpose', () => {
     expect(truths).toEqual([
       { type: 'clock', site: 'home', device: 'sim-001', fromMs: 1e12, offsetMs: 7_000, ppm: 20 },
       {
-        ...{ type: 'fault', site: 'home', device: 'sim-001', kind: 'spike', metric: 'temperature' },
-        ...{ fromMs: 1e12 + 100_000, toMs: 1e12 + 110_000 },
+        type: 'fault',
+        site: 'home',
+        device: 'sim-001',
+        kind: 'spike',
+        metric: 'temperature',
+        fromMs: 1e12 + 100_000,
+        toMs: 1e12 + 110_000,
       },
     ]);
   });

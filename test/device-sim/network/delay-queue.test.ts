@@ -9,7 +9,8 @@ function fixture(conditions: object | undefined) {
   const startMs = clock.monotonicMs();
   const arrived: [string, number][] = [];
   const queue = new DelayQueue(line, {
-    ...{ clock, random: seededRandom(1) },
+    clock,
+    random: seededRandom(1),
     deliver: (chunk) => arrived.push([chunk.toString(), clock.monotonicMs() - startMs]),
   });
   return { clock, line, queue, arrived };

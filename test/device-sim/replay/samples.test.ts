@@ -35,7 +35,7 @@ it.each<[file: string, timeColumn: string, elapsedS: number[], metrics: Record<s
   const { result, stderr } = await outputOf(() => Readable.from(dryRun({ ...scenario, seed: 1 }, { startWallMs: 1e12 })).toArray());
   expect(result.map(({ payload }) => JSON.parse(payload))).toEqual(
     elapsedS.map((s, row) => ({
-      ...{ ts: 1e12 + s * 1_000, seq: row + 1, boot: expect.any(String), tq: expect.any(String) },
+       ts: 1e12 + s * 1_000, seq: row + 1, boot: expect.any(String), tq: expect.any(String),
       ...Object.fromEntries(Object.entries(metrics).map(([metric, values]) => [metric, values[row]])),
     })),
   );

@@ -3,12 +3,25 @@ import { type DeviceAlert, score } from '../../../device-sim/truth/score.ts';
 import type { FaultTruth } from '../../../device-sim/truth/truth.ts';
 
 const fault = (fields: Partial<FaultTruth>): FaultTruth => ({
-  ...{ type: 'fault', site: 'home', device: 'a', kind: 'spike', fromMs: 1_000, toMs: 2_000 },
+  type: 'fault',
+  site: 'home',
+  device: 'a',
+  kind: 'spike',
+  fromMs: 1_000,
+  toMs: 2_000,
   ...fields,
 });
 const alert = (fields: Partial<DeviceAlert>): DeviceAlert => ({
-  ...{ site: 'home', device: 'a', metric: 'temperature', state: 'open', fromMs: 1_500, tsMs: 1_500 },
-  ...{ value: 1, expected: 0, deviations: 20, by: 'gateway-1' },
+  site: 'home',
+  device: 'a',
+  metric: 'temperature',
+  state: 'open',
+  fromMs: 1_500,
+  tsMs: 1_500,
+  value: 1,
+  expected: 0,
+  deviations: 20,
+  by: 'gateway-1',
   ...fields,
 });
 
@@ -22,9 +35,15 @@ describe('the score of alerts', () => {
       alert({ fromMs: 50_000, tsMs: 50_000 }),
     ];
     expect(score(truths, alerts, 0)).toEqual({
-      ...{ alerts: 3, falseAlerts: 1, faults: 3, found: 2, precision: 2 / 3, recall: 2 / 3 },
+      alerts: 3,
+      falseAlerts: 1,
+      faults: 3,
+      found: 2,
+      precision: 2 / 3,
+      recall: 2 / 3,
       // Of two seconds half a one was covered; the alerts held for a second.
-      ...{ recallOfTime: 0.25, precisionOfTime: 0.5 },
+      recallOfTime: 0.25,
+      precisionOfTime: 0.5,
       byKind: { spike: { faults: 2, found: 1 }, drift: { faults: 1, found: 1 } },
     });
   });

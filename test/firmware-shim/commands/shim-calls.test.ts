@@ -31,8 +31,12 @@ afterEach(async () => {
 function start(): Promise<Shim> {
   const ring = new LogRing();
   const config = shimConfigSchema.parse({
-    ...{ device: 'pi', brokers: [broker.url], dataDir: join(folder, 'data'), sysfsRoot: sysfs.root },
-    ...{ intervalMs: 60_000, time: { mode: 'system' } },
+    device: 'pi',
+    brokers: [broker.url],
+    dataDir: join(folder, 'data'),
+    sysfsRoot: sysfs.root,
+    intervalMs: 60_000,
+    time: { mode: 'system' },
     rebootCommand: ['sh', '-c', `echo again >>${folder}/reboots`],
   });
   return startShim(config, { log: pino({ level: 'info' }, ring), recentLog: (linesMax) => ring.last(linesMax) });

@@ -61,8 +61,15 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     const brokers = [`mqtts://127.0.0.1:${front.port}`];
     const { files } = planFiles({
       identity: {
-        ...{ node: 'kitchen', site: 'home', instance: 'i', brokers, password: 'secret-word' },
-        ...{ ca, wifi: { ssid: 'Home', psk: PSK, country: 'GB' }, user: 'ann', sshKeys: [] },
+        node: 'kitchen',
+        site: 'home',
+        instance: 'i',
+        brokers,
+        password: 'secret-word',
+        ca,
+        wifi: { ssid: 'Home', psk: PSK, country: 'GB' },
+        user: 'ann',
+        sshKeys: [],
         releaseKeys: [],
       },
       payload: await makePayload(at('cache'), arm64Node()),

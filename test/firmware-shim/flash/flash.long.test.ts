@@ -43,17 +43,26 @@ const at = (name: string): string => join(folder, name);
 /** The same settings for a call in this process. */
 function options(more: Partial<FlashOptions> = {}): FlashOptions {
   return {
-    ...{ name: 'kitchen', siteKeyFile: at('key'), broker: ['mqtt://10.0.0.2:1883'], sensors: ['bme280'], user: 'pi' },
-    ...{ wifiSsid: 'Home', wifiPasswordFile: at('wifi'), wifiCountry: 'GB', count: 1, maxSizeGib: 256 },
-    ...{ nodeBinary: at('node'), cache: at('cache'), data: at('no-mesh') },
-    ...{
-      allowVirtual: false,
-      reprovision: false,
-      dryRun: false,
-      yes: false,
-      json: false,
-      lockOut: (device, issuedSince) => lockOut(device, issuedSince, (_data, _act, deed) => deed()),
-    },
+    name: 'kitchen',
+    siteKeyFile: at('key'),
+    broker: ['mqtt://10.0.0.2:1883'],
+    sensors: ['bme280'],
+    user: 'pi',
+    wifiSsid: 'Home',
+    wifiPasswordFile: at('wifi'),
+    wifiCountry: 'GB',
+    count: 1,
+    maxSizeGib: 256,
+    nodeBinary: at('node'),
+    cache: at('cache'),
+    data: at('no-mesh'),
+
+    allowVirtual: false,
+    reprovision: false,
+    dryRun: false,
+    yes: false,
+    json: false,
+    lockOut: (device, issuedSince) => lockOut(device, issuedSince, (_data, _act, deed) => deed()),
     ...more,
   };
 }
@@ -219,8 +228,14 @@ exec sleep 60
     mkdirSync(data);
     const { siteKey } = await loadSecrets(data);
     await saveEndpoints(data, {
-      ...{ ready: true, brokers: [{ id: 'b', host: '127.0.0.1', port: broker.port, wsPort: 1, pid: 1 }], gateways: [] },
-      ...{ store: { url: '', db: '', pid: 1 }, console: '', username: 'operator', password: 'x', site: 'home' },
+      ready: true,
+      brokers: [{ id: 'b', host: '127.0.0.1', port: broker.port, wsPort: 1, pid: 1 }],
+      gateways: [],
+      store: { url: '', db: '', pid: 1 },
+      console: '',
+      username: 'operator',
+      password: 'x',
+      site: 'home',
       dataDir: data,
     });
     const { siteKeyFile: _, ...others } = options({ name: 'garden', data, yes: true });

@@ -24,7 +24,9 @@ function install(device: string): void {
   mkdirSync(at('boot/lattice'), { recursive: true });
   const files: Record<string, string | Uint8Array> = {
     ...Object.fromEntries(['install.sh', ...UNITS].map((name) => [name, readFileSync(new URL(name, CARD))])),
-    ...{ release: '1\n', 'node.gz': gzipSync('node'), 'shim.mjs.gz': gzipSync('shim') },
+    release: '1\n',
+    'node.gz': gzipSync('node'),
+    'shim.mjs.gz': gzipSync('shim'),
     'shim.yaml': `device: ${device}\nsite: home\npassword: ${Math.random()}\n`,
   };
   const sums = Object.entries(files).map(([name, content]) => `${sha256(Buffer.from(content))}  ${name}\n`);

@@ -29,9 +29,16 @@ it('keeps the spaces of a passphrase, and refuses a country, SSID or user that t
   await writeFile(join(folder, 'wifi'), ' pass phrase \r\n');
   await writeFile(join(folder, 'id.pub'), 'ssh-ed25519 AAAA\n');
   const options = {
-    ...{ data: folder, name: 'kitchen', count: 1, user: 'pi', siteKeyFile: join(folder, 'key') },
-    ...{ wifiSsid: 'Home', wifiCountry: 'no', wifiPasswordFile: join(folder, 'wifi') },
-    ...{ broker: ['mqtt://127.0.0.1:1883'], sshKey: [join(folder, 'id.pub')] },
+    data: folder,
+    name: 'kitchen',
+    count: 1,
+    user: 'pi',
+    siteKeyFile: join(folder, 'key'),
+    wifiSsid: 'Home',
+    wifiCountry: 'no',
+    wifiPasswordFile: join(folder, 'wifi'),
+    broker: ['mqtt://127.0.0.1:1883'],
+    sshKey: [join(folder, 'id.pub')],
   };
   const identities = (changes: object) => identitiesOf({ ...options, ...changes }, prompter, () => {});
   expect(await identities({})).toMatchObject([{ wifi: { country: 'NO', psk: pskOf('Home', ' pass phrase ') } }]);
@@ -44,7 +51,13 @@ it('keeps the spaces of a passphrase, and refuses a country, SSID or user that t
 it('writes the advertised broker with TLS by default, and warns of one where the mesh does not listen', async () => {
   await loadSecrets(folder);
   await saveEndpoints(folder, {
-    ...{ ready: true, gateways: [], console: '', username: '', password: '', site: 'home', dataDir: folder },
+    ready: true,
+    gateways: [],
+    console: '',
+    username: '',
+    password: '',
+    site: 'home',
+    dataDir: folder,
     store: { url: '', db: 'lattice', pid: 1 },
     brokers: [{ id: 'broker-1', host: '127.0.0.1', listen: '0.0.0.0', port: 1883, wsPort: 9001, pid: 1 }],
     advertise: 'fd00::5',

@@ -18,7 +18,12 @@ const PASSPHRASES = ['1'.repeat(64), `0b${'1'.repeat(62)}`, `1e${'0'.repeat(62)}
 const pick = (values: string[], index: number): string => values[index % values.length] as string;
 const identities = SSIDS.map(
   (ssid, index): NodeIdentity => ({
-    ...{ site: 'home', instance: 'lattice-1', brokers: [], password: '', releaseKeys: [], ca: undefined },
+    site: 'home',
+    instance: 'lattice-1',
+    brokers: [],
+    password: '',
+    releaseKeys: [],
+    ca: undefined,
     node: pick(['off', '010', '2026-01-01'], index),
     user: 'yes',
     sshKeys: index % 2 === 0 ? [] : [`ssh-ed25519 AAAA ${ssid}`],

@@ -48,7 +48,9 @@ describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version
 it('an input whose chip is not there is unavailable from the beginning', async () => {
   const faults: unknown[] = [];
   inputs = new GpioInputs({
-    ...{ lines: { door: gpioInputLineSchema.parse(17) }, clock: systemClock, folder: '/nowhere/' },
+    lines: { door: gpioInputLineSchema.parse(17) },
+    clock: systemClock,
+    folder: '/nowhere/',
     onChange: async () => {},
     onFault: (_name, error) => faults.push(error),
   });

@@ -46,7 +46,8 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
     const tools = await FakeGpioTools.create(folder, version);
     const outputs = new GpioOutputs({ lines, clock: new VirtualClock(), folder: tools.folder });
     await expect(outputs.set('pump', true, undefined)).rejects.toMatchObject({
-      ...{ code: 'DEVICE_ARGUMENTS_INVALID', message: 'Unknown output "pump"; configured outputs: fan.' },
+      code: 'DEVICE_ARGUMENTS_INVALID',
+      message: 'Unknown output "pump"; configured outputs: fan.',
     });
     await expect(outputs.set('fan', true, undefined)).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED' });
     const missing = new GpioOutputs({ lines, clock: new VirtualClock(), folder: '/nowhere/' });

@@ -24,7 +24,10 @@ describe('a record that waits for its stamp', () => {
       metrics: { temperature: 21.5 },
     });
     expect(lastRecordOf(record)).toEqual({
-      ...{ kind: 'unstamped', life: moment.life, monotonicMs: 8_123.456, wallMs: T - 5 },
+      kind: 'unstamped',
+      life: moment.life,
+      monotonicMs: 8_123.456,
+      wallMs: T - 5,
     });
   });
 

@@ -58,8 +58,13 @@ afterEach(async () => {
 
 async function start(clock: Clock, time: object = {}, input: object = {}): Promise<void> {
   const config = shimConfigSchema.parse({
-    ...{ device: DEVICE, brokers: [broker.url], dataDir: join(folder, 'data'), sysfsRoot: sysfs.root },
-    ...{ socketPath: join(folder, 'readings.sock'), intervalMs: 60_000, drivers: { disk: false } },
+    device: DEVICE,
+    brokers: [broker.url],
+    dataDir: join(folder, 'data'),
+    sysfsRoot: sysfs.root,
+    socketPath: join(folder, 'readings.sock'),
+    intervalMs: 60_000,
+    drivers: { disk: false },
     time: { waitMsMax: 60_000, ...time },
     ...input,
   });
@@ -181,7 +186,11 @@ describe('a machine whose wall clock is right enough', () => {
 
   it('follows a gateway over UDP', async () => {
     const answers = new UdpResponder({
-      ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port: 0 }, clock: systemClock, meshAt },
+      name: 'gateway-1',
+      siteKey: SITE_KEY,
+      listen: { host: '127.0.0.1', port: 0 },
+      clock: systemClock,
+      meshAt,
     });
     await answers.start();
     const beforeMs = meshNow();

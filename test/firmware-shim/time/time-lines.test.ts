@@ -4,7 +4,11 @@ import { type Life, momentIn, type TimeLine, withLine, withPresent } from '../..
 
 const T = 1_763_800_000_000;
 const lineAt = (atMs: number, shownMs: number, changes: Partial<TimeLine> = {}): TimeLine => ({
-  ...{ atMs, shownMs, rate: 1, uncertaintyMs: 1, growthPpm: 100 },
+  atMs,
+  shownMs,
+  rate: 1,
+  uncertaintyMs: 1,
+  growthPpm: 100,
   ...changes,
 });
 const unstamped = (life: string, monotonicMs: number, wallMs?: number) =>

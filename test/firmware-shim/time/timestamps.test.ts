@@ -20,7 +20,9 @@ function run({
   const machine = new VirtualClock(wallMs);
   machine.advance(startMs);
   const mesh: FollowedClock = new FollowedClock({
-    ...{ clock: machine, random: seededRandom(1), servers: ['a'] },
+    clock: machine,
+    random: seededRandom(1),
+    servers: ['a'],
     ask: (_server, question) => {
       const ms = T + machine.monotonicMs() + aheadMs;
       const times = { t2Ms: ms, t3Ms: ms, uncertaintyMs: 0, kind: 'relative' as const, serverId: 'a' };

@@ -33,7 +33,10 @@ it('returns from a release that ends at once though the disk is full', async () 
   const write = () => Promise.reject(new Error('ENOSPC: no space left on device'));
   const launched = launchRelease({
     folder: new ReleaseFolder({ directory, fs: { ...nodeSlotFs, write }, onDamaged: expect.fail }),
-    ...{ args: [], trialMsMax: 8_000, clock: systemClock, onFault: () => {} },
+    args: [],
+    trialMsMax: 8_000,
+    clock: systemClock,
+    onFault: () => {},
   });
   await expect(launched).resolves.toBeUndefined();
 });
@@ -42,13 +45,13 @@ it('does not take a release for well because the program is well that runs in it
   const config = shimConfigSchema.parse({ dataDir, updates: { keys: ['0'.repeat(64)], stayMs: 100 } });
   let acknowledged = 0;
   const updater = await openShimUpdates(config, {
-    ...{
-      account: new DeviceLogin({ releaseKeys: [] }),
-      acknowledged: () => acknowledged++,
-      onChange: () => {},
-      restart: () => {},
-    },
-    ...{ clock: systemClock, random: seededRandom(1), log: pino({ level: 'silent' }) },
+    account: new DeviceLogin({ releaseKeys: [] }),
+    acknowledged: () => acknowledged++,
+    onChange: () => {},
+    restart: () => {},
+    clock: systemClock,
+    random: seededRandom(1),
+    log: pino({ level: 'silent' }),
   });
   updater?.start();
   updater?.linkUp();

@@ -6,7 +6,9 @@ import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts'
 const directory = process.argv[2] as string;
 const exitCode = await launchRelease({
   folder: new ReleaseFolder({ directory, onDamaged: (reason) => process.stdout.write(`${reason}\n`) }),
-  ...{ args: [directory], trialMsMax: 1_000, clock: systemClock },
+  args: [directory],
+  trialMsMax: 1_000,
+  clock: systemClock,
   onFault: (error) => process.stdout.write(`${error}\n`),
 });
 if (exitCode === undefined) process.stdout.write('as it came\n');

@@ -88,8 +88,14 @@ it('updates a real shim to a release of itself, and returns from one that ends a
   await writeFile(
     config,
     stringify({
-      ...{ device: 'kitchen', site: SITE, brokers: [site.broker], siteKey: SITE_KEY, dataDir: join(directory, 'shim') },
-      ...{ intervalMs: 500, updates, time: { mode: 'system' } },
+      device: 'kitchen',
+      site: SITE,
+      brokers: [site.broker],
+      siteKey: SITE_KEY,
+      dataDir: join(directory, 'shim'),
+      intervalMs: 500,
+      updates,
+      time: { mode: 'system' },
     }),
   );
   const shim = spawn(process.execPath, [ENTRY, 'shim', '--config', config], { stdio: 'ignore', detached: true });

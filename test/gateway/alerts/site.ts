@@ -170,14 +170,14 @@ export class Site {
         return () => {};
       };
     gateway.service = new AlertService({
-      ...{
-        site: 'home',
-        gateway: name,
-        keys: { siteKey: 'a-site-key-for-tests' },
-        author: this.#author,
-        seenLagMs: 1_000,
-      },
-      ...{ clock: this.clock, random: seededRandom(`${name}-${++this.#boots}`), detector: () => detector },
+      site: 'home',
+      gateway: name,
+      keys: { siteKey: 'a-site-key-for-tests' },
+      author: this.#author,
+      seenLagMs: 1_000,
+      clock: this.clock,
+      random: seededRandom(`${name}-${++this.#boots}`),
+      detector: () => detector,
       trust: this.#trust,
       log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
       agreement: {
@@ -197,7 +197,11 @@ export class Site {
       },
       report: async () => ({
         currentShards: this.#first === gateway ? [...Array(SHARD_COUNT).keys()] : [],
-        ...{ brokers: [{ id: 'broker-1', isUp: true }], isStoreUp: true, diskPercent: 50, losses: [], ...this.report },
+        brokers: [{ id: 'broker-1', isUp: true }],
+        isStoreUp: true,
+        diskPercent: 50,
+        losses: [],
+        ...this.report,
       }),
       publish: async (_, payload) => {
         this.attempts.push(JSON.parse(payload));

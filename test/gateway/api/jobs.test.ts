@@ -12,7 +12,8 @@ const records = new Map<string, JobRecord>([
   [
     'rollups',
     {
-      ...{ schedule: '* * * * *', nextDueMs: START_MS + 60_000 },
+      schedule: '* * * * *',
+      nextDueMs: START_MS + 60_000,
       last: { ...run, durationMs: 1_200, outcome: 'failed', detail: 'no store' },
     },
   ],
@@ -34,7 +35,10 @@ beforeEach(async () => {
     authenticator: new Authenticator({ accounts, siteKey: 'a site key of some length', clock: new VirtualClock() }),
     status: () => Promise.reject(new Error('not asked')),
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
-    ...{ devices: () => [], device: () => undefined, agreement: undefined, clock: new VirtualClock() },
+    devices: () => [],
+    device: () => undefined,
+    agreement: undefined,
+    clock: new VirtualClock(),
     jobs: {
       view: async () => jobsView(jobs, records, 'g1'),
       runNow(name) {

@@ -14,10 +14,13 @@ it('answers questions of readers, with the version of the state that it knows', 
   const accounts = [{ username: 'reader', passwordHash: await hashPassword('right'), role: 'reader' as const }];
   const clock = new VirtualClock();
   api = createApi({
-    ...{ clock, authenticator: new Authenticator({ accounts, siteKey: 'a site key of some length', clock }) },
+    clock,
+    authenticator: new Authenticator({ accounts, siteKey: 'a site key of some length', clock }),
     status: () => Promise.reject(new Error('not asked')),
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
-    ...{ devices: () => [], device: () => undefined, agreement: undefined },
+    devices: () => [],
+    device: () => undefined,
+    agreement: undefined,
     shared: { version: () => 'v1', reach: async () => {} },
     query: (text) => {
       asked.push(parseQuery(text).source);

@@ -9,7 +9,10 @@ let api: ReturnType<typeof createApi>;
 const set: [string, number][] = [];
 
 const VIEW: ShardsView = {
-  ...{ gateway: 'g1', epoch: 3, term: 2, members: ['g1', 'g2'] },
+  gateway: 'g1',
+  epoch: 3,
+  term: 2,
+  members: ['g1', 'g2'],
   weights: { g1: { set: 1, factor: 1 }, g2: { set: 0.5, factor: 0.9 } },
   shards: [{ shard: 0, owner: 'g1', standBy: 'g2', next: 'g2' }],
 };
@@ -27,7 +30,11 @@ async function start(shards?: ShardsApi): Promise<void> {
     authenticator: new Authenticator({ accounts, siteKey: 'a site key of some length', clock: new VirtualClock() }),
     status: () => Promise.reject(new Error('not asked')),
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
-    ...{ devices: () => [], device: () => undefined, agreement: undefined, clock: new VirtualClock(), shards },
+    devices: () => [],
+    device: () => undefined,
+    agreement: undefined,
+    clock: new VirtualClock(),
+    shards,
   });
 }
 afterEach(() => api.close());

@@ -37,7 +37,8 @@ class SaidAgreement {
   async status(): Promise<AgreementStatus> {
     const { leader, term, ports, names } = this.#site;
     const members = names.map((name, at) => ({
-      ...{ name, role: 'voter' as const },
+      name,
+      role: 'voter' as const,
       ...(this.#isByMqtt ? {} : { address: `127.0.0.1:${ports[at]}` }),
     }));
     return { driver: 'raft', role: leader === this.#name ? 'leader' : 'follower', leader, term, revision: 0, members };
@@ -115,13 +116,16 @@ export class ClockSite {
     const service = new ClockService({
       config: clockConfigSchema.parse({ roundMs: 200, ...(isByMqtt ? { probe: { port: 0 } } : {}), ...time }),
       agreement: agreement as unknown as Agreement,
-      ...{ own, gateways: this.names, siteKey: SITE_KEY, dataDir: this.folder, topics: this.#topicsOf() },
-      ...{
-        clock,
-        uptimeMs: () => systemClock.monotonicMs() + sleptMs(),
-        random: seededRandom(name),
-        log: pino({ level: 'warn' }, { write: (line) => this.logged.push(line) }),
-      },
+      own,
+      gateways: this.names,
+      siteKey: SITE_KEY,
+      dataDir: this.folder,
+      topics: this.#topicsOf(),
+
+      clock,
+      uptimeMs: () => systemClock.monotonicMs() + sleptMs(),
+      random: seededRandom(name),
+      log: pino({ level: 'warn' }, { write: (line) => this.logged.push(line) }),
     });
     this.clocks.set(name, { service, agreement });
     await service.start();

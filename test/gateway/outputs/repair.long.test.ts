@@ -68,8 +68,11 @@ function suite(name: string, start: () => Promise<TestServer>): void {
 
     const run = (changes: object = {}): Promise<RepairCounts> =>
       repair(sides[0] as RepairSide, sides[1] as RepairSide, {
-        ...{ clock: systemClock, signal: new AbortController().signal, fence: { scope: 'test', token: 1 } },
-        ...{ span: [0, END_MS] as const, ...changes },
+        clock: systemClock,
+        signal: new AbortController().signal,
+        fence: { scope: 'test', token: 1 },
+        span: [0, END_MS] as const,
+        ...changes,
       });
 
     it('fills a store that has nothing, and then finds nothing to do', async () => {

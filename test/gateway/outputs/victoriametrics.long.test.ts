@@ -116,7 +116,8 @@ describeWithPeers('what every driver does', ['victoria-metrics'], () => {
         opened.push(store);
         return store;
       },
-      ...{ isAsked: false, rewrites },
+      isAsked: false,
+      rewrites,
     });
   });
 });

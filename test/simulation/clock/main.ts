@@ -43,7 +43,8 @@ function simulateBatch({ scenario, seed, count }: Batch): Found {
   const failed: Found['failed'] = [];
   for (let nth = 0; nth < count; nth++) {
     const { violation } = simulateClock({
-      ...{ seed: seed + nth, scenario },
+      seed: seed + nth,
+      scenario,
       onSettled: ({ spreadMs, uncertaintyMs }) => {
         spreads.push(spreadMs);
         uncertainties.push(uncertaintyMs);
@@ -52,7 +53,8 @@ function simulateBatch({ scenario, seed, count }: Batch): Found {
     if (violation !== undefined) failed.push({ seed: seed + nth, violation });
   }
   return {
-    ...{ scenario, failed },
+    scenario,
+    failed,
     spreadsMs: Float64Array.from(spreads),
     uncertaintiesMs: Float64Array.from(uncertainties),
   };
@@ -129,7 +131,12 @@ function rowOf(scenario: ScenarioName, seeds: number, found: readonly Found[]) {
   const failed = own.flatMap((one) => one.failed);
   const spreadMs = { p50: quantile(spreads, 0.5), p99: quantile(spreads, 0.99), max: quantile(spreads, 1) };
   return {
-    ...{ scenario, seeds, looks: spreads.length, spreadMs, failed: failed.slice(0, 3), failures: failed.length },
+    scenario,
+    seeds,
+    looks: spreads.length,
+    spreadMs,
+    failed: failed.slice(0, 3),
+    failures: failed.length,
     uncertaintyMs: { p50: quantile(uncertainties, 0.5), max: quantile(uncertainties, 1) },
     ...(goalMs === undefined ? {} : { goalMs }),
     ok: failed.length === 0 && (goalMs === undefined || spreadMs.p99 <= goalMs),

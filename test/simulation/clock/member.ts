@@ -103,8 +103,12 @@ export class SimMember implements Program<Wire> {
       case 'probe': {
         const stampMs = nowMs + (this.#lie?.stampMs(nowMs) ?? 0);
         this.#machine.send(from, {
-          ...{ type: 'reply', t1Ms: message.t1Ms, asker: message.asker, boot: this.boot },
-          ...{ t2Ms: stampMs, t3Ms: stampMs },
+          type: 'reply',
+          t1Ms: message.t1Ms,
+          asker: message.asker,
+          boot: this.boot,
+          t2Ms: stampMs,
+          t3Ms: stampMs,
         });
         return;
       }

@@ -11,7 +11,8 @@ describe.each(SCENARIOS)('gateways that agree on time: %s', (scenario) => {
     const spreads: number[] = [];
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { violation, counts } = simulateClock({
-        ...{ seed, scenario },
+        seed,
+        scenario,
         onSettled: ({ spreadMs }) => spreads.push(spreadMs),
       });
       expect(violation, `npm run simulate:clock -- --scenario ${scenario} --seed ${seed} --seeds 1`).toBeUndefined();

@@ -53,7 +53,11 @@ export function simulateClock(options: ClockRunOptions): RunResult {
   const faults = options.faults ?? faultSchedule(random.fork('faults'), schedule).filter(isOfInterest);
   const violation = violationOf(world, () => site.run(faults));
   return {
-    ...{ violation, faults, hash: world.trace.hash, events: world.events, virtualMs: world.nowMs },
+    violation,
+    faults,
+    hash: world.trace.hash,
+    events: world.events,
+    virtualMs: world.nowMs,
     counts: { looks: site.looks, masters: site.term, spreadMaxUs: Math.round(site.spreadMaxMs * 1_000) },
   };
 }
@@ -181,7 +185,10 @@ class SimulatedSite {
       if (process.isUp && !process.isPaused && referenceMs !== undefined) {
         const utcMs = WALL_START_MS + this.#world.nowMs + (random.next() * 2 - 1) * referenceMs * 0.9;
         this.#members.get(id)?.do({
-          ...{ type: 'reference', atMs: process.monotonicMs(), utcMs, uncertaintyMs: referenceMs },
+          type: 'reference',
+          atMs: process.monotonicMs(),
+          utcMs,
+          uncertaintyMs: referenceMs,
         });
       }
       if (referenceEndMs === undefined || this.#world.nowMs < referenceEndMs)

@@ -12,19 +12,28 @@ const BLOCKED_MS = { min: 10, max: 200 };
 
 /** One client that writes now and then; what it takes is the only work. */
 const QUIET: Scenario = {
-  ...{ members: MEMBERS.length, spares: 0, storeClients: 1, readers: 0, lockClients: 0, keys: 1, thinkMs: 200 },
-  ...{
-    leaseReads: false,
-    hasPace: true,
-    checkpointEntries: 10_000,
-    trailingEntries: 1_000,
-    unreachableRate: 0,
-    diskSlowness: 1,
-    slowDisks: 0,
-    farMembers: 0,
-    wayMs: 0,
-  },
-  ...{ adminEveryMs: undefined, script: [], faultsEndMs: HOUR_MS, isHaunted: false, electionsMax: 1 },
+  members: MEMBERS.length,
+  spares: 0,
+  storeClients: 1,
+  readers: 0,
+  lockClients: 0,
+  keys: 1,
+  thinkMs: 200,
+
+  leaseReads: false,
+  hasPace: true,
+  checkpointEntries: 10_000,
+  trailingEntries: 1_000,
+  unreachableRate: 0,
+  diskSlowness: 1,
+  slowDisks: 0,
+  farMembers: 0,
+  wayMs: 0,
+  adminEveryMs: undefined,
+  script: [],
+  faultsEndMs: HOUR_MS,
+  isHaunted: false,
+  electionsMax: 1,
 };
 
 /** Every event loop is blocked half of the time, each in its own rhythm. */

@@ -42,7 +42,9 @@ function simulate(job: Job): Done {
   const { scenario, seed, gateways } = job;
   const changed = gateways === undefined ? {} : { gateways };
   const { violation, knownMs, messagesPerNodePerS, falseDeaths, virtualMs } = simulateMembership({
-    ...{ seed, scenario, changed },
+    seed,
+    scenario,
+    changed,
   });
   return { ...job, violation, knownMs: knownMs?.last, messagesPerNodePerS, falseDeaths, virtualS: virtualMs / 1_000 };
 }
@@ -73,7 +75,9 @@ async function main(): Promise<number> {
     Array.from(
       { length: seeds },
       (_, nth): Job => ({
-        ...{ scenario: scenario as ScenarioName, seed: first + nth, gateways },
+        scenario: scenario as ScenarioName,
+        seed: first + nth,
+        gateways,
       }),
     ),
   );
@@ -116,7 +120,8 @@ function rowOf(scenario: string, done: readonly Done[]) {
   const known = own.flatMap(({ knownMs }) => knownMs ?? []).toSorted((a, b) => a - b);
   const sum = (pick: (one: Done) => number): number => own.reduce((total, one) => total + pick(one), 0);
   return {
-    ...{ scenario, seeds: own.length },
+    scenario,
+    seeds: own.length,
     knownMs: { p50: quantile(known, 0.5), p99: quantile(known, 0.99), max: quantile(known, 1) },
     messagesPerNodePerS: sum((one) => one.messagesPerNodePerS) / own.length,
     falseDeaths: sum((one) => one.falseDeaths),

@@ -52,18 +52,28 @@ export function simulateMembership(options: MembershipRunOptions): MembershipRun
   const members = world.processes.map(({ id }) => id);
   const schedule = {
     profile: scenario.faults,
-    ...{ members, others: [], endMs: scenario.healedMs ?? scenario.endMs },
+    members,
+    others: [],
+    endMs: scenario.healedMs ?? scenario.endMs,
   };
   const faults = options.faults ?? faultSchedule(random.fork('faults'), schedule);
   const violation = violationOf(world, () => site.run(faults));
   const virtualS = world.nowMs / 1_000;
   return {
-    ...{ violation, faults, hash: world.trace.hash, events: world.events, virtualMs: world.nowMs },
-    ...{ knownMs: site.knownMs, falseDeaths: site.falseDeaths },
+    violation,
+    faults,
+    hash: world.trace.hash,
+    events: world.events,
+    virtualMs: world.nowMs,
+    knownMs: site.knownMs,
+    falseDeaths: site.falseDeaths,
     messagesPerNodePerS: site.sent / scenario.gateways / virtualS,
     counts: {
-      ...{ falseDeaths: site.falseDeaths, trueDeaths: site.trueDeaths, suspicions: site.suspicions },
-      ...{ sent: site.sent, virtualSeconds: Math.round(virtualS) },
+      falseDeaths: site.falseDeaths,
+      trueDeaths: site.trueDeaths,
+      suspicions: site.suspicions,
+      sent: site.sent,
+      virtualSeconds: Math.round(virtualS),
     },
   };
 }

@@ -112,7 +112,8 @@ export class StateMember implements Program<Wire> {
     this.node = new SyncNode(
       { ...SYNC_DEFAULTS, site: surroundings.site(machine.id), name: nameOf(machine.id), entriesPerStep: 7 },
       {
-        ...{ state: this.state, random: machine.random.fork('sync') },
+        state: this.state,
+        random: machine.random.fork('sync'),
         believes: (stampMs, peer) => this.#hlc.receive(stampMs, peer),
         isAgreed: () => false,
         newReplica: () => this.#newReplica(),

@@ -48,7 +48,11 @@ export function simulateState(options: StateRunOptions): RunResult {
     mesh.run();
   });
   return {
-    ...{ violation, faults, hash: world.trace.hash, events: world.events, virtualMs: world.nowMs },
+    violation,
+    faults,
+    hash: world.trace.hash,
+    events: world.events,
+    virtualMs: world.nowMs,
     counts: {
       writes: mesh.writes,
       looks: mesh.looks,

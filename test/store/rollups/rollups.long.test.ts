@@ -33,7 +33,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc.record({
-      ...{ do: fc.constant('measure' as const), ...span, device, value: fc.integer({ min: -40, max: 40 }) },
+      do: fc.constant('measure' as const),
+      ...span,
+      device,
+      value: fc.integer({ min: -40, max: 40 }),
       everyMs: fc.constantFrom(7_001, 30_000, 400_000),
     }),
   },
@@ -98,12 +101,10 @@ test('questions that rollups answer have the answers of the readings', async () 
         const surroundings = { engine: store, database: 'db', policy: undefined, limits, running, query, accounts: [] };
         const [statement] = parseQuery(q);
         const result = await executeStatement(statement as NonNullable<typeof statement>, {
-          ...{
-            ...surroundings,
-            nowNs: BigInt(clock.wallMs()) * 1_000_000n,
-            monotonicMs: () => 0,
-            pause: async () => {},
-          },
+          ...surroundings,
+          nowNs: BigInt(clock.wallMs()) * 1_000_000n,
+          monotonicMs: () => 0,
+          pause: async () => {},
         });
         for (const source of ['readings', '1m', '1h'] as const) rowsRead[source] += query.rowsRead[source];
         return result.series;

@@ -37,7 +37,10 @@ const id = z.string().regex(QUESTION_ID);
 
 export const questionSchema = z.object({ id, t1: z.number() });
 export const answerSchema = z.object({
-  ...{ id, t1: z.number(), t2: z.number(), t3: z.number() },
+  id,
+  t1: z.number(),
+  t2: z.number(),
+  t3: z.number(),
   /** null: it has no time of the mesh yet. */
   u: z.number().min(0).nullable(),
   kind: z.enum(TIME_KINDS),

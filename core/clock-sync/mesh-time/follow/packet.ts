@@ -27,7 +27,16 @@ const QUESTION = 1;
 const ANSWER = 2;
 const NAME_BYTES_MAX = 64;
 const AT = {
-  ...{ version: 3, type: 4, kind: 5, device: 6, server: 71, id: 136, t1: 144, t2: 152, uncertainty: 160, t3: 168 },
+  version: 3,
+  type: 4,
+  kind: 5,
+  device: 6,
+  server: 71,
+  id: 136,
+  t1: 144,
+  t2: 152,
+  uncertainty: 160,
+  t3: 168,
   tag: 176,
 } as const;
 export const TIME_PACKET_BYTES = 192;

@@ -187,13 +187,11 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
 
   async #begin(others?: readonly Member[]): Promise<void> {
     const given: MemberIncarnationOptions = {
-      ...{
-        options: this.#options,
-        deps: this.#deps,
-        raftTransport: this.#raftTransport,
-        others,
-        hasTakenPart: this.#hasTakenPart,
-      },
+      options: this.#options,
+      deps: this.#deps,
+      raftTransport: this.#raftTransport,
+      others,
+      hasTakenPart: this.#hasTakenPart,
       tell: (effect) => this.#onEffect(effect),
       onLostDisk: (error) => this.emit('outside', error),
       onRemoved: () => this.#onRemoved(),

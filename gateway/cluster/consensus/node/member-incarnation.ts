@@ -104,8 +104,16 @@ export class MemberIncarnation {
     const { clock, transport, machine, diskOf } = deps;
     const { name, directory, initialMembers } = options;
     this.#boot = await Boot.open({
-      ...{ clock, transport, storage: this.#storage, diskOf, name, directory, initialMembers },
-      ...{ others, hasTakenPart, onLostDisk },
+      clock,
+      transport,
+      storage: this.#storage,
+      diskOf,
+      name,
+      directory,
+      initialMembers,
+      others,
+      hasTakenPart,
+      onLostDisk,
       emptyState: () => machine.snapshot(),
       membersNow: () => this.#replica?.status.members,
       hasLeader: () => (this.#replica?.status.lead ?? 0) !== 0,

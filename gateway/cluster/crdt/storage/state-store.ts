@@ -61,8 +61,11 @@ export class StateStore {
     await makePrivateDirectory(options.directory);
     const log = await openLog(
       {
-        ...{ directory: join(options.directory, 'log'), atBound: 'reject', recordBytesMax: RECORD_BYTES_MAX },
-        ...{ bytesMax: LOG_BYTES_MAX, segmentBytes: SEGMENT_BYTES },
+        directory: join(options.directory, 'log'),
+        atBound: 'reject',
+        recordBytesMax: RECORD_BYTES_MAX,
+        bytesMax: LOG_BYTES_MAX,
+        segmentBytes: SEGMENT_BYTES,
       },
       deps,
     );

@@ -64,7 +64,11 @@ function readMessage(reader: ByteReader, type: SyncMessage['type']): SyncMessage
       if (groups.length !== 0 && groups.length !== GROUP_BYTES) throw fault('Wrong number of digest groups.');
       const reports = reader.list(readReport);
       return {
-        ...{ type, replica, vector, wantsReply, reports },
+        type,
+        replica,
+        vector,
+        wantsReply,
+        reports,
         ...(groups.length === 0 ? {} : { groups: Buffer.from(groups) }),
       };
     }

@@ -273,7 +273,10 @@ export class SyncNode {
     const vector = this.#ownWrites.tellable(this.durable);
     const isQuiet = this.isWhole && sameVector(vector, state.vector());
     const message: SyncMessage = {
-      ...{ type: 'digest', replica: state.replica, vector, wantsReply },
+      type: 'digest',
+      replica: state.replica,
+      vector,
+      wantsReply,
       ...(isQuiet ? { groups: state.digest.groups() } : {}),
       reports: this.#reports(to),
     };

@@ -135,8 +135,13 @@ export class Prober {
     if (target === undefined || view === undefined) return;
     const sequence = this.nextSequence();
     this.#probe = {
-      ...{ target, sequence, incarnation: view.incarnation, endMs },
-      ...{ helpers: undefined, nacks: new Set(), isAnswered: false },
+      target,
+      sequence,
+      incarnation: view.incarnation,
+      endMs,
+      helpers: undefined,
+      nacks: new Set(),
+      isAnswered: false,
     };
     this.#dueMs = nowMs + pingTimeoutMs * multiplier;
     this.#counters.probes += 1;

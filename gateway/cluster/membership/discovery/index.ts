@@ -29,7 +29,10 @@ export class Discovery {
     this.#options = options;
     this.#mdns = config.mdns
       ? new MdnsDiscovery({
-          ...{ own, address, clock, onError },
+          own,
+          address,
+          clock,
+          onError,
           ...(config.mdnsInterface === undefined ? {} : { interface: config.mdnsInterface }),
           onFound: (seen, source) => this.#found.note({ ...seen, by: 'mdns' }, source, clock.monotonicMs()),
         })

@@ -94,7 +94,8 @@ export function openPacket(key: KeyObject, bytes: Buffer): Opened {
     return { fault: 'tag', from: from.name };
   return {
     packet: {
-      ...{ from: from.name, to: to.name },
+      from: from.name,
+      to: to.name,
       session: bytes.toString('hex', to.end, to.end + SESSION_BYTES),
       counter: bytes.readUIntBE(to.end + SESSION_BYTES, COUNTER_BYTES),
       body: bytes.subarray(bodyAt, end),

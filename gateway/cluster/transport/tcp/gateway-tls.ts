@@ -54,7 +54,10 @@ export class GatewayTls {
     const identity = `${this.#own.site}/${this.#own.name}`;
     // A listener may ignore the pre-shared key and present a certificate instead, which then matches no pin.
     return connect({
-      ...{ host, port, secureContext: this.#context, ...pinnedTo(keyPin) },
+      host,
+      port,
+      secureContext: this.#context,
+      ...pinnedTo(keyPin),
       ...(psk && { pskCallback: () => ({ psk, identity }) }),
     });
   }

@@ -6,8 +6,12 @@ import type { Outcome, Plan, Progress, Standing } from './types.ts';
  */
 
 export const FIRST_PROGRESS: Progress = {
-  ...{ phase: 'telling', wave: 0, attempt: 1, toldAtMs: 0 },
-  ...{ away: [], silent: [] },
+  phase: 'telling',
+  wave: 0,
+  attempt: 1,
+  toldAtMs: 0,
+  away: [],
+  silent: [],
 };
 
 /** Places in the plan of the devices of a wave: from the first on, up to and without the last. */

@@ -104,7 +104,11 @@ async function setUp(seed: number) {
   let grants = mergeGrants();
   const may = (access: Access, topic: string): boolean => model(role, rules, grants, access, topic);
   const world = {
-    ...{ pick, ports, operator, may, role },
+    pick,
+    ports,
+    operator,
+    may,
+    role,
     allowed: (access: Access) => TOPICS.filter((topic) => may(access, topic)).sort(),
     join: (options: IClientOptions = {}, port = pick(ports)) => connect(port, { ...login, clientId: 'id', ...options }),
     async regrant() {

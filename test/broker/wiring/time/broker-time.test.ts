@@ -15,7 +15,10 @@ let time: BrokerTime | undefined;
 
 beforeEach(async () => {
   answers = new UdpResponder({
-    ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port: 0 }, clock: systemClock },
+    name: 'gateway-1',
+    siteKey: SITE_KEY,
+    listen: { host: '127.0.0.1', port: 0 },
+    clock: systemClock,
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.5, kind: 'absolute' }),
   });
   await answers.start();
@@ -27,7 +30,11 @@ afterEach(async () => {
 
 const configOf = (input: object = {}) =>
   brokerConfigSchema.parse({
-    ...{ id: 'broker-1', site: 'home', dataDir: '/data', listen: { port: 0 }, siteKey: SITE_KEY },
+    id: 'broker-1',
+    site: 'home',
+    dataDir: '/data',
+    listen: { port: 0 },
+    siteKey: SITE_KEY,
     ...input,
   });
 

@@ -30,14 +30,21 @@ describe('a device that asks for the time', () => {
     );
     cleanup(() => server.stop());
     const time: MqttTime = new MqttTime({
-      ...{ clock: systemClock, random: seededRandom(1), servers: [DEVICE] },
+      clock: systemClock,
+      random: seededRandom(1),
+      servers: [DEVICE],
       publish: (_device, payload) => link.publish('time', payload, { qos: 0 }),
     });
     const link = new DeviceLink({
-      ...{ site: SITE, device: DEVICE, brokers: [urlOf(brokers[broker]!)] },
+      site: SITE,
+      device: DEVICE,
+      brokers: [urlOf(brokers[broker]!)],
       meta: { name: DEVICE, manufacturer: 'm', model: 'm', source: 'sensor' },
-      ...{ username: DEVICE, password: derivedPassword(SITE_KEY, 'device', DEVICE) },
-      ...{ hears: ['now'], clock: systemClock, random: seededRandom(2) },
+      username: DEVICE,
+      password: derivedPassword(SITE_KEY, 'device', DEVICE),
+      hears: ['now'],
+      clock: systemClock,
+      random: seededRandom(2),
       events: {
         up: () => time.clock.start(),
         down: () => {},

@@ -11,7 +11,11 @@ it('ends also when a gateway is silent that has no shard by hashing, as gateway-
   const silent = 'http://127.0.0.1:1';
   await saveEndpoints(data, {
     ready: true,
-    ...{ console: '', username: 'operator', password: 'right', site: 'home', dataDir: data },
+    console: '',
+    username: 'operator',
+    password: 'right',
+    site: 'home',
+    dataDir: data,
     brokers: [{ id: 'broker-1', host: '127.0.0.1', port: 1, wsPort: 1, pid: 0 }],
     gateways: Array.from({ length: 16 }, (_, index) => ({ id: `gateway-${index + 1}`, http: silent, pid: 0 })),
     store: { url: silent, db: 'lattice', pid: 0 },

@@ -40,7 +40,11 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   const accounts = [{ username: 'operator', passwordHash: await hashPassword('right'), role: 'operator' }];
   const start = (site: 'north' | 'south', other: 'north' | 'south'): Promise<Service> => {
     const config = gatewayConfigSchema.parse({
-      ...{ id: 'gateway-1', site, members: ['gateway-1'], dataDir: join(folder, site), accounts },
+      id: 'gateway-1',
+      site,
+      members: ['gateway-1'],
+      dataDir: join(folder, site),
+      accounts,
       siteKey: `the key of the site ${site}`,
       http: { port: 0 },
       broker: { url: `mqtt://${HOST}:${dead}` },
@@ -64,8 +68,14 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   running = await Promise.all([start('north', 'south'), start('south', 'north')]);
   const http = (running[0] as Service).detail['http'] as string;
   await saveEndpoints(folder, {
-    ...{ ready: true, brokers: [], store: { url: '', db: '', pid: 0 }, console: '', dataDir: folder },
-    ...{ username: 'operator', password: 'right', site: 'north' },
+    ready: true,
+    brokers: [],
+    store: { url: '', db: '', pid: 0 },
+    console: '',
+    dataDir: folder,
+    username: 'operator',
+    password: 'right',
+    site: 'north',
     gateways: [
       { id: 'dead', http: `http://${HOST}:${dead}`, pid: 0 },
       { id: 'gateway-1', http, pid: 0 },
@@ -83,7 +93,8 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   expect(await fleetGet({ ...options, json: true }, 'pump')).toBe(0);
   expect(printed.map((line) => JSON.parse(line))).toMatchObject(
     ['north', 'south'].map((site) => ({
-      ...{ site, device: 'pump' },
+      site,
+      device: 'pump',
       desired: { version: 1, settings: { mode: 'eco', level: 3 } },
     })),
   );

@@ -11,7 +11,11 @@ it('knows a broker for alive whose mesh time is behind the wall clock, as after 
   const { brokers, brokersDown } = await meshStatus(
     {
       ready: true,
-      ...{ ...OPERATOR, site: 'home', console: '', dataDir: '', gateways: [] },
+      ...OPERATOR,
+      site: 'home',
+      console: '',
+      dataDir: '',
+      gateways: [],
       brokers: [{ id: 'b1', host: '127.0.0.1', port, wsPort: 1, pid: 0 }],
       store: { url: '', db: '', pid: 0 },
     },

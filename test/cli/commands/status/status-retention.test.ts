@@ -26,7 +26,11 @@ it('takes readings that the store was told to let go for no loss', async () => {
   undo.push(() => folder.remove());
   await saveEndpoints(folder.path, {
     ready: true,
-    ...{ brokers: [], console: '', username: USERNAME, password: PASSWORD, site: 'home' },
+    brokers: [],
+    console: '',
+    username: USERNAME,
+    password: PASSWORD,
+    site: 'home',
     gateways: [{ id: 'gateway-1', http: `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`, pid: 0 }],
     store: { url: store.url, db: 'lattice', pid: 0 },
     dataDir: folder.path,

@@ -73,14 +73,22 @@ describe('delivery accounting', () => {
 
 describe('gateways that do not answer', () => {
   const sharding: ShardsStatus = {
-    ...{ epoch: 1, owned: [], own: sumAccounts([]), standsBy: [], next: [], withoutStandBy: 0, watermarksRefused: 0 },
+    epoch: 1,
+    owned: [],
+    own: sumAccounts([]),
+    standsBy: [],
+    next: [],
+    withoutStandBy: 0,
+    watermarksRefused: 0,
     standByLog: { bytes: 0, records: 0, dropped: 0 },
     takeovers: { shards: 0, readings: 0, lastMs: 0, healed: 0 },
   };
   const gatewaysDown = [{ id: 'g2', reason: 'gone' }];
   const text = (unownedShards: number, moves = true): string =>
     statusText({
-      ...{ ...parts, gatewaysDown, unownedShards },
+      ...parts,
+      gatewaysDown,
+      unownedShards,
       gateways: [{ ...plainStatus('g1'), ...(moves ? { sharding } : {}) }],
     });
 

@@ -132,8 +132,13 @@ describe('lattice time', () => {
 describe('the time in lattice status and lattice doctor', () => {
   const status = (gateways: MeshStatus['gateways']): string =>
     statusText({
-      ...{ site: 'home', brokers: [], brokersDown: [], gatewaysDown: [], closed: true },
-      ...{ gateways, account: sumAccounts([]) },
+      site: 'home',
+      brokers: [],
+      brokersDown: [],
+      gatewaysDown: [],
+      closed: true,
+      gateways,
+      account: sumAccounts([]),
     });
 
   it('is a line for each gateway, and none where nobody takes part', () => {

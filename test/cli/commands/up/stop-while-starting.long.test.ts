@@ -22,7 +22,12 @@ it('starts no devices behind the stop of a mesh that was still starting', async 
   let stopped: Promise<void> | undefined;
   const warned = new Promise<void>((resolve) => {
     run = new MeshRun({
-      ...{ brokers: 1, gateways: 1, devices: 0, demo: true, dataDir, onRestarting: () => {} },
+      brokers: 1,
+      gateways: 1,
+      devices: 0,
+      demo: true,
+      dataDir,
+      onRestarting: () => {},
       entry: fileURLToPath(new URL('fake-process.ts', import.meta.url)),
       portBase,
       // The paths are being probed: the moment for which a start takes longest.

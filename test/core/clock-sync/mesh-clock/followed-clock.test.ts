@@ -11,7 +11,10 @@ function followed() {
   const notes: FollowerNote[] = [];
   const asked: TimeQuestion[] = [];
   const clock: FollowedClock = new FollowedClock({
-    ...{ clock: machine, random: seededRandom(1), servers: ['a'], onNote: (note) => notes.push(note) },
+    clock: machine,
+    random: seededRandom(1),
+    servers: ['a'],
+    onNote: (note) => notes.push(note),
     ask: (_server, question) => {
       asked.push(question);
       machine.setTimer(2, () => {

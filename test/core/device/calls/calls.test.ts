@@ -19,7 +19,10 @@ function callServerWith(methods: Record<string, Method>, records: CallRecords = 
   const replies: DeviceReply[] = [];
   const clock = new VirtualClock();
   const callServer = new CallServer({
-    ...{ methods, records, clock, nowMs: () => 1_000 },
+    methods,
+    records,
+    clock,
+    nowMs: () => 1_000,
     answer: async (reply) => void replies.push(reply),
   });
   const ask = (command: object): Promise<void> => callServer.take(Buffer.from(JSON.stringify(command)));

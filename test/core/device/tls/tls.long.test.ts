@@ -112,7 +112,9 @@ describeWithPeers("a device's TLS", ['openssl'], () => {
     const download = (at: number, ca: string | undefined) =>
       fetchRelease({
         wanted: { name: 'shim', version: 1, attempt: 1, from: [`http://127.0.0.1:${at}`] },
-        ...{ trustedKeys: [], tls: { ca }, signal: new AbortController().signal },
+        trustedKeys: [],
+        tls: { ca },
+        signal: new AbortController().signal,
         begin: () => Promise.reject(new Error('nothing to write')),
       });
     await expect(download(port, site.ca)).rejects.toMatchObject({ code: 'UNREACHABLE' });

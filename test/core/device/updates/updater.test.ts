@@ -55,12 +55,18 @@ async function device(isWell: () => boolean = () => true) {
     await store.save(stepUpdate(await store.load(), { type: 'started' }).state);
     let readings = 0;
     updater = await Updater.open({
-      ...{ program: 'shim', trustedKeys: [KEY.publicKey], store, clock: QUICK, random: systemRandom() },
-      ...{ device: 'pump', account: {} },
+      program: 'shim',
+      trustedKeys: [KEY.publicKey],
+      store,
+      clock: QUICK,
+      random: systemRandom(),
+      device: 'pump',
+      account: {},
       gate: { stayMs: 5, withinMs: 200 },
       acknowledged: () => (isWell() ? readings++ : 0),
       restart: () => void start(),
-      ...{ onChange: () => {}, onFault: () => {} },
+      onChange: () => {},
+      onFault: () => {},
     });
     updaters.push(updater);
     updater.start();

@@ -50,7 +50,11 @@ async function connectBy(
   inFlightMax = 100,
 ): Promise<{ client: MqttClient; faults: unknown[] }> {
   const client = mqtt.connect(url, {
-    ...{ clientId: 'gateway', clean: false, protocolVersion: 4, reconnectPeriod: 20, manualConnect: true },
+    clientId: 'gateway',
+    clean: false,
+    protocolVersion: 4,
+    reconnectPeriod: 20,
+    manualConnect: true,
   });
   clients.push(client);
   const faults: unknown[] = [];

@@ -7,7 +7,9 @@ const publish: fc.Arbitrary<IPublishPacket> = fc.record({
   cmd: fc.constant('publish' as const),
   topic: fc.constantFrom('mesh/v1/home/d1/state', 'mesh/v1/home/d2/state', '$shard/7/é'),
   payload: fc.oneof(fc.string(), fc.string({ minLength: 150, maxLength: 300 })),
-  ...{ qos: fc.constantFrom(0, 1, 2), dup: fc.constant(false), retain: fc.boolean() },
+  qos: fc.constantFrom(0, 1, 2),
+  dup: fc.constant(false),
+  retain: fc.boolean(),
   messageId: fc.integer({ min: 1, max: 65_535 }),
 });
 const others: fc.Arbitrary<Packet> = fc.constantFrom(

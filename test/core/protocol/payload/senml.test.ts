@@ -13,8 +13,14 @@ it('brings readings back as they were', () => {
   ];
   const text = encodeSenml({ site: 'home', device: 'pi' }, readings);
   expect(JSON.parse(text)[0]).toEqual({
-    ...{ bn: 'home/pi/', bt: 1_763_800_000.123, boot: 'k3f9', tq: 'sync', seq: 17 },
-    ...{ n: 'temperature', u: 'Cel', v: 21.5 },
+    bn: 'home/pi/',
+    bt: 1_763_800_000.123,
+    boot: 'k3f9',
+    tq: 'sync',
+    seq: 17,
+    n: 'temperature',
+    u: 'Cel',
+    v: 21.5,
   });
   expect(parse(JSON.parse(text))).toEqual(readings);
 });

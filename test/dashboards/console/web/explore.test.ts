@@ -46,8 +46,11 @@ describe('the view in the URL', () => {
 
   it('has devices, metrics and a range of any length', () => {
     expect(view('device=a&device=b&device=a&metric=co2&range=1000d')).toEqual({
-      ...{ devices: ['a', 'b'], metrics: ['co2'], faults: [] },
-      ...{ range: { spanMs: 86_400_000_000 }, preset: '1000d' },
+      devices: ['a', 'b'],
+      metrics: ['co2'],
+      faults: [],
+      range: { spanMs: 86_400_000_000 },
+      preset: '1000d',
     });
     const { from, to } = rangeParams(1_000_000, 2_000_400);
     expect(view(`from=${from}&to=${to}`).range).toEqual({ fromMs: 1_000_000, toMs: 2_000_000 });

@@ -11,8 +11,16 @@ import { WebhookReceiver } from '../../../support/webhook.ts';
 
 const { signal } = new AbortController();
 const NOTIFICATION: AlertNotification = {
-  ...{ id: 'abc-7', site: 'home', rule: 'mode', when: 'mode != eco', state: 'firing', device: 'freezer' },
-  ...{ devices: ['freezer'], count: 1, atMs: 1_700_000_000_000, sinceMs: 1_700_000_000_000 },
+  id: 'abc-7',
+  site: 'home',
+  rule: 'mode',
+  when: 'mode != eco',
+  state: 'firing',
+  device: 'freezer',
+  devices: ['freezer'],
+  count: 1,
+  atMs: 1_700_000_000_000,
+  sinceMs: 1_700_000_000_000,
   summary: 'freezer: mode is <!channel> & *é*',
 };
 
@@ -84,7 +92,9 @@ describe('an e-mail', () => {
     const { SMTPServer } = createRequire(import.meta.url)('smtp-server');
     const mails: string[] = [];
     const server = new SMTPServer({
-      ...{ allowInsecureAuth: true, disabledCommands: ['STARTTLS'], disableReverseLookup: true },
+      allowInsecureAuth: true,
+      disabledCommands: ['STARTTLS'],
+      disableReverseLookup: true,
       onAuth: ({ password }: { password: string }, _: unknown, done: Done) =>
         password === 'p@ss' ? done(null, { user: 'ada' }) : done(refusal(535)),
       onRcptTo: ({ address }: { address: string }, _: unknown, done: Done) =>

@@ -17,7 +17,8 @@ interface Watched {
 async function watch(scenario: object): Promise<Watched> {
   const watched: Watched = { alerts: [], truths: [], readings: 0 };
   const detector = new Detector({
-    ...{ by: 'gateway-1', ...CONFIG },
+    by: 'gateway-1',
+    ...CONFIG,
     onAlert: (site, device, alert) => watched.alerts.push({ site, device, ...alert }),
   });
   const run = dryRun({ ...parseScenario(scenario), seed: 11 }, { onTruth: (truth) => watched.truths.push(truth) });
@@ -66,7 +67,12 @@ describe('the anomaly detector', () => {
   });
 
   const reading = (second: number, temperature: number, device = 'a') => ({
-    ...{ site: 'home', device, tsMs: second * 1_000, seq: undefined, boot: undefined, timeQuality: 'sync' as const },
+    site: 'home',
+    device,
+    tsMs: second * 1_000,
+    seq: undefined,
+    boot: undefined,
+    timeQuality: 'sync' as const,
     metrics: { temperature, colour: 'red' },
   });
 

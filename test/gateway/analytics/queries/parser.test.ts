@@ -9,7 +9,9 @@ describe('parseQuery', () => {
     [
       'p95(temperature) by site last 10m',
       {
-        ...{ ...none, ...tenMinutes, by: ['site'] },
+        ...none,
+        ...tenMinutes,
+        by: ['site'],
         source: { kind: 'numbers', metric: 'temperature', aggregate: { kind: 'quantile', part: 0.95 } },
       },
     ],
@@ -24,14 +26,18 @@ describe('parseQuery', () => {
     [
       'mean(*) last 30s by metric, site',
       {
-        ...{ ...none, by: ['metric', 'site'], lastMs: 30_000 },
+        ...none,
+        by: ['metric', 'site'],
+        lastMs: 30_000,
         source: { kind: 'numbers', metric: undefined, aggregate: { kind: 'mean' } },
       },
     ],
     [
       'distinct(device) where site = north and gateway != north/gateway-1',
       {
-        ...{ ...none, ...tenMinutes, source: { kind: 'distinct' } },
+        ...none,
+        ...tenMinutes,
+        source: { kind: 'distinct' },
         where: [
           { group: 'site', isEqual: true, value: 'north' },
           { group: 'gateway', isEqual: false, value: 'north/gateway-1' },
@@ -49,7 +55,9 @@ describe('parseQuery', () => {
     [
       'last(battery) where site = 10m and device = 42',
       {
-        ...{ ...none, lastMs: undefined, source: { kind: 'last', metric: 'battery' } },
+        ...none,
+        lastMs: undefined,
+        source: { kind: 'last', metric: 'battery' },
         where: [
           { group: 'site', isEqual: true, value: '10m' },
           { group: 'device', isEqual: true, value: '42' },
@@ -59,7 +67,9 @@ describe('parseQuery', () => {
     [
       'last(battery) where device = 3d-printer',
       {
-        ...{ ...none, lastMs: undefined, source: { kind: 'last', metric: 'battery' } },
+        ...none,
+        lastMs: undefined,
+        source: { kind: 'last', metric: 'battery' },
         where: [{ group: 'device', isEqual: true, value: '3d-printer' }],
       },
     ],

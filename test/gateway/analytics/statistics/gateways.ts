@@ -26,7 +26,8 @@ export class CountingGateway {
     this.#clock = clock;
     this.state = state;
     this.shared = {
-      ...{ state, isWhole: true },
+      state,
+      isWhole: true,
       doc: (collection: string, key: string) => new DocRef(state, collection, key),
     };
     this.statistics = new Statistics(this.shared);
@@ -66,7 +67,9 @@ export class CountingGateway {
   #newGatherer(options = {}): Gatherer {
     return new Gatherer({
       ...options,
-      ...{ clock: this.#clock, shared: this.shared, log: pino({ level: 'silent' }) },
+      clock: this.#clock,
+      shared: this.shared,
+      log: pino({ level: 'silent' }),
       owns: (shard) => this.shards.has(shard),
       position: () => this.buffer.nextPosition,
     });

@@ -12,7 +12,9 @@ function answers() {
   const clock = new VirtualClock();
   clock.advance(500);
   const made = new MqttResponder({
-    ...{ name: 'gateway-1', gateways: ['gateway-1', 'gateway-2'], clock },
+    name: 'gateway-1',
+    gateways: ['gateway-1', 'gateway-2'],
+    clock,
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.25, kind: 'relative' }),
   });
   return { made, clock };
@@ -25,7 +27,11 @@ describe('MqttResponder', () => {
     expect(answer?.topic).toBe('mesh/v1/home/pi/now');
     expect(decodeTimeAnswer(Buffer.from(answer?.payload ?? ''))).toEqual({
       ...question,
-      ...{ t2Ms: MESH_MS + 497, t3Ms: MESH_MS + 500, uncertaintyMs: 0.25, kind: 'relative', serverId: 'gateway-1' },
+      t2Ms: MESH_MS + 497,
+      t3Ms: MESH_MS + 500,
+      uncertaintyMs: 0.25,
+      kind: 'relative',
+      serverId: 'gateway-1',
     });
     expect(made.counts).toEqual({ answered: 1, malformed: 0, forged: 0, replayed: 0 });
   });

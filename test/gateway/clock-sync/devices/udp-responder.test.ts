@@ -29,7 +29,10 @@ const clients: UdpTime[] = [];
 
 const serve = async (port = 0): Promise<UdpResponder> => {
   const made = new UdpResponder({
-    ...{ name: 'gateway-1', siteKey: SITE_KEY, listen: { host: '127.0.0.1', port }, clock: systemClock },
+    name: 'gateway-1',
+    siteKey: SITE_KEY,
+    listen: { host: '127.0.0.1', port },
+    clock: systemClock,
     meshAt: (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.5, kind: 'absolute' }),
   });
   await made.start();
@@ -58,7 +61,10 @@ async function answerTo(bytes: Uint8Array): Promise<Buffer> {
 
 function client(ports: (number | undefined)[], password = passwordOf('pi')): UdpTime {
   const made = new UdpTime({
-    ...{ clock: systemClock, random: seededRandom('udp'), device: 'pi', password },
+    clock: systemClock,
+    random: seededRandom('udp'),
+    device: 'pi',
+    password,
     servers: ports.map((port) => ({ host: '127.0.0.1', port: port ?? 0 })),
     follower: { spacingMs: 5, answerTimeoutMs: 100, intervalMsMin: 50 },
   });
@@ -178,7 +184,10 @@ it('answers the key of a previous site key during its grace period only', async 
   await answers.stop();
   const previous = (siteKey: string, graceUntilMs: number) => ({ siteKey, replacedMs: 0, graceUntilMs });
   answers = new UdpResponder({
-    ...{ name: 'gateway-1', siteKey: 'the next key', listen: { host: '127.0.0.1', port: 0 }, clock: systemClock },
+    name: 'gateway-1',
+    siteKey: 'the next key',
+    listen: { host: '127.0.0.1', port: 0 },
+    clock: systemClock,
     previousSiteKeys: [previous('an expired key', 1), previous(SITE_KEY, Number.MAX_SAFE_INTEGER)],
     meshAt: () => ({ ms: MESH_MS, uncertaintyMs: 0.5, kind: 'absolute' }),
   });

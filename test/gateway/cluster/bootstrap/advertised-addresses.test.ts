@@ -24,7 +24,9 @@ it('tells and learns addresses, warns once while they cannot be had, and not whe
   const clock = new VirtualClock();
   const start = (): AdvertisedAddresses => {
     const addresses = new AdvertisedAddresses({
-      ...{ name: 'a', members: ['a', 'b', 'c'], clock },
+      name: 'a',
+      members: ['a', 'b', 'c'],
+      clock,
       coordinator: { range, put } as unknown as AdvertisedAddressesOptions['coordinator'],
       transport: { address: { host: '0.0.0.0', port: 7 }, setPeer: (peer) => `${peers.push(peer)}` },
       log: pino({ level: 'warn' }, { write: (line) => warned.push(line) }),

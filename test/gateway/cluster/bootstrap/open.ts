@@ -16,8 +16,14 @@ export function open(
   dataDir = mkdtempSync(join(tmpdir(), `lattice-agreement-${name}-`)),
 ): Promise<Agreement> {
   return openAgreement(agreementSchema.parse(config), {
-    ...{ site: 'home', name, siteKey: SITE_KEY, dataDir, members: [...members] },
-    ...{ clock: systemClock, stamps: { clock: systemClock, uncertaintyMs: () => 1 } },
-    ...{ random: seededRandom(`${name} ${process.hrtime.bigint()}`), log: pino({ level: 'silent' }) },
+    site: 'home',
+    name,
+    siteKey: SITE_KEY,
+    dataDir,
+    members: [...members],
+    clock: systemClock,
+    stamps: { clock: systemClock, uncertaintyMs: () => 1 },
+    random: seededRandom(`${name} ${process.hrtime.bigint()}`),
+    log: pino({ level: 'silent' }),
   });
 }

@@ -124,7 +124,9 @@ export class HttpSite {
 function agreementOf({ coordinator, group, transport }: SiteMember): Agreement {
   return {
     driver: 'raft',
-    ...{ coordinator, transport, listen: transport.address },
+    coordinator,
+    transport,
+    listen: transport.address,
     onMembers: () => () => {},
     async status() {
       const { term, leader, members = [], role, commit = 0 } = group.status ?? { term: 0 };
@@ -132,11 +134,14 @@ function agreementOf({ coordinator, group, transport }: SiteMember): Agreement {
       return {
         driver: 'raft',
         role: isLeader ? 'leader' : 'follower',
-        ...{ term, commit },
+        term,
+        commit,
         ...(leader === undefined ? {} : { leader }),
         revision: (await coordinator.status()).revision,
         members: members.map(({ name, role: own, address, match }) => ({
-          ...{ name, role: own, address },
+          name,
+          role: own,
+          address,
           ...(isLeader && match !== undefined ? { match } : {}),
         })),
       };

@@ -13,8 +13,11 @@ test('a new name comes to the disk also when a checkpoint in the old one was und
     checkpoint: () => new Promise<void>((resolve) => ends.push(resolve)),
   };
   const checkpointer = new Checkpointer({
-    ...{ store: store as unknown as StateStore, log: pino({ level: 'silent' }) },
-    ...{ counters: { persistFailures: 0, checkpoints: 0 }, durable: () => new Map(), flushed: async () => {} },
+    store: store as unknown as StateStore,
+    log: pino({ level: 'silent' }),
+    counters: { persistFailures: 0, checkpoints: 0 },
+    durable: () => new Map(),
+    flushed: async () => {},
   });
   checkpointer.checkpointWhenDue();
   store.isLogLong = false;

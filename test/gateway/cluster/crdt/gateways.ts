@@ -23,10 +23,17 @@ export async function gateway(
   { isAgreed = () => true }: Partial<Pick<SharedStateOptions, 'isAgreed'>> = {},
 ): Promise<SharedState> {
   const shared = await SharedState.open({
-    ...{ site: 'north', name, directory, clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) },
+    site: 'north',
+    name,
+    directory,
+    clock: systemClock,
+    random: systemRandom(),
+    log: pino({ level: 'silent' }),
     hlc: new HlcClock({ clock: systemClock }),
     link: { send: (to, message: SyncMessage) => setImmediate(() => open.get(to)?.receive(name, message)) },
-    ...{ flushIntervalMs: 5, pullIntervalMs: 100, docsMax: 5_000 },
+    flushIntervalMs: 5,
+    pullIntervalMs: 100,
+    docsMax: 5_000,
     isAgreed,
   });
   open.set(name, shared);

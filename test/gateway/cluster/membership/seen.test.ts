@@ -5,7 +5,11 @@ import { fillMembershipMetrics } from '../../../../gateway/api/membership-metric
 import { membershipConfigSchema, withMembership } from '../../../../gateway/cluster/membership/index.ts';
 
 const agreement: AgreementStatus = {
-  ...{ driver: 'raft', role: 'leader', leader: 'a', term: 2, revision: 3 },
+  driver: 'raft',
+  role: 'leader',
+  leader: 'a',
+  term: 2,
+  revision: 3,
   members: [
     { name: 'a', role: 'voter' },
     { name: 'b', role: 'voter' },
@@ -13,13 +17,16 @@ const agreement: AgreementStatus = {
   ],
 };
 const membership: MembershipStatus = {
-  ...{ port: 4_711, incarnation: 2, localHealth: 1 },
+  port: 4_711,
+  incarnation: 2,
+  localHealth: 1,
   members: [
     { name: 'a', state: 'alive', incarnation: 2, forMs: 0 },
     { name: 'b', state: 'dead', incarnation: 0, forMs: 1_200, heardAgoMs: 3_000 },
   ],
   found: [{ name: 'c', address: '10.0.0.3:7400', by: 'mdns', seenAgoMs: 4 }],
-  ...{ counters: { probes: 12, probesFailed: 3 }, refused: { forged: 7 } },
+  counters: { probes: 12, probesFailed: 3 },
+  refused: { forged: 7 },
 };
 
 it('what the gateways agree on is shown with who of them seems to be there', () => {

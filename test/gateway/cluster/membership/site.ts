@@ -33,15 +33,15 @@ export class MembershipSite {
       this.told.push({ gateway: name, fields: JSON.parse(line) });
     };
     const membership = new Membership({
-      ...{
-        config: membershipConfigSchema.parse({ ...this.#config, ...config }),
-        own,
-        siteKey: SITE_KEY,
-        host: HOST,
-        connections: transport,
-      },
+      config: membershipConfigSchema.parse({ ...this.#config, ...config }),
+      own,
+      siteKey: SITE_KEY,
+      host: HOST,
+      connections: transport,
       address: `${HOST}:${transport.address.port}`,
-      ...{ clock: systemClock, random: seededRandom(name), log: pino({ level: 'info' }, { write }) },
+      clock: systemClock,
+      random: seededRandom(name),
+      log: pino({ level: 'info' }, { write }),
     });
     await membership.start();
     this.#gateways.set(name, { membership, transport });

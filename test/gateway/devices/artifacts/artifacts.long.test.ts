@@ -32,10 +32,17 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-artifacts-'));
   site = await CliSite.start(undefined, async ({ name, transport, coordinator }) => {
     const opened = await Artifacts.open({
-      ...{ site: 'home', own: name, transport, group: coordinator, config: artifactsConfigSchema.parse({}) },
+      site: 'home',
+      own: name,
+      transport,
+      group: coordinator,
+      config: artifactsConfigSchema.parse({}),
       gateways: () => [1, 2, 3].map(nameOf).filter((each) => !stopped.has(each)),
       directory: join(folder, name),
-      ...{ clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }), lookMs: 200 },
+      clock: systemClock,
+      random: systemRandom(),
+      log: pino({ level: 'silent' }),
+      lookMs: 200,
     });
     opened.start();
     artifacts.set(name, opened);
@@ -70,7 +77,13 @@ it(
   async () => {
     const publicKey = siteArtifactKey(readSecrets(site.data)?.siteKey ?? '').publicKey;
     expect(await json('artifact put camera', file)).toMatchObject({
-      ...{ code: 0, name: 'camera', version: 1, chunks: 5, sent: 5, copiesMin: 2, publicKey },
+      code: 0,
+      name: 'camera',
+      version: 1,
+      chunks: 5,
+      sent: 5,
+      copiesMin: 2,
+      publicKey,
     });
     const { copiesMin, gateways } = await copies();
     expect(copiesMin).toBe(2);

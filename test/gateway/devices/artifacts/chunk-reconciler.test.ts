@@ -19,7 +19,12 @@ it('keeps a chunk that somebody asks for while it is about to be let go', async 
   for (const bytes of [asked, unasked]) await files.write(chunkHash(bytes), bytes);
   const clock = new VirtualClock();
   const reconciler: ChunkReconciler = new ChunkReconciler({
-    ...{ own: 'gateway-1', copies: 2, gateways: () => ['gateway-1'], files, clock, log: pino({ level: 'silent' }) },
+    own: 'gateway-1',
+    copies: 2,
+    gateways: () => ['gateway-1'],
+    files,
+    clock,
+    log: pino({ level: 'silent' }),
     exchange: { heldBy: async () => new Set() },
     fetch: async () => undefined,
     catalogue: {

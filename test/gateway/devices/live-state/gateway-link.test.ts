@@ -25,7 +25,8 @@ function link() {
     },
   } as unknown as Transport;
   new GatewayLink({
-    ...{ transport, log: pino({ level: 'silent' }) },
+    transport,
+    log: pino({ level: 'silent' }),
     onMessage: (_from, message) => taken.push(message),
     onRefused: (_from, reason) => refused.push(reason),
   }).start();

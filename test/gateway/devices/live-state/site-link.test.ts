@@ -56,12 +56,10 @@ test('what another has sealed, or was turned around or changed, is refused and c
   // Its own words, sent back to it.
   north.deliver('south', payload);
   const stranger = new SiteLink({
-    ...{
-      site: 'north',
-      others: [{ site: 'south', linkKey: 'another secret of sites' }],
-      clock: new VirtualClock(),
-      log: pino({ level: 'silent' }),
-    },
+    site: 'north',
+    others: [{ site: 'south', linkKey: 'another secret of sites' }],
+    clock: new VirtualClock(),
+    log: pino({ level: 'silent' }),
     publish: (_topic, forged) => south.deliver('north', forged),
   });
   stranger.send('site/south', { type: 'wantBuckets', cause: 'missed', vector: new Map(), buckets: [] });

@@ -22,7 +22,10 @@ function twoSites(options: Omit<SlowLineOptions, 'clock'> = SLOW) {
   const toNorth = new SlowLine({ clock, ...options }, (payload) => north.deliver('south', payload));
   const linkOf = (site: string, other: string, line: SlowLine): SiteLink =>
     new SiteLink({
-      ...{ site, others: [{ site: other, linkKey }], clock, log },
+      site,
+      others: [{ site: other, linkKey }],
+      clock,
+      log,
       publish: (_topic, payload) => line.send(payload),
     });
   const north = linkOf('north', 'south', toSouth);

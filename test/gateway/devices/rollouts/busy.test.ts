@@ -8,13 +8,22 @@ import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 it('resumes no roll-out while another one of the same program is under way', async () => {
   const group = memoryCoordinator(new MemorySite());
   const rollouts = new Rollouts({
-    ...{ group, clock, log: pino({ level: 'silent' }), sites: { groups: new Map() } },
+    group,
+    clock,
+    log: pino({ level: 'silent' }),
+    sites: { groups: new Map() },
     outcomeOf: () => ({ is: 'waiting' }),
   } as unknown as RolloutsOptions);
   const begin = (version: number) =>
     createRollout(group, {
-      ...{ name: 'shim', version, devices: ['home/pump'], waves: [1], failingMax: 0, patienceMs: 1_000 },
-      ...{ by: 'ann', startedAtMs: version },
+      name: 'shim',
+      version,
+      devices: ['home/pump'],
+      waves: [1],
+      failingMax: 0,
+      patienceMs: 1_000,
+      by: 'ann',
+      startedAtMs: version,
     });
   const end = async (id: string, phase: 'halted' | 'done'): Promise<void> => {
     const rollout = (await readRollouts(group)).find(({ plan }) => plan.id === id)!;

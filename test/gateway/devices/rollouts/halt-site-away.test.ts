@@ -12,8 +12,14 @@ import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 it('halts at the sites that can be reached, and at the others when they are back', async () => {
   const group = memoryCoordinator(new MemorySite());
   await createRollout(group, {
-    ...{ name: 'shim', version: 7, devices: ['south/pump', 'north/pump'], waves: [2], failingMax: 0 },
-    ...{ patienceMs: 60_000, by: 'ann', startedAtMs: 1 },
+    name: 'shim',
+    version: 7,
+    devices: ['south/pump', 'north/pump'],
+    waves: [2],
+    failingMax: 0,
+    patienceMs: 60_000,
+    by: 'ann',
+    startedAtMs: 1,
   });
   const read = async () => (await readRollouts(group))[0]!;
   await saveProgress(group, await read(), halted({ ...FIRST_PROGRESS, phase: 'watching' }, 'Halted by ann.'));
@@ -27,7 +33,11 @@ it('halts at the sites that can be reached, and at the others when they are back
     for (const { site, device, settings } of changes) desired.set(`${site}/${device}`, settings['release']);
   };
   const runner = new RolloutRunner({
-    ...{ group, clock, log: pino({ level: 'silent' }), scope: 'north/rollouts', lookMs: 5 },
+    group,
+    clock,
+    log: pino({ level: 'silent' }),
+    scope: 'north/rollouts',
+    lookMs: 5,
     onLeadership: (listener) => {
       listener(1);
       return () => {};

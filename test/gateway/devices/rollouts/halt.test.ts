@@ -15,8 +15,14 @@ test('halting waits for a change over several sites, and does not ask the group 
     await new Promise((resolve) => setTimeout(resolve, 1));
   });
   const { id } = await createRollout(group, {
-    ...{ name: 'pump', version: 2, devices: ['a/one'], waves: [1], failingMax: 0, patienceMs: 1_000 },
-    ...{ by: 'ann', startedAtMs: 1 },
+    name: 'pump',
+    version: 2,
+    devices: ['a/one'],
+    waves: [1],
+    failingMax: 0,
+    patienceMs: 1_000,
+    by: 'ann',
+    startedAtMs: 1,
   });
   const key = (await readRollouts(group))[0]?.found.key as string;
   const lock = { op: 'put', key: lockKey(key), value: 'a transaction' } as const;

@@ -24,8 +24,14 @@ test('a roll-out reaches devices of another site of which much is desired alread
   const author = { name: 'root', key: createSigningKey() };
   await beginAuditLog({ group, clock, author });
   await createRollout(group, {
-    ...{ name: 'shim', version: 2, devices: names.map((name) => `other/${name}`), waves: [50], failingMax: 0 },
-    ...{ patienceMs: 60_000, by: 'ann', startedAtMs: 1 },
+    name: 'shim',
+    version: 2,
+    devices: names.map((name) => `other/${name}`),
+    waves: [50],
+    failingMax: 0,
+    patienceMs: 60_000,
+    by: 'ann',
+    startedAtMs: 1,
   });
   const sites = new Map<string, SiteGroup>([
     ['own', group],
@@ -36,7 +42,11 @@ test('a roll-out reaches devices of another site of which much is desired alread
   const { signal } = new AbortController();
   const shared = { ownSite: 'own', group, fleet, author, sites, transactor, clock, random, signal };
   const runner = new RolloutRunner({
-    ...{ group, clock, log, scope: 'own', addresses: async () => ['http://other:8181'] },
+    group,
+    clock,
+    log,
+    scope: 'own',
+    addresses: async () => ['http://other:8181'],
     outcomeOf: () => ({ is: 'waiting' }),
     isOffline: () => false,
     sites: { rollOut: (changes, by, guard) => rollOut({ ...shared, by, guard }, changes) },

@@ -10,8 +10,17 @@ it('takes no device for updated that runs another program, whatever its version'
   const store = new MemoryReleases();
   await store.save({ ...NEW_DEVICE, runs: 'a', slots: { a: 9 }, provenVersion: 9 });
   const camera = await Updater.open({
-    ...{ program: 'camera', trustedKeys: [], store, clock: systemClock, random: systemRandom() },
-    ...{ device: 'door', account: {}, acknowledged: () => 0, restart: () => {}, onChange: () => {}, onFault: () => {} },
+    program: 'camera',
+    trustedKeys: [],
+    store,
+    clock: systemClock,
+    random: systemRandom(),
+    device: 'door',
+    account: {},
+    acknowledged: () => 0,
+    restart: () => {},
+    onChange: () => {},
+    onFault: () => {},
   });
   const outcomeOf = (name: string, version: number) =>
     outcomeIn(mergePatch({}, camera.reported()), { name, version }, { attempt: 1 }).is;

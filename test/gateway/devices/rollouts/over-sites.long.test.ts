@@ -27,9 +27,17 @@ beforeAll(async () => {
   for (const site of mesh.names) {
     const { coordinator: group, transport } = mesh.group(site).member('gateway-1');
     const opened = await Artifacts.open({
-      ...{ site, own: 'gateway-1', group, transport, config: artifactsConfigSchema.parse({}) },
-      ...{ gateways: () => ['gateway-1'], directory: join(folder, site) },
-      ...{ clock: systemClock, random: systemRandom(), log, lookMs: 100 },
+      site,
+      own: 'gateway-1',
+      group,
+      transport,
+      config: artifactsConfigSchema.parse({}),
+      gateways: () => ['gateway-1'],
+      directory: join(folder, site),
+      clock: systemClock,
+      random: systemRandom(),
+      log,
+      lookMs: 100,
     });
     opened.start();
     artifacts.set(site, opened);
@@ -38,12 +46,19 @@ beforeAll(async () => {
   }
   const { coordinator, group } = mesh.group('north').member('gateway-1');
   rollouts = new Rollouts({
-    ...{ group: coordinator, sites: mesh.sitesOf('north'), artifacts: artifacts.get('north') as Artifacts },
+    group: coordinator,
+    sites: mesh.sitesOf('north'),
+    artifacts: artifacts.get('north') as Artifacts,
     onLeadership: (listener) => {
       listener(group.status?.term);
       return () => {};
     },
-    ...{ scope: 'north', clock: systemClock, log, lookMs: 50, devices: () => DEVICES, isOffline: () => false },
+    scope: 'north',
+    clock: systemClock,
+    log,
+    lookMs: 50,
+    devices: () => DEVICES,
+    isOffline: () => false,
     outcomeOf: (_device, { version }) => ({ is: updated.has(version) ? 'updated' : 'waiting' }),
   });
   rollouts.start();

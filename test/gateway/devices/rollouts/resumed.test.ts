@@ -12,8 +12,14 @@ it('goes on counting devices that the release has silenced, also after it was re
   const group = memoryCoordinator(new MemorySite());
   const devices = Array.from({ length: 12 }, (_, at) => `home/pump-${at}`);
   await createRollout(group, {
-    ...{ name: 'shim', version: 7, devices, waves: [4, 8, 12], failingMax: 0.25, patienceMs: 100 },
-    ...{ by: 'ann', startedAtMs: 1 },
+    name: 'shim',
+    version: 7,
+    devices,
+    waves: [4, 8, 12],
+    failingMax: 0.25,
+    patienceMs: 100,
+    by: 'ann',
+    startedAtMs: 1,
   });
   const read = async () => (await readRollouts(group))[0]!;
   await saveProgress(group, await read(), { ...FIRST_PROGRESS, attempt: 2 });
@@ -30,7 +36,11 @@ it('goes on counting devices that the release has silenced, also after it was re
     }
   };
   const runner = new RolloutRunner({
-    ...{ group, clock, log: pino({ level: 'silent' }), scope: 'home/rollouts', lookMs: 5 },
+    group,
+    clock,
+    log: pino({ level: 'silent' }),
+    scope: 'home/rollouts',
+    lookMs: 5,
     onLeadership: (listener) => {
       listener(1);
       return () => {};

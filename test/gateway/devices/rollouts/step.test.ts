@@ -15,9 +15,15 @@ import {
 } from '../../../../gateway/devices/rollouts/core/index.ts';
 
 const PLAN: Plan = {
-  ...{ id: 'shim-7', name: 'shim', version: 7, by: 'ann', startedAtMs: 0 },
+  id: 'shim-7',
+  name: 'shim',
+  version: 7,
+  by: 'ann',
+  startedAtMs: 0,
   devices: Array.from({ length: 20 }, (_, at) => `home/pump-${at}`),
-  ...{ waves: [1, 4, 20], failingMax: 0.25, patienceMs: 60_000 },
+  waves: [1, 4, 20],
+  failingMax: 0.25,
+  patienceMs: 60_000,
 };
 const UPDATED: Outcome = { is: 'updated' };
 const WAITING: Outcome = { is: 'waiting' };

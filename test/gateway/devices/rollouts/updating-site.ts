@@ -41,7 +41,12 @@ export class UpdatingSite {
     await Promise.all(
       names.map(async (id, at) => {
         const config = gatewayConfigSchema.parse({
-          ...{ id, site: SITE, members: names, dataDir: join(folder, id), siteKey: SITE_KEY, http: { port: 0 } },
+          id,
+          site: SITE,
+          members: names,
+          dataDir: join(folder, id),
+          siteKey: SITE_KEY,
+          http: { port: 0 },
           accounts: [{ username: OPERATOR.username, passwordHash, role: 'operator' }],
           broker: { url: `mqtt://127.0.0.1:${port}` },
           store: { url: `http://127.0.0.1:${dead}`, database: 'none' },
@@ -61,8 +66,12 @@ export class UpdatingSite {
   async fleet(devices: number, updates: object): Promise<Fleet> {
     const fleet = await createFleet(
       parseScenario({
-        ...{ site: SITE, siteKey: SITE_KEY, brokers: [this.broker] },
-        ...{ shadows: true, updates, rampUpMs: 0 },
+        site: SITE,
+        siteKey: SITE_KEY,
+        brokers: [this.broker],
+        shadows: true,
+        updates,
+        rampUpMs: 0,
         fleets: [{ kind: 'simulated', prefix: 'pump', count: devices, intervalMs: 2_000 }],
       }),
     );
@@ -111,7 +120,12 @@ export class UpdatingSite {
     const secrets = await loadSecrets(data);
     await writeFile(join(data, 'secrets.json'), JSON.stringify({ ...secrets, siteKey: SITE_KEY }));
     await saveEndpoints(data, {
-      ...{ ready: true, brokers: [], console: '', site: SITE, dataDir: data, ...OPERATOR },
+      ready: true,
+      brokers: [],
+      console: '',
+      site: SITE,
+      dataDir: data,
+      ...OPERATOR,
       gateways: [...this.#gateways].map(([id, { url }]) => ({ id, http: url, pid: 0 })),
       store: { url: 'http://127.0.0.1:1', db: 'none', pid: 0 },
     });

@@ -24,7 +24,12 @@ async function gatewayAt(brokerPort: number): Promise<string> {
     { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' },
   ];
   const config = gatewayConfigSchema.parse({
-    ...{ id: 'gateway-1', site: SITE, members: ['gateway-1'], dataDir, accounts, siteKey: SITE_KEY },
+    id: 'gateway-1',
+    site: SITE,
+    members: ['gateway-1'],
+    dataDir,
+    accounts,
+    siteKey: SITE_KEY,
     http: { port: 0 },
     broker: { url: `mqtt://127.0.0.1:${brokerPort}` },
     store: { url: `http://127.0.0.1:${dead}`, database: 'none' },

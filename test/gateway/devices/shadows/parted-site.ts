@@ -79,7 +79,12 @@ export class PartedSite {
   async #open({ name, transport, coordinator, group }: SiteMember): Promise<void> {
     const log = pino({ level: 'silent' });
     const shared = await SharedState.open({
-      ...{ site: SITE, name, clock: systemClock, random: systemRandom(), log, hlc: transport.hlc },
+      site: SITE,
+      name,
+      clock: systemClock,
+      random: systemRandom(),
+      log,
+      hlc: transport.hlc,
       directory: join(this.#site.folder, `${name}-state`),
       link: {
         send: (to, message) => {
@@ -88,7 +93,9 @@ export class PartedSite {
           }
         },
       },
-      ...{ flushIntervalMs: 5, pullIntervalMs: 100, docsMax: 5_000 },
+      flushIntervalMs: 5,
+      pullIntervalMs: 100,
+      docsMax: 5_000,
       isAgreed: () => true,
     });
     const onLeadership = (listener: (token: number | undefined) => void): (() => void) => {
@@ -101,7 +108,13 @@ export class PartedSite {
       return () => group.off('role', tell);
     };
     const service = new ShadowService({
-      ...{ site: SITE, otherSites: ['south'], shared, author: AUTHOR, clock: systemClock, random: systemRandom(), log },
+      site: SITE,
+      otherSites: ['south'],
+      shared,
+      author: AUTHOR,
+      clock: systemClock,
+      random: systemRandom(),
+      log,
       agreement: { coordinator, onLeadership },
       isOwner: () => name === 'gateway-1',
       isOffline: (_site, device) => device.startsWith('away'),

@@ -19,7 +19,11 @@ test('what waits is agreed on once a change over several sites that held the dev
   const clock = new VirtualClock();
   let isHeld = true;
   const reconciler = new ShadowReconciler({
-    ...{ site: 'home', shared, records, clock, log: pino({ level: 'silent' }) },
+    site: 'home',
+    shared,
+    records,
+    clock,
+    log: pino({ level: 'silent' }),
     author: { name: 'root', key: createSigningKey() },
     fleet: {
       async change(_author: unknown, [{ settings }]: [Change]) {

@@ -8,8 +8,11 @@ const agreed: Desired = {
   changed: { mode: { version: 3, atMs: 3_000 }, plan: { version: 7, atMs: 7_900 } },
 };
 const written = (value: Waiting['value'], base: number, gateway = 'g'): Waiting => ({
-  ...{ value, base, gateway },
-  ...{ by: 'ann', atMs: 9_000 },
+  value,
+  base,
+  gateway,
+  by: 'ann',
+  atMs: 9_000,
 });
 
 test.each<[string, string, Waiting[], Desired | undefined, string]>([

@@ -41,7 +41,10 @@ export class JobBench {
     };
     const runner = new JobRunner({
       jobs: [job],
-      ...{ coordinator: this.coordinator, scope: SCOPE, gateway: name, clock },
+      coordinator: this.coordinator,
+      scope: SCOPE,
+      gateway: name,
+      clock,
       random: seededRandom(name),
       log: pino({ level: 'silent' }),
       onLeadership(listener) {

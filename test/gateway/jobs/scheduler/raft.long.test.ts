@@ -36,7 +36,10 @@ it('a site of three: its leader runs the jobs and divides the shards, and the ne
     for (const member of site.all) {
       const { name: gateway, coordinator, group } = member;
       const deps = {
-        ...{ clock: systemClock, random: seededRandom(gateway), log, scope: SCOPE },
+        clock: systemClock,
+        random: seededRandom(gateway),
+        log,
+        scope: SCOPE,
         onLeadership: leadershipOf(member),
       };
       const job = {

@@ -13,7 +13,9 @@ function storeOf(name: string, clock: VirtualClock) {
   const state = { startedMs: clock.wallMs(), isUp: true, asked: 0 };
   const noteComplete = vi.fn(async () => {});
   const side: RepairSide = {
-    ...{ name, database: 'lattice', noteComplete },
+    name,
+    database: 'lattice',
+    noteComplete,
     async query(statement) {
       state.asked++;
       if (!state.isUp) throw new LatticeError('STORE_UNREACHABLE', `${name} is away`);
@@ -37,7 +39,8 @@ function setUp() {
   const missed = vi.fn(() => 0);
   const repairs = new StoreRepairs({ schedule: '* * * * *', pairs, clock, missed, onMadeUp: () => {} });
   const context = {
-    ...{ fence: { scope: 's', token: 1 }, signal: new AbortController().signal },
+    fence: { scope: 's', token: 1 },
+    signal: new AbortController().signal,
     log: pino({ level: 'silent' }),
   };
   const run = (isAskedFor = false) => repairs.job().run({ ...context, isAskedFor });

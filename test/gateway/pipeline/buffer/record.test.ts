@@ -11,7 +11,9 @@ const value = fc.oneof(
   fc.string({ maxLength: 50 }),
 );
 const reading = fc.record({
-  ...{ site: text, device: text, boot: fc.option(text, { nil: undefined }) },
+  site: text,
+  device: text,
+  boot: fc.option(text, { nil: undefined }),
   seq: fc.option(fc.integer({ min: 1, max: 1e12 }), { nil: undefined }),
   tsMs: fc.integer({ min: -5, max: 4e12 }),
   timeQuality: fc.constantFrom(...TIME_QUALITIES),
@@ -26,7 +28,10 @@ const reading = fc.record({
 });
 
 const GAP: Readable = {
-  ...{ type: 'gap', site: 'home', device: 'd', atMs: 1_800_000_000_000 },
+  type: 'gap',
+  site: 'home',
+  device: 'd',
+  atMs: 1_800_000_000_000,
   gap: { boot: 'b', fromSeq: 7, toSeq: 900, count: 12, cause: 'BUFFER_BOUND' },
 };
 

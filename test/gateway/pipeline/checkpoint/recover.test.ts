@@ -42,14 +42,26 @@ async function append(fromSeq: number, toSeq: number): Promise<void> {
 async function save(taken: number, stored: number): Promise<void> {
   const ranges = (from: number, to: number): [number, number][] => (from > to ? [] : [[from, to]]);
   const boot = {
-    ...{ boot: 'b', taken: ranges(1, taken), dropped: [], rejected: [], floor: 0, skipped: 0 },
-    ...{ stored: ranges(1, stored), buffered: ranges(stored + 1, taken) },
-    ...{ takenBelow: 0, droppedBelow: 0, storedBelow: 0, rejectedBelow: 0, bufferedBelow: 0 },
+    boot: 'b',
+    taken: ranges(1, taken),
+    dropped: [],
+    rejected: [],
+    floor: 0,
+    skipped: 0,
+    stored: ranges(1, stored),
+    buffered: ranges(stored + 1, taken),
+    takenBelow: 0,
+    droppedBelow: 0,
+    storedBelow: 0,
+    rejectedBelow: 0,
+    bufferedBelow: 0,
   };
   await saveProgress(progressFile, {
     version: 3,
-    ...{ takenPosition: taken, replication: progressBelow(stored) },
-    ...{ written: { stored, rejected: 0 }, unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 } },
+    takenPosition: taken,
+    replication: progressBelow(stored),
+    written: { stored, rejected: 0 },
+    unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
     touched: [[0, 60_000]],
     ledger: { duplicates: 0, folded: NOTHING, shards: [], devices: [{ key: 's/d', closed: [], boots: [boot] }] },
   });
@@ -82,7 +94,9 @@ describe('recover', () => {
     await append(1, 100);
     const boots = [{ boot: 'b', taken: [[1, 60]], dropped: [], floor: 0, takenBelow: 0, droppedBelow: 0, skipped: 0 }];
     const dedupIndex = {
-      ...{ unsequenced: 5, duplicates: 2, folded: { sent: 9, taken: 8, dropped: 1 } },
+      unsequenced: 5,
+      duplicates: 2,
+      folded: { sent: 9, taken: 8, dropped: 1 },
       devices: [{ key: 's/d', closed: [], boots }],
     };
     const first = {

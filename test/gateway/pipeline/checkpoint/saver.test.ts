@@ -17,13 +17,12 @@ it('saves more seldom what takes long, and at once when it has to', async () => 
     saves++;
     clock.advance(100);
     return {
-      ...{
-        version: 3,
-        takenPosition: ++takenPosition,
-        ledger: new DedupIndex().snapshot(),
-      },
+      version: 3,
+      takenPosition: ++takenPosition,
+      ledger: new DedupIndex().snapshot(),
       replication: { storesNeeded: 1, settled: { floor: 0, ranges: [] }, targets: {} },
-      ...{ written: { stored: 0, rejected: 0 }, touched: [] },
+      written: { stored: 0, rejected: 0 },
+      touched: [],
       unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
     };
   };

@@ -44,8 +44,14 @@ export class TestOrigin {
     for (const payload of payloads) {
       const offset = this.messages.length;
       this.messages.push({
-        ...{ shard: SHARD, offset, sequence: offset, receivedMs, isClockSynced: true, account: 'd1' },
-        ...{ topic: `mesh/v1/home/${device}/${kind}`, payload: Buffer.from(JSON.stringify(payload)) },
+        shard: SHARD,
+        offset,
+        sequence: offset,
+        receivedMs,
+        isClockSynced: true,
+        account: 'd1',
+        topic: `mesh/v1/home/${device}/${kind}`,
+        payload: Buffer.from(JSON.stringify(payload)),
         eraTag: this.eras?.tag,
       });
     }
@@ -91,7 +97,8 @@ export function testSite() {
   const [origin, store] = [new TestOrigin(), new PointStore()];
   store.isUp = true;
   return {
-    ...{ origin, store },
+    origin,
+    store,
     points: (name = 'reading') => [...store.points.values()].filter(({ measurement }) => measurement === name),
     start: (options: GatewayOptions = {}) => startPipeline(origin, [store], options),
   };
@@ -112,8 +119,15 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   const { clock = systemClock, fs = nodeLogFs } = options;
   const dataDir = options.dataDir ?? (await scratchFolder());
   const config = gatewayConfigSchema.parse({
-    ...{ id: 'g1', site: 'home', dataDir, members: ['g1'], siteKey: 'k'.repeat(16), http: { port: 0 } },
-    ...{ broker: { url: 'mqtt://127.0.0.1:1' }, store: { url: 'http://127.0.0.1:1' }, buffer: options.buffer },
+    id: 'g1',
+    site: 'home',
+    dataDir,
+    members: ['g1'],
+    siteKey: 'k'.repeat(16),
+    http: { port: 0 },
+    broker: { url: 'mqtt://127.0.0.1:1' },
+    store: { url: 'http://127.0.0.1:1' },
+    buffer: options.buffer,
     replication: { lingerMs: 0, backoffMsMin: 5, backoffMsMax: 20, backfillRateMin: 100_000 },
     ...options.config,
   });
@@ -128,8 +142,15 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   });
   const ignore = (): void => {};
   const readings = new Readings({
-    ...{ config, deps, buffer, feedClient, stores, meshClock: options.meshClock ?? clock },
-    ...{ owns: () => true, beforeCommit: ignore, publish: async () => {} },
+    config,
+    deps,
+    buffer,
+    feedClient,
+    stores,
+    meshClock: options.meshClock ?? clock,
+    owns: () => true,
+    beforeCommit: ignore,
+    publish: async () => {},
     recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
     devices: { noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },

@@ -21,7 +21,8 @@ function setUp({ clock = new VirtualClock(NOW_MS), knowsTime = (): boolean => tr
   const refused: { topic: string; code: string }[] = [];
   const intake = new Intake(
     {
-      ...{ clock, knowsTime },
+      clock,
+      knowsTime,
       buffer: new RecordBuffer({ log, clock }),
       dedupIndex,
       tally,

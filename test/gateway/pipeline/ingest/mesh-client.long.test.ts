@@ -54,9 +54,21 @@ describe("a gateway's connection", () => {
       kind: 'broker',
       node: 'b2',
       atMs: Date.now(),
-      ...{ uptimeS: 1, rssBytes: 1, connections: 0, sessions: 0, subscriptions: 0, retained: 0 },
-      ...{ publishedTotal: 0, deliveredTotal: 0, refusedTotal: 0, droppedTotal: 0, queued: 0 },
-      ...{ journalBytes: 0, commitP99Ms: 0, links: [], urls: [`mqtt://127.0.0.1:${second.port}`] },
+      uptimeS: 1,
+      rssBytes: 1,
+      connections: 0,
+      sessions: 0,
+      subscriptions: 0,
+      retained: 0,
+      publishedTotal: 0,
+      deliveredTotal: 0,
+      refusedTotal: 0,
+      droppedTotal: 0,
+      queued: 0,
+      journalBytes: 0,
+      commitP99Ms: 0,
+      links: [],
+      urls: [`mqtt://127.0.0.1:${second.port}`],
     };
     await operator.publishAsync('mesh/v1/home/b2/health', JSON.stringify(health), { qos: 1, retain: true });
     await operator.publishAsync('mesh/v1/home/b1/cmd', '{"id":"1","method":"drain"}', { qos: 1 });
@@ -95,7 +107,11 @@ describe("a gateway's connection", () => {
     const told: (readonly number[])[] = [];
     const topics: string[] = [];
     const client = new MeshClient({
-      ...{ clock: systemClock, random: seededRandom(1), log: pino({ level: 'silent' }), gatewayId: 'g1', filters: [] },
+      clock: systemClock,
+      random: seededRandom(1),
+      log: pino({ level: 'silent' }),
+      gatewayId: 'g1',
+      filters: [],
       brokers: [`mqtt://127.0.0.1:${broker.port}`],
       password: derivedPassword(SITE_KEY, 'gateway', 'g1'),
       shards: [],

@@ -12,7 +12,12 @@ const MIB = 1024 * 1024;
 const NOW_MS = Date.now();
 const DEVICES = 5;
 const BOUNDS: Bounds = {
-  ...{ bytesMax: MIB, segmentBytes: 64 * 1024, atBound: 'reject', keepEvery: 2, freeBytesMin: 0, ageMsMax: 0 },
+  bytesMax: MIB,
+  segmentBytes: 64 * 1024,
+  atBound: 'reject',
+  keepEvery: 2,
+  freeBytesMin: 0,
+  ageMsMax: 0,
 };
 
 type Buffered = Awaited<ReturnType<typeof startBuffered>>;

@@ -87,21 +87,49 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
     recovered.takenPosition,
   );
   const replicator = new Replicator({
-    ...{ buffer, clock, stores: [store], consistency: 'all', start: recovered.replication, random: seededRandom(1) },
-    ...{ latency: new RecentLatency(), handOffBytesMax: bytesMax / 2, batchBytesMax: 64 * 1024, lingerMs: 0 },
-    ...{ backoffMsMin: 5, backoffMsMax: 20, liveLateMsMax: 60_000, backfillLatencyMsMax: 1_000 },
-    ...{ backfillRateMin: 100_000, backfillRateMax: 100_000 },
+    buffer,
+    clock,
+    stores: [store],
+    consistency: 'all',
+    start: recovered.replication,
+    random: seededRandom(1),
+    latency: new RecentLatency(),
+    handOffBytesMax: bytesMax / 2,
+    batchBytesMax: 64 * 1024,
+    lingerMs: 0,
+    backoffMsMin: 5,
+    backoffMsMax: 20,
+    liveLateMsMax: 60_000,
+    backfillLatencyMsMax: 1_000,
+    backfillRateMin: 100_000,
+    backfillRateMax: 100_000,
     onSettled: (batch, index, fate) => settleReading(recovered, batch, index, fate),
-    ...{ keepRejected: async () => {}, onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },
+    keepRejected: async () => {},
+    onUnreadable: () => {},
+    onStoreState: () => {},
+    onMissed: () => {},
   });
   const current = () => ({
-    ...{ version: 3 as const, takenPosition: intake.takenPosition, replication: replicator.progress() },
-    ...{ ledger: dedupIndex.snapshot(), written: { ...tally.written }, unnumbered: { ...tally.unnumbered } },
+    version: 3 as const,
+    takenPosition: intake.takenPosition,
+    replication: replicator.progress(),
+    ledger: dedupIndex.snapshot(),
+    written: { ...tally.written },
+    unnumbered: { ...tally.unnumbered },
     touched: recovered.touched.snapshot(),
   });
   const saver = new ProgressSaver({ path, buffer, log: SILENT, clock, current });
   const care = new BufferLimits({
-    ...{ gateway: 'gateway-1', bounds, log, buffer, clock, knowsTime, dedupIndex, tally, intake, replicator },
+    gateway: 'gateway-1',
+    bounds,
+    log,
+    buffer,
+    clock,
+    knowsTime,
+    dedupIndex,
+    tally,
+    intake,
+    replicator,
     save: () => saver.save(),
     freeBytes: async () => {
       const { bavail, bsize } = await statfs(directory);
@@ -111,7 +139,10 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
   });
   replicator.start();
   return {
-    ...{ log, intake, replicator, care },
+    log,
+    intake,
+    replicator,
+    care,
     save: () => saver.save(),
     account: () => wholeAccount(dedupIndex, tally, intake.counters),
     stop: async () => {

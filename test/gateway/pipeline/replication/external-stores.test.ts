@@ -25,10 +25,25 @@ async function replicate(engine: Engine, settings: Record<string, string>, times
   const fates: string[] = [];
   const keepRejected = vi.fn(async () => {});
   const replicator = new Replicator({
-    ...{ buffer: log, clock, stores: [store], consistency: 'all', start: progressBelow(0), ...BACKOFF },
-    ...{ random: seededRandom(1), latency: new RecentLatency(), batchBytesMax: 10_000, lingerMs: 1 },
-    ...{ backfillRateMin: 1_000, backfillRateMax: 1_000, backfillLatencyMsMax: 1_000, liveLateMsMax: 60_000 },
-    ...{ handOffBytesMax: 1e9, keepRejected, onUnreadable() {}, onStoreState() {}, onMissed() {} },
+    buffer: log,
+    clock,
+    stores: [store],
+    consistency: 'all',
+    start: progressBelow(0),
+    ...BACKOFF,
+    random: seededRandom(1),
+    latency: new RecentLatency(),
+    batchBytesMax: 10_000,
+    lingerMs: 1,
+    backfillRateMin: 1_000,
+    backfillRateMax: 1_000,
+    backfillLatencyMsMax: 1_000,
+    liveLateMsMax: 60_000,
+    handOffBytesMax: 1e9,
+    keepRejected,
+    onUnreadable() {},
+    onStoreState() {},
+    onMissed() {},
     onSettled: (_batch, _index, fate) => fates.push(fate),
   });
   replicator.start();

@@ -35,7 +35,8 @@ function storeOf(name: string, state: { isUp: boolean }): { store: TimeSeriesSto
     if (!state.isUp) throw new LatticeError('STORE_UNREACHABLE', 'away');
   };
   const store: Pick<TimeSeriesStore, 'name' | 'write' | 'ping'> = {
-    ...{ name, ping },
+    name,
+    ping,
     async write(points: readonly Point[]) {
       await ping();
       for (const { tags } of points) devices.add(tags['device'] as string);
@@ -53,17 +54,30 @@ describe('records that are placed among stores', () => {
     const log = new RecordBuffer({ log: new MemoryLog(), clock: systemClock });
     const settled = new Set<string>();
     const replicator = new Replicator({
-      ...{ buffer: log, stores: stores.map(({ store }) => store), consistency: 'one', start: progressBelow(0) },
+      buffer: log,
+      stores: stores.map(({ store }) => store),
+      consistency: 'one',
+      start: progressBelow(0),
       owners: placedOwners(placement, 3, 4),
-      ...{ clock: systemClock, random: seededRandom(1), latency: new RecentLatency() },
-      ...{ batchBytesMax: 2_000, lingerMs: 0, backoffMsMin: 5, backoffMsMax: 20, liveLateMsMax: 60_000 },
-      ...{ backfillRateMin: 100_000, backfillRateMax: 100_000, backfillLatencyMsMax: 1_000 },
+      clock: systemClock,
+      random: seededRandom(1),
+      latency: new RecentLatency(),
+      batchBytesMax: 2_000,
+      lingerMs: 0,
+      backoffMsMin: 5,
+      backoffMsMax: 20,
+      liveLateMsMax: 60_000,
+      backfillRateMin: 100_000,
+      backfillRateMax: 100_000,
+      backfillLatencyMsMax: 1_000,
       handOffBytesMax: Number.MAX_SAFE_INTEGER,
       onSettled: (batch, index, fate) => {
         if (fate === 'stored') settled.add(batch.reading(index).device);
       },
       keepRejected: async () => {},
-      ...{ onUnreadable: () => {}, onStoreState: () => {}, onMissed: () => {} },
+      onUnreadable: () => {},
+      onStoreState: () => {},
+      onMissed: () => {},
     });
     for (let n = 0; n < RECORDS; n++) await log.append(encodeRecord(readingOf(n)));
     replicator.start();

@@ -44,7 +44,10 @@ describe('Circuit', () => {
     const clock = new VirtualClock();
     const states: boolean[] = [];
     const circuit = new Circuit({
-      ...{ clock, random: seededRandom(1), backoffMsMin: 100, backoffMsMax: 1_000 },
+      clock,
+      random: seededRandom(1),
+      backoffMsMin: 100,
+      backoffMsMax: 1_000,
       onState: (isUp) => states.push(isUp),
     });
     let isAway = true;
@@ -70,7 +73,11 @@ describe('Circuit', () => {
   it('ends with the signal', async () => {
     const clock = new VirtualClock();
     const circuit = new Circuit({
-      ...{ clock, random: seededRandom(1), backoffMsMin: 100, backoffMsMax: 1_000, onState: () => {} },
+      clock,
+      random: seededRandom(1),
+      backoffMsMin: 100,
+      backoffMsMax: 1_000,
+      onState: () => {},
     });
     const ended = new AbortController();
     const runs = [0, 1].map(() => circuit.run(() => Promise.reject(new Error('away')), ended.signal));

@@ -80,26 +80,28 @@ it(`gives every store everything and settles each reading once, whatever fails: 
     };
     const begin = (): Replicator => {
       const replicator = new Replicator({
-        ...{
-          buffer,
-          stores,
-          start: progress,
-          clock,
-          random: random.fork('replicator'),
-          latency: new RecentLatency(),
-        },
+        buffer,
+        stores,
+        start: progress,
+        clock,
+        random: random.fork('replicator'),
+        latency: new RecentLatency(),
         consistency: CONSISTENCIES[seed % CONSISTENCIES.length] as (typeof CONSISTENCIES)[number],
-        ...{
-          batchBytesMax: 300 + random.below(2_000),
-          lingerMs: random.below(50),
-          backoffMsMin: 10,
-          backoffMsMax: 200,
-        },
-        ...{ backfillRateMin: 2_000, backfillRateMax: 20_000, backfillLatencyMsMax: 500 },
-        ...{ liveLateMsMax: 100 + random.below(400), handOffBytesMax: Number.MAX_SAFE_INTEGER },
+
+        batchBytesMax: 300 + random.below(2_000),
+        lingerMs: random.below(50),
+        backoffMsMin: 10,
+        backoffMsMax: 200,
+        backfillRateMin: 2_000,
+        backfillRateMax: 20_000,
+        backfillLatencyMsMax: 500,
+        liveLateMsMax: 100 + random.below(400),
+        handOffBytesMax: Number.MAX_SAFE_INTEGER,
         onSettled: (batch, index) => settled.push(batch.seq[index] as number),
         keepRejected: async () => {},
-        ...{ onUnreadable() {}, onStoreState() {}, onMissed() {} },
+        onUnreadable() {},
+        onStoreState() {},
+        onMissed() {},
       });
       replicator.start();
       return replicator;

@@ -36,7 +36,10 @@ function bench() {
   const latency = new RecentLatency();
   let next = 0;
   return {
-    ...{ server, settled, keepRejected, latency },
+    server,
+    settled,
+    keepRejected,
+    latency,
     values: () => server.samples.map(({ v }) => v).sort((a, b) => a - b),
     crash() {
       server.generation++;
@@ -56,16 +59,26 @@ function bench() {
     },
     start(changes: Partial<ReplicatorOptions> = {}) {
       const replicator = new Replicator({
-        ...{
-          buffer: log,
-          clock,
-          stores: [store as unknown as TimeSeriesStore],
-          consistency: 'all',
-          start: progressBelow(0),
-        },
-        ...{ random: seededRandom(1), latency, batchBytesMax: 200, lingerMs: 1, backoffMsMin: 10, backoffMsMax: 100 },
-        ...{ backfillRateMin: 1_000, backfillRateMax: 1_000, backfillLatencyMsMax: 1_000, liveLateMsMax: 60_000 },
-        ...{ handOffBytesMax: 1e9, keepRejected, onUnreadable() {}, onStoreState() {}, onMissed() {} },
+        buffer: log,
+        clock,
+        stores: [store as unknown as TimeSeriesStore],
+        consistency: 'all',
+        start: progressBelow(0),
+        random: seededRandom(1),
+        latency,
+        batchBytesMax: 200,
+        lingerMs: 1,
+        backoffMsMin: 10,
+        backoffMsMax: 100,
+        backfillRateMin: 1_000,
+        backfillRateMax: 1_000,
+        backfillLatencyMsMax: 1_000,
+        liveLateMsMax: 60_000,
+        handOffBytesMax: 1e9,
+        keepRejected,
+        onUnreadable() {},
+        onStoreState() {},
+        onMissed() {},
         onSettled: (_batch, _index, fate, position) => settled.push([position, fate]),
         ...changes,
       });

@@ -84,7 +84,12 @@ function setUp({
   const settled: [number, string][] = [];
   const copied: number[] = [];
   const replicator = new Replicator({
-    ...{ buffer: log, stores, consistency, start, handOffBytesMax, liveLateMsMax: 60_000 },
+    buffer: log,
+    stores,
+    consistency,
+    start,
+    handOffBytesMax,
+    liveLateMsMax: 60_000,
     clock: systemClock,
     random: seededRandom(1),
     latency: new RecentLatency(),
@@ -97,7 +102,10 @@ function setUp({
     backfillLatencyMsMax: 1_000,
     onSettled: (batch, index, fate) => settled.push([batch.seq[index] as number, fate]),
     onCopied: (to, { positions }) => to === stores[0] && copied.push(...positions.map((position) => position + 1)),
-    ...{ keepRejected, onUnreadable, onStoreState, onMissed },
+    keepRejected,
+    onUnreadable,
+    onStoreState,
+    onMissed,
     ...parts,
   });
   const store = stores[0] as FakeStore;

@@ -36,8 +36,15 @@ function openReconciler(name: string, over: Coordinator = group) {
   const suspicions = new TestSuspicions();
   let tell: (token: number | undefined) => void = () => {};
   const reconciler = new MapReconciler({
-    ...{ group: over, scope: SCOPE, author: ROOT, suspicions, clock: systemClock, random: seededRandom(name) },
-    ...{ log: pino({ level: 'silent' }), retryMs: 20, balanceMs: 30 },
+    group: over,
+    scope: SCOPE,
+    author: ROOT,
+    suspicions,
+    clock: systemClock,
+    random: seededRandom(name),
+    log: pino({ level: 'silent' }),
+    retryMs: 20,
+    balanceMs: 30,
     onLeadership(listener) {
       tell = listener;
       return () => {};

@@ -29,8 +29,14 @@ beforeEach(async () => {
   clock = new VirtualClock();
   await openSite('home', group());
   reconciler = new MapReconciler({
-    ...{ group: group(), scope: SCOPE, author: ROOT, suspicions: new TestSuspicions(), clock },
-    ...{ random: seededRandom('overload'), log: pino({ level: 'silent' }), balanceMs: BALANCE_MS },
+    group: group(),
+    scope: SCOPE,
+    author: ROOT,
+    suspicions: new TestSuspicions(),
+    clock,
+    random: seededRandom('overload'),
+    log: pino({ level: 'silent' }),
+    balanceMs: BALANCE_MS,
     onLeadership: (listener) => {
       listener(1);
       return () => {};
@@ -88,7 +94,9 @@ it('a gateway with too much to do gives weight away until it can cope', async ()
 it('a gateway measures how late its event loop is, and how much comes in', async () => {
   let messages = 0;
   const meter = new LoadMeter({
-    ...{ messages: () => messages, bufferBytes: () => 7, bufferBytesMax: 70 },
+    messages: () => messages,
+    bufferBytes: () => 7,
+    bufferBytesMax: 70,
     monotonicMs: () => clock.monotonicMs(),
   });
   meter.start();

@@ -33,8 +33,14 @@ async function start(gateway: string, savedMap?: ShardMap) {
   const wanted: { shards: readonly number[]; again: readonly number[] }[] = [];
   const lost: number[] = [];
   const service = new ShardService({
-    ...{ gateway, members: MEMBERS, mapFile: join(directory, 'shards.json'), savedMap, group },
-    ...{ clock: systemClock, random: seededRandom(gateway), log: pino({ level: 'silent' }) },
+    gateway,
+    members: MEMBERS,
+    mapFile: join(directory, 'shards.json'),
+    savedMap,
+    group,
+    clock: systemClock,
+    random: seededRandom(gateway),
+    log: pino({ level: 'silent' }),
     load: () => ({ readingsPerS: 0, bufferBytes: 0, bufferBytesMax: 1, loopLagMs: 0 }),
     subscribe: (shards, again) => wanted.push({ shards, again }),
     onLost: (shards) => lost.push(...shards),

@@ -21,15 +21,27 @@ describe('PipelineWatch', () => {
   function start() {
     const clock = new VirtualClock();
     const watch = new PipelineWatch({
-      ...{ gateway: 'g1', clock, matcher: new DeviceMatcher('home', () => undefined) },
-      ...{ storesOf: () => ['a', 'b'], stores: () => [], bufferFault: () => undefined },
+      gateway: 'g1',
+      clock,
+      matcher: new DeviceMatcher('home', () => undefined),
+      storesOf: () => ['a', 'b'],
+      stores: () => [],
+      bufferFault: () => undefined,
     });
     watch.inspect(inquiry);
     const decode = (records: Readable[], ageMs = 0): void =>
       watch.decoded(
         {
-          ...{ origin: 'b1', topic: 'rtl_433/events', account: 'radio', payload: Buffer.from('{}'), shard: 1 },
-          ...{ receivedMs: clock.wallMs() - ageMs, tieBreak: 0, isLive: true, isInherited: false, mayBeReplay: false },
+          origin: 'b1',
+          topic: 'rtl_433/events',
+          account: 'radio',
+          payload: Buffer.from('{}'),
+          shard: 1,
+          receivedMs: clock.wallMs() - ageMs,
+          tieBreak: 0,
+          isLive: true,
+          isInherited: false,
+          mayBeReplay: false,
           counts: undefined,
         },
         { records, refusals: [], duplicates: [] },
@@ -73,12 +85,25 @@ describe('PipelineWatch', () => {
 describe('mergeTrace', () => {
   const sighting: Sighting = { id: 'm', broker: 'b1', receivedMs: 100, shard: 0, hops: [] };
   const broker: BrokerFindings = {
-    ...{ isForbidden: false, hiddenTopics: [], account: 'none', logins: [], rejections: [], unattributed: [] },
-    ...{ sightings: [sighting], isFull: false, filtered: [] },
+    isForbidden: false,
+    hiddenTopics: [],
+    account: 'none',
+    logins: [],
+    rejections: [],
+    unattributed: [],
+    sightings: [sighting],
+    isFull: false,
+    filtered: [],
   };
   const witness: Findings = {
-    ...{ gateway: 'g1', via: 'b1', brokers: [['b1', broker]], owners: ['g2'] },
-    ...{ rejections: [], sightings: [], sinceMs: 0, isFull: false },
+    gateway: 'g1',
+    via: 'b1',
+    brokers: [['b1', broker]],
+    owners: ['g2'],
+    rejections: [],
+    sightings: [],
+    sinceMs: 0,
+    isFull: false,
   };
 
   it.each<[Partial<Findings>, string]>([

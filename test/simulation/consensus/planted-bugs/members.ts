@@ -55,7 +55,9 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   {
     name: 'the members change without a joint configuration',
     scenario: {
-      ...{ ...PLAIN, spares: 2, faultsEndMs: 3_000 },
+      ...PLAIN,
+      spares: 2,
+      faultsEndMs: 3_000,
       script: [{ atMs: 600, changes: [taken(4, 'voter'), taken(5, 'voter'), removed(2), removed(3)] }],
     },
     faults: (random) => [
@@ -79,7 +81,11 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   {
     name: 'what a learner has counts for a majority of the voters',
     scenario: {
-      ...{ ...PLAIN, spares: 2, storeClients: 4, thinkMs: 10, faultsEndMs: 3_000 },
+      ...PLAIN,
+      spares: 2,
+      storeClients: 4,
+      thinkMs: 10,
+      faultsEndMs: 3_000,
       script: [{ atMs: 500, changes: [taken(4, 'learner'), taken(5, 'learner')] }],
     },
     faults: (random) => {

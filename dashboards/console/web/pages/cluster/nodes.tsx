@@ -79,7 +79,11 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
   };
   return [
     ...brokers.map(({ id, address, state, health, links }) => ({
-      ...{ id, address, state, role: 'Broker', uptimeS: health?.uptimeS },
+      id,
+      address,
+      state,
+      role: 'Broker',
+      uptimeS: health?.uptimeS,
       activity: health
         ? `${count(health.connections)} clients · ${rate(health.publishedPerS)} messages/s · ${count(health.queued)} queued`
         : '',
@@ -93,7 +97,11 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
     ...gateways.map((row) => {
       const { id, address, state, status } = row;
       return {
-        ...{ id, address, state, role: texts('Gateway', roleOf(row)).join(', '), uptimeS: status?.uptimeS },
+        id,
+        address,
+        state,
+        role: texts('Gateway', roleOf(row)).join(', '),
+        uptimeS: status?.uptimeS,
         activity: status ? `${rate(status.storedPerS)} stored/s · ${count(status.bufferReadings)} buffered` : '',
         warnings: texts(
           ...(status?.problems ?? []),
@@ -104,7 +112,11 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
       };
     }),
     {
-      ...{ id: 'store', address: store.address, state: store.state, role: 'Store', warnings: [] },
+      id: 'store',
+      address: store.address,
+      state: store.state,
+      role: 'Store',
+      warnings: [],
       activity: store.roundTripMs === null ? '' : `responds in ${duration(store.roundTripMs)}`,
     },
   ];

@@ -10,8 +10,13 @@ import {
 
 const ID = '9f2c51d07be3a844';
 const answer: TimeAnswer = {
-  ...{ id: ID, t1Ms: 81_234.125, t2Ms: 1_763_800_000_000.25, t3Ms: 1_763_800_000_000.5 },
-  ...{ uncertaintyMs: 0.4, kind: 'absolute', serverId: 'gateway-1' },
+  id: ID,
+  t1Ms: 81_234.125,
+  t2Ms: 1_763_800_000_000.25,
+  t3Ms: 1_763_800_000_000.5,
+  uncertaintyMs: 0.4,
+  kind: 'absolute',
+  serverId: 'gateway-1',
 };
 
 describe('questions and answers as JSON', () => {

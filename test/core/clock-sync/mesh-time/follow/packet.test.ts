@@ -15,8 +15,12 @@ const SITE_KEY = 'a site key of some length';
 const keyOf = (device: string) => timePacketKey(derivedPassword(SITE_KEY, 'device', device));
 const question = { id: '9f2c51d07be3a844', t1Ms: 81_234.125 };
 const answer: TimeAnswer = {
-  ...{ ...question, t2Ms: 1_763_800_000_000.25, t3Ms: 1_763_800_000_000.5 },
-  ...{ uncertaintyMs: 0.4, kind: 'relative', serverId: 'gateway-1' },
+  ...question,
+  t2Ms: 1_763_800_000_000.25,
+  t3Ms: 1_763_800_000_000.5,
+  uncertaintyMs: 0.4,
+  kind: 'relative',
+  serverId: 'gateway-1',
 };
 const { t3Ms, ...undated } = answer;
 const asked = encodeQuestionPacket('pi', question, keyOf('pi'));

@@ -42,7 +42,15 @@ interface Arrival {
 }
 
 const QUIET: World = {
-  ...{ seed: 1, ppm: 0, outMs: 1, backMs: 1, jitterMs: 0, loss: 0, servers: { a: {} }, options: {}, wallMs: 0 },
+  seed: 1,
+  ppm: 0,
+  outMs: 1,
+  backMs: 1,
+  jitterMs: 0,
+  loss: 0,
+  servers: { a: {} },
+  options: {},
+  wallMs: 0,
 };
 
 /** A follower on a device whose clock drifts, on a network that delays and loses, in true time. */

@@ -10,8 +10,14 @@ it('members are reached where they are by now, and else where the group has agre
   const transport = { setPeer: (peer: Peer) => peers.push(peer) } as unknown as Transport;
   const nothing = (): void => {};
   const raftTransport = new RaftTransport({
-    ...{ name: 'g1', addresses: new Map([['g2', '10.0.0.2:9002']]), transport, clock: new VirtualClock() },
-    ...{ onMessage: nothing, onUnreachable: nothing, onDead: nothing, onSnapshotSent: nothing },
+    name: 'g1',
+    addresses: new Map([['g2', '10.0.0.2:9002']]),
+    transport,
+    clock: new VirtualClock(),
+    onMessage: nothing,
+    onUnreachable: nothing,
+    onDead: nothing,
+    onSnapshotSent: nothing,
   });
   raftTransport.setMembers(
     ['g1', 'g2', 'g3'].map((name, at) => ({ id: at + 1, name, address: `127.0.0.1:${8001 + at}`, role: 'voter' })),
@@ -27,13 +33,21 @@ it('a joining member answers the leader that it heard, whatever ids its configur
   const nothing = (): void => {};
   const heartbeat = Buffer.from(encodeMessage({ ...newMessage('MsgHeartbeat', 4), from: 2 }));
   const transport = {
-    ...{ setPeer: nothing, onStream: nothing, onPeerDown: nothing },
+    setPeer: nothing,
+    onStream: nothing,
+    onPeerDown: nothing,
     onFrame: (_channel: string, receive: (peer: string, bytes: Buffer) => void) => receive('g2', heartbeat),
     send: (peer: string) => sentTo.push(peer),
   } as unknown as Transport;
   const raftTransport = new RaftTransport({
-    ...{ name: 'g4', addresses: new Map(), transport, clock: new VirtualClock() },
-    ...{ onMessage: nothing, onUnreachable: nothing, onDead: nothing, onSnapshotSent: nothing },
+    name: 'g4',
+    addresses: new Map(),
+    transport,
+    clock: new VirtualClock(),
+    onMessage: nothing,
+    onUnreachable: nothing,
+    onDead: nothing,
+    onSnapshotSent: nothing,
   });
   raftTransport.setMembers(['g2', 'g3'].map((name, at) => ({ id: at + 1, name, address: '', role: 'voter' })));
   raftTransport.start();

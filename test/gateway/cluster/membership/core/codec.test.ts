@@ -27,8 +27,10 @@ const message: fc.Arbitrary<SwimMessage> = fc.oneof(
   fc.record({ type: fc.constant('pingReq' as const), sequence, target: name, ...common }),
   fc.record({ type: fc.constant('gossip' as const), ...common }),
   fc.record({
-    ...{ type: fc.constant('sync' as const), isAsking: fc.boolean() },
-    ...{ members: fc.array(claim, { maxLength: 10 }), ...common },
+    type: fc.constant('sync' as const),
+    isAsking: fc.boolean(),
+    members: fc.array(claim, { maxLength: 10 }),
+    ...common,
   }),
 );
 

@@ -43,7 +43,10 @@ function run(
   let before: ShardEntry[] = [];
   steps.forEach(({ members, dead, weights, ready }, index) => {
     const given = input({
-      ...{ members, dead: new Set(dead), weights: new Map(Object.entries(weights)), epoch: index + 1 },
+      members,
+      dead: new Set(dead),
+      weights: new Map(Object.entries(weights)),
+      epoch: index + 1,
       isReady: (_gateway, shard) => ready[shard] as boolean,
     });
     const after = planShards(before, given);
