@@ -21,7 +21,7 @@ const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '32768', MALLOC_
  */
 export function execWithSmallMemory() {
   const { execPath, execArgv, argv, env, platform } = process;
-  // V8 accepts a factor of 1 only at run time. cli/node/heap-growth.ts raises it under load.
+  // V8 accepts a factor of 1 only at run time. server/heap-growth.ts raises it under load.
   if (execArgv.includes(MARKER)) setFlagsFromString('--semi-space-growth-factor=1');
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
   const young = env['NODE_OPTIONS']?.includes('semi-space')

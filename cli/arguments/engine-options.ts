@@ -1,16 +1,5 @@
 import { type Command, Option } from 'commander';
-
-const STORE_DRIVERS = ['influx', 'influx2', 'influx3', 'victoriametrics', 'line-protocol'] as const;
-
-export interface EngineOptions {
-  store?: string | undefined;
-  storeDriver?: (typeof STORE_DRIVERS)[number] | undefined;
-  storeQueryUrl?: string | undefined;
-  storeDatabase?: string | undefined;
-  storeOrg?: string | undefined;
-  etcd?: string | undefined;
-  forceLayout?: boolean | undefined;
-}
+import { STORE_DRIVERS } from '../../server/engines/options.ts';
 
 /** `--store` and `--etcd`, for `up` and `serve`. */
 export function engineOptions(command: Command): Command {

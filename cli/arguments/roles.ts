@@ -1,7 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-
-export const ROLES = ['broker', 'gateway', 'store', 'console'] as const;
-export type Role = (typeof ROLES)[number];
+import { ROLES, type Role } from '../../server/roles.ts';
 
 /** Parses a comma-separated list of a node's roles. */
 export function parseRoles(text: string): Role[] {

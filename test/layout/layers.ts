@@ -37,7 +37,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['wiring'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],
-  cli: [['arguments', 'clients'], ['engines'], ['node', 'views'], ['commands']],
+  cli: [['arguments', 'clients'], ['views'], ['commands']],
 };
 
 /** Why an import breaks the layering, or undefined if it does not. */

@@ -1,8 +1,8 @@
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { publicKeysSchema } from '../../../gateway/admin/site-keys.ts';
+import { askNodes } from '../../../server/client.ts';
+import { nodeListSchema } from '../../../server/messages.ts';
 import { askGateways } from '../../clients/ask-gateways.ts';
-import { askNodes } from '../../clients/node-api.ts';
-import { nodeListSchema } from '../../node/messages.ts';
 
 /** The keys that each node of a `serve` site, or else each gateway, runs with; none if it does not respond. */
 export async function keyHolders(endpoints: Endpoints): Promise<{ name: string; keyState?: string | undefined }[]> {

@@ -2,11 +2,11 @@ import { resolve } from 'node:path';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { askNodes } from '../../../server/client.ts';
+import { nodeListSchema, tokenResponseSchema } from '../../../server/messages.ts';
+import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
 import { enteredIfHeard } from '../../clients/audit-log.ts';
-import { askNodes } from '../../clients/node-api.ts';
 import { printJson } from '../../clients/site.ts';
-import { nodeListSchema, tokenResponseSchema } from '../../node/messages.ts';
-import { decodeToken, isLocalToken } from '../../node/tokens.ts';
 
 interface Options {
   data: string;

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { encryptionOption, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { ROLES } from '../../../server/roles.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
-import { parseRoles, ROLES } from '../../arguments/roles.ts';
+import { parseRoles } from '../../arguments/roles.ts';
 
 export function addServeCommand(program: Command): void {
   engineOptions(meshOptions(program.command('serve')))

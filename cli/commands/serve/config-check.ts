@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { EXIT } from '../../../core/errors/index.ts';
 import { LOOPBACK, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
-import { checkSettings } from '../../node/config-check.ts';
-import { readState } from '../../node/folder.ts';
-import { firstState } from '../../node/prepare.ts';
+import { checkSettings } from '../../../server/config-check.ts';
+import { readState } from '../../../server/folder.ts';
+import { firstState } from '../../../server/prepare.ts';
 
 /** Runs the check that `serve` runs at startup, and changes nothing. Throws CONFIG_INVALID, CONFIG_UNREADABLE. */
 export async function checkConfig(options: { data: string; file: string | undefined; json: boolean }): Promise<number> {

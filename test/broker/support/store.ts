@@ -25,7 +25,7 @@ export async function newFolder(): Promise<string> {
 export async function openStore(
   log: DurableLog = new MemoryLog(),
   directory?: string,
-  bounds = BOUNDS,
+  bounds: typeof BOUNDS & { bytesMax?: number } = BOUNDS,
   parts: Partial<StoreOptions> = {},
 ): Promise<BrokerStore> {
   const clock = parts.clock ?? systemClock;

@@ -54,7 +54,7 @@ it.each([
   ['a limit where there was none', Number.POSITIVE_INFINITY, 1, 'abc'],
 ])('has the same messages after a crash and a start with %s', async (_what, before, after, topics) => {
   const [log, folder] = [new MemoryLog(), await newFolder()];
-  const open = (bytesMax: number) => openStore(log, folder, Object.assign({ bytesMax }, BOUNDS));
+  const open = (bytesMax: number) => openStore(log, folder, { ...BOUNDS, bytesMax });
   const first = await open(before);
   await first.commit({ kind: 'retained', ...entry('a', 2_000) });
   await writeCheckpoint(folder, first.state);

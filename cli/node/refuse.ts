@@ -1,5 +1,0 @@
-import { LatticeError } from '../../core/errors/index.ts';
-
-export function refuse(detail: string): never {
-  throw new LatticeError('REFUSED_FOR_SAFETY', detail);
-}

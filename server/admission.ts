@@ -1,0 +1,140 @@
+import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { readSecrets, siteDirOf, siteEngines } from '../core/local-mesh/index.ts';
+import { hostOf, isLoopback } from '../core/net/index.ts';
+import { keyPinOf } from '../core/net/links/index.ts';
+import { withoutLogin } from '../core/store-client/index.ts';
+import { systemClock } from '../core/time/index.ts';
+import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
+import { nodeFile } from './folder.ts';
+import type { JoinRequest, JoinResponse } from './messages.ts';
+import { refuse } from './refuse.ts';
+import { checkRemoval } from './removal.ts';
+import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
+import { serial } from './serial.ts';
+import { sharedSettings } from './shared-settings.ts';
+import type { SiteNode } from './site-node.ts';
+import { encodeToken, TokenStore } from './tokens.ts';
+
+const TOKEN_ADDRESSES_MAX = 4;
+/** Covers the election that follows the previous join. */
+const QUORUM_TIMEOUT_MS = 20_000;
+
+/** Issues tokens, and adds and removes nodes, one request at a time. */
+export class Admission {
+  readonly #node: SiteNode;
+  readonly #tokens: TokenStore;
+  readonly #inTurn = serial();
+
+  constructor(node: SiteNode) {
+    this.#node = node;
+    this.#tokens = new TokenStore(nodeFile(node.setup.dataDir, 'tokens.json'), systemClock);
+  }
+
+  async createToken(ttlMs: number): Promise<{ token: string; expiresAt: string }> {
+    const { own, setup, tls } = this.#node;
+    const { secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs));
+    const at = setup.network.deviceHosts.slice(0, TOKEN_ADDRESSES_MAX).map((host) => apiAddress({ ...own, host }));
+    const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), key: own.keyPin, secret });
+    return { token, expiresAt: new Date(expiresMs).toISOString() };
+  }
+
+  /** `reachedAt`: this node's address on the connection. A refused request leaves the token valid. */
+  join({ secret, publicKey, node: joining, ...wanted }: JoinRequest, reachedAt: string): Promise<JoinResponse> {
+    const node = this.#node;
+    const { setup } = node;
+    return this.#inTurn(async () => {
+      const authority = readSiteAuthority(siteDirOf(setup.dataDir));
+      const { number, cert } = await this.#tokens.redeem(secret, async () => {
+        this.#checkJoining(joining);
+        this.#checkEngines(joining, wanted);
+        const number = await this.#claimNumber();
+        const name = nodeName({ number });
+        return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
+      });
+      // On a machine with several networks, the first join shows which one the site uses.
+      if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0) {
+        await node.merge([{ ...node.own, host: reachedAt, revision: node.own.revision + 1 }]);
+      }
+      await node.merge([{ number, revision: 0, ...joining, keyPin: keyPinOf(publicKey) }]);
+      const { siteId, nodes } = setup.state;
+      const secrets = readSecrets(setup.dataDir) ?? setup.secrets;
+      return {
+        siteId,
+        nodes,
+        own: number,
+        cert,
+        caKey: authority.caKey,
+        secrets,
+        settings: sharedSettings(setup.settings),
+        engines: setup.settings.engines,
+      };
+    });
+  }
+
+  remove(names: readonly string[], force: boolean): Promise<void> {
+    const node = this.#node;
+    return this.#inTurn(async () => {
+      checkRemoval(await node.list(), names, force, siteEngines(node.setup.settings).etcd !== undefined);
+      if (names.includes(nodeName(node.own))) refuse('A node cannot remove itself, and no other node responded.');
+      const leaving = node.setup.state.nodes.filter((each) => names.includes(nodeName(each)));
+      await node.merge(leaving.map((each) => ({ ...each, isRemoved: true })));
+      await node.apply();
+    });
+  }
+
+  #checkJoining(joining: JoinRequest['node']): void {
+    const { own, setup } = this.#node;
+    const nodes = activeNodes(setup.state.nodes);
+    if (nodes.length >= NODES_MAX) refuse(`A site has at most ${NODES_MAX} nodes.`);
+    if (isLoopback(joining.host) !== isLoopback(own.host)) {
+      refuse(
+        `${nodeName(own)} is at ${own.host} and the new node at ${joining.host}. Start both with --listen 0.0.0.0.`,
+      );
+    }
+    const previous = nodes.find((each) => apiAddress(each) === apiAddress(joining));
+    if (previous === undefined) return;
+    const name = nodeName(previous);
+    refuse(
+      `${name} has the address ${apiAddress(joining)}. If this machine replaces it, run \`lattice node remove ${name}\`, then use the same token again.`,
+    );
+  }
+
+  #checkEngines(joining: JoinRequest['node'], wanted: Pick<JoinRequest, 'store' | 'etcd'>): void {
+    const { own, setup } = this.#node;
+    const { store, etcd } = siteEngines(setup.settings);
+    const members = etcd?.endpoints ?? [];
+    if (wanted.store !== undefined && wanted.store !== (store && withoutLogin(store.url)))
+      refuse(`The site's store is not ${wanted.store}. Leave out --store: a joining node gets the site's.`);
+    if (wanted.etcd !== undefined && !wanted.etcd.some((url) => members.includes(url)))
+      refuse("The site does not use that etcd cluster. Leave out --etcd: a joining node gets the site's.");
+    const local = [store?.url, store?.queryUrl, ...members].find((url) => url && isLoopback(hostOf(url)));
+    if (local === undefined || joining.host === own.host || isLoopback(joining.host)) return;
+    refuse(
+      `The new node could not reach ${withoutLogin(local)}. Restart ${nodeName(own)} with an address that other machines can use in --store or --etcd.`,
+    );
+  }
+
+  /** Goes through Raft, so that joins at two nodes never get the same number. */
+  async #claimNumber(): Promise<number> {
+    const node = this.#node;
+    await node.apply();
+    const coordinator = node.parts.agreement?.coordinator ?? refuse(`${nodeName(node.own)} runs no gateway.`);
+    for (let number = Math.max(...node.setup.state.nodes.map((each) => each.number)) + 1; ; number++) {
+      const key = `lattice/nodes/${number}`;
+      const { succeeded } = await coordinator
+        .transaction(
+          {
+            compare: [{ key, target: 'createRevision', op: '=', value: 0 }],
+            success: [{ op: 'put', key, value: nodeName(node.own) }],
+            failure: [],
+          },
+          { timeoutMs: QUORUM_TIMEOUT_MS },
+        )
+        .catch((cause: unknown) => {
+          const detail = `A join needs ${node.parts.agreement?.driver === 'etcd' ? 'etcd: start its members' : 'a Raft quorum: start or remove the offline nodes'}, then use the same token again. ${messageOf(cause)}`;
+          throw new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause });
+        });
+      if (succeeded) return number;
+    }
+  }
+}

@@ -1,0 +1,121 @@
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { followAccounts } from '../core/accounts/index.ts';
+import { Authenticator } from '../core/auth/index.ts';
+import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
+import { accountsOf, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
+import { letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
+import { peerKeyPin } from '../core/net/links/index.ts';
+import { listenError } from '../core/process/index.ts';
+import { systemClock as clock } from '../core/time/index.ts';
+import { Admission } from './admission.ts';
+import { nodeFile } from './folder.ts';
+import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
+import { siteLayout } from './plan.ts';
+import { activeNodes, portsOf } from './roster.ts';
+import type { SiteNode } from './site-node.ts';
+
+const CONNECTIONS_MAX = 256;
+const REQUEST_TIMEOUT_MS = 10_000;
+
+/** Starts a node's HTTPS API. A joining node authenticates with its token, a peer with its certificate, a user with a password. */
+export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<void> }> {
+  const { setup, tls, log } = node;
+  const layout = siteLayout(setup);
+  const admission = new Admission(node);
+  const authenticator = new Authenticator({
+    accounts: accountsOf(setup.secrets),
+    get siteKey() {
+      return setup.secrets.siteKey;
+    },
+    clock,
+  });
+  const accounts = followAccounts({
+    site: layout.site,
+    get siteKey() {
+      return setup.secrets.siteKey;
+    },
+    previousSiteKeys: setup.secrets.previousSiteKeys,
+    directory: authenticator.directory,
+    get brokers() {
+      return brokerUrlsOf(siteLayout(setup));
+    },
+    get tls() {
+      return tlsOf(siteLayout(setup), setup.dataDir);
+    },
+    dataDir: nodeFile(setup.dataDir, ''),
+    clock,
+    log,
+  });
+  const app = Fastify({
+    https: {
+      ...tls,
+      minVersion: 'TLSv1.3',
+      requestCert: true,
+      rejectUnauthorized: false,
+      handshakeTimeout: REQUEST_TIMEOUT_MS,
+    },
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    forceCloseConnections: true,
+  });
+  app.server.maxConnections = CONNECTIONS_MAX;
+  limitBodyNesting(app);
+  app.setErrorHandler((error: Error & { statusCode?: number }, _request, reply) => {
+    if (error instanceof z.ZodError) return reply.code(400).send({ code: 'USAGE', detail: z.prettifyError(error) });
+    const status = error instanceof LatticeError ? 403 : (error.statusCode ?? 500);
+    return reply.code(status).send({ code: codeOf(error), detail: messageOf(error) });
+  });
+
+  app.get('/v1/ca', ({ ip }) => ({ ca: tls.ca, clientAddress: unmapped(ip) }));
+  app.post('/v1/join', ({ body, socket }) =>
+    admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
+  );
+  app.post('/v1/sync', (request) => exchangeRoster(node, request));
+  app.register(async (users: FastifyInstance) => {
+    letReadersIn(users, authenticator, '');
+    users.addHook('onRequest', async ({ method, identity }) => {
+      if (method !== 'GET' && identity?.role !== 'operator')
+        throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
+    });
+    users.get('/v1/nodes', async () => ({ nodes: await node.list() }));
+    users.post('/v1/tokens', ({ body }) => admission.createToken(tokenRequestSchema.parse(body).ttlMs));
+    users.post('/v1/nodes/remove', async ({ body }) => {
+      const { names, force } = removeRequestSchema.parse(body);
+      await admission.remove(names, force);
+      return { nodes: await node.list() };
+    });
+  });
+
+  const [host, port] = [setup.network.bindAddress, portsOf(node.own).api];
+  await app.listen({ host, port }).catch((error: unknown) => {
+    throw listenError(error, host, port);
+  });
+  accounts.start();
+  return {
+    async stop() {
+      await Promise.all([accounts.stop(), app.close()]);
+    },
+  };
+}
+
+async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<Sync> {
+  const { state } = node.setup;
+  const keyPin = peerKeyPin(request.socket);
+  const caller = state.nodes.find((each) => each.keyPin === keyPin);
+  if (caller === undefined)
+    throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
+  const { siteId, nodes, keys, store } = syncSchema.parse(request.body);
+  if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
+  if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
+  await node.merge(nodes);
+  // Checked after each wait, since a removal may arrive meanwhile.
+  const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);
+  if (isMember()) await node.keys.refresh(keys);
+  if (isMember()) await node.followStore(store);
+  return { ...node.status(), ...(isMember() && node.secrets()) };
+}
+
+/** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */
+function unmapped(address = ''): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}

@@ -1,0 +1,134 @@
+import { isDeepStrictEqual } from 'node:util';
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  createReader,
+  HttpClient,
+  type StoreConfig,
+  storeTargetSchema,
+  unreachableAt,
+} from '../../core/store-client/index.ts';
+import { systemClock as clock } from '../../core/time/index.ts';
+import type { EngineOptions } from './options.ts';
+import { type Login, loginIn, parseEngineUrl } from './urls.ts';
+
+const TIMEOUT_MS = 10_000;
+const CLUSTER_PATH = /\/insert\/[^/]+\/influx$/;
+const CREDENTIALS = 'LATTICE_STORE_USERNAME and LATTICE_STORE_PASSWORD, or LATTICE_STORE_TOKEN';
+
+type Driver = NonNullable<EngineOptions['storeDriver']>;
+
+/**
+ * The store that `--store` names. A new choice must accept a write and a query. The saved one is returned unchecked, so that the
+ * same command line starts a site while its store is down. Throws USAGE, STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED.
+ */
+export async function chooseStore(
+  options: EngineOptions & { store: string },
+  saved: StoreConfig | undefined,
+  env: NodeJS.ProcessEnv,
+): Promise<StoreConfig> {
+  const { url, login } = parseEngineUrl('--store', options.store, 'http://localhost:8428, or `embedded`');
+  const known = saved?.url === url ? saved : undefined;
+  const token = env['LATTICE_STORE_TOKEN'];
+  const given = { ...loginIn(env, 'LATTICE_STORE'), ...(token && { token }), ...login };
+  const credentials = Object.keys(given).length > 0 ? given : credentialsOf(known);
+  const queryUrl =
+    options.storeQueryUrl === undefined
+      ? known?.queryUrl
+      : parseEngineUrl('--store-query-url', options.storeQueryUrl, 'http://vmselect:8481/select/0/prometheus').url;
+  if (CLUSTER_PATH.test(url) && queryUrl === undefined && options.storeDriver !== 'line-protocol') {
+    const detail = `${url} takes only writes. Add --store-query-url, such as http://vmselect:8481/select/0/prometheus.`;
+    throw new LatticeError('USAGE', detail);
+  }
+  const driver =
+    options.storeDriver ??
+    driverOf(known) ??
+    (await detect({ url, ...credentials }).catch(explained(url, credentials)));
+  const hasBucket = driver === 'influx2' || driver === 'influx3';
+  const [name, org] = [options.storeDatabase ?? known?.database ?? 'lattice', options.storeOrg ?? known?.org];
+  if (name === '' || org === '') throw new LatticeError('USAGE', '--store-database and --store-org must not be empty.');
+  if (options.storeOrg !== undefined && !hasBucket)
+    throw new LatticeError('USAGE', `--store-org is for InfluxDB 2, but the driver of ${url} is ${driver}.`);
+  const target = storeTargetSchema.parse({
+    driver: hasBucket ? 'influx' : driver,
+    url,
+    database: name,
+    ...credentials,
+    ...(queryUrl !== undefined && { queryUrl }),
+    ...(hasBucket && { bucket: name, ...(org !== undefined && { org }) }),
+  });
+  if (!isDeepStrictEqual(target, known)) await tryStore(target).catch(explained(url, credentials));
+  return target;
+}
+
+function credentialsOf({ username, password = '', token }: Partial<StoreConfig> = {}): Login & { token?: string } {
+  return { ...(username !== undefined && { username, password }), ...(token !== undefined && { token }) };
+}
+
+function driverOf(target: StoreConfig | undefined): Driver | undefined {
+  if (target === undefined || target.driver === 'embedded') return undefined;
+  return target.bucket === undefined ? target.driver : 'influx2';
+}
+
+/** VictoriaMetrics comes first, since it also answers InfluxDB's ping. */
+async function detect(store: Pick<StoreConfig, 'url' | 'username' | 'password' | 'token'>): Promise<Driver> {
+  if (CLUSTER_PATH.test(store.url)) return 'victoriametrics';
+  const http = new HttpClient({ ...store, timeoutMs: TIMEOUT_MS }, { clock });
+  try {
+    const query = await http.send({ method: 'GET', path: '/api/v1/query', parameters: { query: '1' } });
+    if (query.status === 200 && query.body.includes('"resultType"')) return 'victoriametrics';
+    const { status, body, influxVersion } = await http.send({ method: 'GET', path: '/ping' });
+    if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `HTTP ${status}.`);
+    if (status === 200 && /"version": ?"3\./.test(body)) return 'influx3';
+    if (status < 300 && influxVersion !== undefined) return /^v?1\./.test(influxVersion) ? 'influx' : 'influx2';
+    if (query.status === 401 || query.status === 403) throw new LatticeError('STORE_AUTH', `HTTP ${query.status}.`);
+    throw new LatticeError(
+      'STORE_MISCONFIGURED',
+      `This is neither InfluxDB nor VictoriaMetrics: /ping returned HTTP ${status}. Behind a proxy, name the engine with --store-driver.`,
+    );
+  } finally {
+    http.close();
+  }
+}
+
+/** Writes one point, which also creates an InfluxDB 1.x database, and runs a query. */
+async function tryStore(target: StoreConfig): Promise<void> {
+  const { createStore } = await import('../../gateway/outputs/index.ts');
+  const store = createStore(target, { clock });
+  const reader = target.driver === 'line-protocol' ? undefined : createReader(target, { clock });
+  try {
+    const nowMs = Math.round(clock.wallMs());
+    const [measurement, tags] = ['lattice_probe', { site: 'setup', device: 'setup' }];
+    const { rejected } = await store.write([
+      { measurement, tags, fields: { v: 1 }, timeNs: BigInt(nowMs) * 1_000_000n },
+    ]);
+    if (rejected[0]) throw new LatticeError('STORE_MISCONFIGURED', `It rejected a test point: ${rejected[0].reason}.`);
+    await reader?.values({ measurement, ...tags, metric: 'v', fromMs: nowMs, toMs: nowMs });
+  } finally {
+    reader?.close();
+    await store.close();
+  }
+}
+
+/** Rethrows with the URL and the next step. The codes' own remedies are for a running gateway. */
+function explained(url: string, credentials: Login & { token?: string }): (cause: unknown) => never {
+  return (cause) => {
+    if (!(cause instanceof LatticeError)) throw cause;
+    const { code, message } = cause;
+    const failure = (detail: string, step: string): LatticeError =>
+      new LatticeError(code, detail, { cause, remedy: `${step} The site was not started.` });
+    if (code === 'STORE_AUTH') {
+      const what = credentials.token === undefined ? `the login of ${credentials.username}` : 'the token';
+      const fault = Object.keys(credentials).length === 0 ? 'needs credentials' : `refused ${what}`;
+      throw failure(`${url} ${fault} (${message.replace(/\.$/, '')}).`, `Set ${CREDENTIALS}.`);
+    }
+    if (code === 'STORE_UNREACHABLE')
+      throw failure(
+        message.includes(url) ? message : unreachableAt(url, cause).message,
+        'Start the store, or check --store.',
+      );
+    throw failure(
+      message.includes(url) ? message : `${url}: ${message}`,
+      'Check the port and path of --store, and the other --store-* options.',
+    );
+  };
+}

@@ -1,0 +1,110 @@
+import { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { stringify } from 'yaml';
+import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
+import { writeFileAtomic } from '../core/files/index.ts';
+import {
+  loadSecrets,
+  type MeshNetwork,
+  type SavedEngines,
+  saveEngines,
+  saveSecrets,
+  siteDirOf,
+} from '../core/local-mesh/index.ts';
+import { keyPinOf, pinnedTo } from '../core/net/links/index.ts';
+import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
+import { nodeRequest } from './client.ts';
+import { type NodeState, nodeFile, saveCredentials, saveState } from './folder.ts';
+import { caSchema, joinResponseSchema } from './messages.ts';
+import { type NodeRecord, nodeName } from './roster.ts';
+import { hashOf, type JoinToken } from './tokens.ts';
+
+const JOIN_TIMEOUT_MS = 90_000;
+
+/** Makes the folder the first node of a site. It keeps the secrets and the CA of an `up` or restored folder. */
+export async function createSite(dataDir: string, planned: NodeState): Promise<NodeState> {
+  const { publicKey, privateKey: key } = generateKeys();
+  const nodes = planned.nodes.map((node) =>
+    node.number === planned.own ? { ...node, keyPin: keyPinOf(publicKey) } : node,
+  );
+  const state = { ...planned, nodes };
+  const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
+    ? readSiteAuthority(siteDirOf(dataDir))
+    : { caKey: generateKeys().privateKey };
+  const name = nodeName({ number: state.own });
+  const [issued] = await Promise.all([issueCertificate({ ...authority, name, publicKey }), loadSecrets(dataDir)]);
+  await saveCredentials(dataDir, { ...authority, ...issued, key });
+  await saveState(dataDir, state);
+  return state;
+}
+
+/** Enrols with the node that issued the token. Nothing is written unless it accepts; the private key never leaves this machine. */
+export async function joinSite(
+  dataDir: string,
+  token: JoinToken,
+  own: NodeRecord,
+  network: MeshNetwork,
+  wanted: SavedEngines = {},
+): Promise<NodeState> {
+  const { address, ca, clientAddress } = await findIssuer(token);
+  const host = network.deviceHosts.includes(clientAddress) ? clientAddress : own.host;
+  const { publicKey, privateKey: key } = generateKeys();
+  const {
+    cert,
+    caKey,
+    secrets,
+    settings,
+    engines = {},
+    ...site
+  } = await nodeRequest(`https://${address}/v1/join`, {
+    ca,
+    servername: token.node,
+    ...pinnedTo(token.key),
+    body: {
+      secret: token.secret,
+      publicKey,
+      node: { ...own, host },
+      store: wanted.store?.target?.url,
+      etcd: wanted.etcd?.endpoints,
+    },
+    schema: joinResponseSchema,
+    timeoutMs: JOIN_TIMEOUT_MS,
+  });
+  const state = { ...site, joinedWith: hashOf(token.secret) };
+  await saveCredentials(dataDir, { ca, caKey, cert, key });
+  const settingsFile = join(dataDir, 'settings.yaml');
+  if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
+    await writeFileAtomic(settingsFile, stringify(settings));
+  // The paths of certificates are this machine's own.
+  const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
+  if (engines.store ?? etcd) await saveEngines(dataDir, { ...engines, etcd });
+  // In this order, a crash cannot leave a folder that would start a second site with the same key.
+  await saveState(dataDir, state);
+  await saveSecrets(dataDir, secrets);
+  return state;
+}
+
+/** Fetches the CA certificate over an unverified connection, which carries no secret, and checks it against the fingerprint. */
+function findIssuer(token: JoinToken): Promise<{ address: string; ca: string; clientAddress: string }> {
+  const attempts = token.at.map(async (address) => {
+    const found = await nodeRequest(`https://${address}/v1/ca`, {
+      rejectUnauthorized: false,
+      schema: caSchema,
+      timeoutMs: 10_000,
+    });
+    // Only the first certificate of the text is pinned, so only that one may be trusted.
+    const ca = new X509Certificate(found.ca).toString();
+    if (fingerprintOf(ca) === token.ca) return { ...found, ca, address };
+    throw new LatticeError(
+      'TOKEN_INVALID',
+      `The node at ${address} belongs to another site: its CA does not match the token's fingerprint.`,
+    );
+  });
+  return Promise.any(attempts).catch(({ errors }: AggregateError) => {
+    throw (
+      errors.find((error) => codeOf(error) === 'TOKEN_INVALID') ??
+      new LatticeError('NODE_UNREACHABLE', errors.map(messageOf).join(' '))
+    );
+  });
+}

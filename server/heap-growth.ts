@@ -1,0 +1,43 @@
+import { performance } from 'node:perf_hooks';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { type Clock, repeat, type Timer } from '../core/time/index.ts';
+
+const CHECK_INTERVAL_MS = 1_000;
+/** The share of a check interval in which the event loop had work. */
+const BUSY_SHARE_MIN = 0.3;
+/** A burst, such as a fleet that reconnects, must not leave a large heap behind. */
+const BUSY_CHECKS_MIN = 5;
+/** How far the old generation may grow between two full collections. V8 takes a share of its size. */
+const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
+const PERCENT_MIN = 8;
+
+export interface HeapGrowthPorts {
+  clock: Clock;
+  /** The event loop's total working time. */
+  activeMs?: () => number;
+  heapBytes?: () => number;
+  setFlags?: (flags: string) => void;
+}
+
+/**
+ * Trades memory for fewer garbage collections only while the node is busy. V8 would grow the young generation whenever enough
+ * objects have survived, as at startup; it shrinks it by itself. bin/launcher/small-memory.js sets its range and the quiet flags.
+ */
+export function growHeapWhenBusy({
+  clock,
+  activeMs = () => performance.eventLoopUtilization().active,
+  heapBytes = () => getHeapStatistics().used_heap_size,
+  setFlags = setFlagsFromString,
+}: HeapGrowthPorts): Timer {
+  let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), flags: '' };
+  let busyChecks = 0;
+  return repeat(clock, CHECK_INTERVAL_MS, () => {
+    const now = { atMs: clock.monotonicMs(), activeMs: activeMs() };
+    busyChecks = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs) ? busyChecks + 1 : 0;
+    const isBusy = busyChecks >= BUSY_CHECKS_MIN;
+    const percent = Math.max(PERCENT_MIN, Math.round((100 * GROWTH_BYTES[isBusy ? 'busy' : 'quiet']) / heapBytes()));
+    const flags = `--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`;
+    if (flags !== last.flags) setFlags(flags);
+    last = { ...now, flags };
+  });
+}

@@ -1,0 +1,72 @@
+import { z } from 'zod';
+import { meshKeysSchema, savedEnginesSchema, secretsSchema, storeChoiceSchema } from '../core/local-mesh/index.ts';
+import { nodeSchema } from './roster.ts';
+
+/* The bodies of the node API. */
+export const caSchema = z.object({ ca: z.string(), clientAddress: z.string() });
+
+export const joinRequestSchema = z.object({
+  secret: z.string(),
+  publicKey: z.string(),
+  node: nodeSchema.pick({ hostname: true, host: true, portBase: true, roles: true }).strip(),
+  /** The URLs of its --store and --etcd, which must be the site's. */
+  store: z.string().optional(),
+  etcd: z.array(z.string()).optional(),
+});
+export type JoinRequest = z.infer<typeof joinRequestSchema>;
+
+export const joinResponseSchema = z.object({
+  siteId: z.string(),
+  own: z.int(),
+  nodes: z.array(nodeSchema),
+  cert: z.string(),
+  caKey: z.string(),
+  secrets: secretsSchema,
+  settings: z.record(z.string(), z.unknown()),
+  engines: savedEnginesSchema.optional(),
+});
+export type JoinResponse = z.infer<typeof joinResponseSchema>;
+
+/** Both the request and the response of a roster exchange. */
+export const syncSchema = z.object({
+  siteId: z.string(),
+  nodes: z.array(nodeSchema),
+  version: z.string(),
+  settingsHash: z.string(),
+  /** The store set that its running parts use, and the one for which its store has copied the history. */
+  runsWith: z.string().optional(),
+  seededFor: z.string().optional(),
+  /** The keys that its running parts use; see keyStateOf. */
+  keyState: z.string().optional(),
+  /** Secret: only for a node that is in the roster and not removed. */
+  keys: meshKeysSchema.optional(),
+  /** The last --store; as secret as the keys. */
+  store: storeChoiceSchema.optional(),
+});
+export type Sync = z.infer<typeof syncSchema>;
+
+export const tokenRequestSchema = z.object({
+  ttlMs: z
+    .int()
+    .min(1)
+    .max(30 * 86_400_000),
+});
+export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string() });
+
+export const removeRequestSchema = z.object({ names: z.array(z.string()).min(1), force: z.boolean() });
+
+const nodeViewSchema = z.object({
+  name: z.string(),
+  hostname: z.string(),
+  address: z.string(),
+  roles: z.array(z.string()),
+  online: z.boolean(),
+  version: z.string().optional(),
+  /** Equal on nodes with the same shared settings. */
+  settingsHash: z.string().optional(),
+  keyState: z.string().optional(),
+  raft: z.enum(['leader', 'voter', 'learner']).optional(),
+  history: z.enum(['complete', 'copying']).optional(),
+});
+export type NodeView = z.infer<typeof nodeViewSchema>;
+export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema) });

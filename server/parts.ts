@@ -1,0 +1,162 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { MessageChannel, Worker } from 'node:worker_threads';
+import type { Logger } from 'pino';
+import type { Broker } from '../broker/index.ts';
+import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { merged } from '../core/local-mesh/index.ts';
+import { hostPort, isWildcard } from '../core/net/index.ts';
+import { type AcceptInProcess, type BrokerChannel, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
+import type { ChildMessage } from '../core/process/index.ts';
+import { systemRandom } from '../core/random/index.ts';
+import { LocalStore } from '../core/store-client/index.ts';
+import { systemClock as clock } from '../core/time/index.ts';
+import type { Agreement } from '../gateway/cluster/bootstrap/index.ts';
+import type { PartConfigs } from './plan.ts';
+import type { Role } from './roles.ts';
+import { activeNodes, type Roster, removedParts } from './roster.ts';
+
+/** Each stage uses the one before it. */
+const STAGES: Role[][] = [
+  ['store', 'broker'],
+  ['gateway', 'console'],
+];
+
+interface Part {
+  stop(): Promise<void>;
+  broker?: Broker;
+  agreement?: Agreement | undefined;
+}
+
+interface StoreThreadSettings {
+  config: unknown;
+  level: string;
+  broker: BrokerChannel | undefined;
+}
+
+/** The broker, gateway, store and console of this process. The code of each is loaded when it first starts. */
+export class Parts {
+  readonly #log: Logger;
+  readonly #onFatal: (error: unknown) => void;
+  readonly #running = new Map<Role, Part>();
+  readonly #accept: AcceptInProcess = (stream) => this.#running.get('broker')?.broker?.acceptInProcess(stream);
+  #configs: PartConfigs = {};
+  #unroute: (() => void) | undefined;
+
+  constructor(log: Logger, onFatal: (error: unknown) => void) {
+    this.#log = log;
+    this.#onFatal = onFatal;
+  }
+
+  /** Undefined without a gateway, and while it restarts. */
+  get agreement(): Agreement | undefined {
+    return this.#running.get('gateway')?.agreement;
+  }
+
+  /** Starts the parts, or restarts those whose configuration differs. The broker changes its peers while it runs. */
+  async apply(configs: PartConfigs, roster: Roster): Promise<void> {
+    const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
+    await this.stop((role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])));
+    this.#configs = configs;
+    const address = brokerAddressOf(configs);
+    this.#unroute?.();
+    this.#unroute = address === undefined ? undefined : routeInProcess(address, this.#accept);
+    const started = Promise.withResolvers<void>();
+    for (const stage of STAGES) {
+      await allFinished(
+        stage.map(async (role) => {
+          if (configs[role] && !this.#running.has(role))
+            this.#running.set(role, await this.#start(role, roster, started.promise));
+        }),
+      );
+    }
+    started.resolve();
+    const broker = this.#running.get('broker')?.broker;
+    if (broker === undefined) return;
+    const { brokerConfigSchema } = await import('../broker/index.ts');
+    broker.setPeers(brokerConfigSchema.parse(configs.broker).links.peers, removedParts(roster, 'broker'));
+  }
+
+  async stop(isChosen: (role: Role) => boolean = () => true): Promise<void> {
+    for (const role of STAGES.flat().reverse().filter(isChosen)) {
+      const part = this.#running.get(role);
+      this.#running.delete(role);
+      await part
+        ?.stop()
+        .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));
+    }
+  }
+
+  async #start(role: Role, roster: Roster, allStarted: Promise<void>): Promise<Part> {
+    const config = this.#configs[role];
+    const log = this.#log.child({ part: role });
+    switch (role) {
+      case 'store': {
+        const address = brokerAddressOf(this.#configs);
+        const broker = address === undefined ? undefined : openBrokerChannel(address, this.#accept);
+        return startStoreThread({ config, level: log.level, broker }, this.#onFatal);
+      }
+      case 'gateway':
+        return startNodeGateway(config, roster, log);
+      case 'broker': {
+        const { brokerConfigSchema, startBroker } = await import('../broker/index.ts');
+        return startBroker(brokerConfigSchema.parse(config), log, allStarted);
+      }
+      case 'console': {
+        const { consoleConfigSchema, startConsole } = await import('../dashboards/index.ts');
+        return startConsole(consoleConfigSchema.parse(config), { clock, log });
+      }
+    }
+  }
+}
+
+/** The host:port by which the other parts know this node's broker. */
+function brokerAddressOf({ broker }: PartConfigs): string | undefined {
+  const listen = broker?.['listen'] as { host: string; port: number } | undefined;
+  return listen && hostPort(isWildcard(listen.host) ? '127.0.0.1' : listen.host, listen.port);
+}
+
+/** Like Promise.all, but it rejects only once nothing is pending. */
+async function allFinished(work: Promise<void>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
+}
+
+async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Promise<Part> {
+  // gateway/index.ts would load the store too.
+  const { gatewayConfigSchema } = await import('../gateway/config.ts');
+  const { startGateway } = await import('../gateway/gateway.ts');
+  const { forceSoleVoter } = await import('../gateway/cluster/consensus/index.ts');
+  const config = gatewayConfigSchema.parse(raw);
+  log.level = config.log.level;
+  const gone = removedParts(roster, 'gateway');
+  if (config.agreement?.driver === 'raft' && gone.length > 0 && activeNodes(roster, 'gateway').length === 1) {
+    const { salvageConsensus } = await import('../gateway/cluster/bootstrap/index.ts');
+    const address = config.agreement.members[0]?.address ?? '';
+    await salvageConsensus({ dataDir: config.dataDir, name: config.id, address, gone, clock, log });
+    // A gateway ingests even with a damaged Raft log.
+    await forceSoleVoter({ directory: join(config.dataDir, 'consensus'), name: config.id, gone }, clock).catch(
+      (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
+    );
+  }
+  return startGateway(config, { clock, random: systemRandom(), log });
+}
+
+async function startStoreThread(settings: StoreThreadSettings, onFatal: (error: unknown) => void): Promise<Part> {
+  const { port1, port2: localPort } = new MessageChannel();
+  const transferList = settings.broker ? [localPort, settings.broker.port] : [localPort];
+  const options = { name: 'store', workerData: { ...settings, localPort }, transferList };
+  const worker = new Worker(new URL('store-thread.ts', import.meta.url), options);
+  const exited = new Promise((resolve) => worker.once('exit', resolve));
+  const [message] = (await once(worker, 'message')) as [ChildMessage];
+  if (message.type === 'failed') throw new LatticeError(message.code, `store: ${message.detail}`);
+  worker.on('error', onFatal);
+  LocalStore.attach((message.detail as { url: string }).url, port1);
+  return {
+    async stop() {
+      worker.postMessage('stop');
+      await exited;
+    },
+  };
+}

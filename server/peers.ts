@@ -1,0 +1,107 @@
+import { Agent } from 'node:https';
+import { isIP } from 'node:net';
+import type { Logger } from 'pino';
+import { messageOf } from '../core/errors/index.ts';
+import { isLoopback } from '../core/net/index.ts';
+import { pinnedTo } from '../core/net/links/index.ts';
+import { systemClock as clock } from '../core/time/index.ts';
+import type { MdnsDiscovery } from '../gateway/cluster/membership/discovery/index.ts';
+import { nodeRequest } from './client.ts';
+import { type Credentials, type NodeState, ownRecord } from './folder.ts';
+import { type Sync, syncSchema } from './messages.ts';
+import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts';
+
+export interface PeersOptions {
+  tls: Omit<Credentials, 'caKey'>;
+  state: () => NodeState;
+  message: () => Sync;
+  /** Merges a peer's roster. */
+  receive: (sync: Sync) => Promise<void>;
+  log: Logger;
+}
+
+/**
+ * Exchanges the roster with the other nodes over mutual TLS. A node with a new address thereby announces it. In case all
+ * addresses have changed, nodes also use mDNS while a peer is unreachable; its answers are hints that TLS then verifies.
+ */
+export class Peers {
+  readonly #options: PeersOptions;
+  readonly #agent: Agent;
+  /** By node name; undefined for an unreachable node. */
+  readonly #last = new Map<string, Sync | undefined>();
+  readonly #hints = new Map<string, string>();
+  #search: { address: string; mdns: MdnsDiscovery } | undefined;
+
+  constructor(options: PeersOptions) {
+    this.#options = options;
+    this.#agent = new Agent({ ...options.tls, keepAlive: true, maxCachedSessions: 0 });
+  }
+
+  get others(): NodeRecord[] {
+    const { own, nodes } = this.#options.state();
+    return activeNodes(nodes).filter(({ number }) => number !== own);
+  }
+
+  /** A node's last response; undefined if it is unreachable. */
+  statusOf(node: NodeRecord): Sync | undefined {
+    return this.#last.get(nodeName(node));
+  }
+
+  async exchange(): Promise<void> {
+    await Promise.all(this.others.map((node) => this.#exchangeWith(node)));
+  }
+
+  /** Starts or stops mDNS as needed. */
+  async updateSearch(): Promise<void> {
+    const state = this.#options.state();
+    const own = ownRecord(state);
+    const isNeeded = !isLoopback(own.host) && this.others.some((node) => this.statusOf(node) === undefined);
+    const address = isNeeded ? apiAddress(own) : undefined;
+    if (address === this.#search?.address) return;
+    await this.#search?.mdns.stop();
+    this.#search = undefined;
+    if (address === undefined) return;
+    const { MdnsDiscovery } = await import('../gateway/cluster/membership/discovery/index.ts');
+    const mdns = new MdnsDiscovery({
+      own: { site: state.siteId, name: nodeName(own) },
+      address,
+      clock,
+      ...(isIP(own.host) === 4 && { interface: own.host }),
+      onFound: ({ name }, source) => {
+        if (this.#last.has(name)) this.#hints.set(name, source);
+      },
+      onError: (reason) => this.#options.log.debug({ reason }, 'mDNS failed'),
+    });
+    this.#search = { address, mdns };
+    mdns.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#agent.destroy();
+    await this.#search?.mdns.stop();
+  }
+
+  async #exchangeWith(node: NodeRecord): Promise<void> {
+    const { message, receive, log } = this.#options;
+    const name = nodeName(node);
+    const hosts = new Set([node.host, this.#hints.get(name) ?? node.host]);
+    const request = {
+      agent: this.#agent,
+      servername: name,
+      ...pinnedTo(node.keyPin),
+      body: message(),
+      schema: syncSchema,
+    };
+    const sync = await Promise.any(
+      [...hosts].map((host) => nodeRequest(`https://${apiAddress({ ...node, host })}/v1/sync`, request)),
+    ).catch(({ errors }: AggregateError) => {
+      if (this.statusOf(node) !== undefined) log.warn({ node: name, reason: messageOf(errors[0]) }, 'node unreachable');
+      return undefined;
+    });
+    this.#last.set(name, sync);
+    // The node may have been removed while the request was in flight.
+    if (sync === undefined || !this.others.some(({ number }) => number === node.number)) return;
+    this.#hints.delete(name);
+    await receive(sync);
+  }
+}

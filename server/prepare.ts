@@ -1,0 +1,160 @@
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { LatticeError } from '../core/errors/index.ts';
+import {
+  checkPorts,
+  LOOPBACK,
+  loadSecrets,
+  loadSettings,
+  type MeshNetwork,
+  type NetworkChoice,
+  readCounts,
+  readSecrets,
+  repairSettings,
+  saveCounts,
+  saveNetwork,
+  settleNetwork,
+} from '../core/local-mesh/index.ts';
+import { isLoopback } from '../core/net/index.ts';
+import { checkSettings } from './config-check.ts';
+import { adoptEngines, withEngineOptions } from './engines/index.ts';
+import type { EngineOptions } from './engines/options.ts';
+import { createSite, joinSite } from './enrol.ts';
+import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
+import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';
+import { refuse } from './refuse.ts';
+import { ROLES, type Role } from './roles.ts';
+import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf } from './roster.ts';
+import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
+
+/** The options of `lattice serve`. Those left out are taken from the data folder. */
+export interface NodeChoice extends NetworkChoice, EngineOptions {
+  portBase?: number | undefined;
+  roles?: Role[] | undefined;
+  join?: string | undefined;
+}
+
+/** Checks the options, settings and ports, and only then creates a site, joins one, or updates the node's record. */
+export async function prepareNode(
+  dataDir: string,
+  choice: NodeChoice,
+  warn: (text: string) => void = () => {},
+): Promise<NodeSetup> {
+  const saved = await readState(dataDir);
+  if (saved !== undefined) checkEnrolled(dataDir, saved);
+  const token = choice.join === undefined ? undefined : unspentToken(dataDir, decodeToken(choice.join), saved);
+  const network = await settleNetwork(dataDir, { ...choice, listen: choice.listen ?? (token && listenFor(token)) });
+  let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
+  if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
+  const settings = await withEngineOptions(dataDir, loadSettings(dataDir), choice, { siteId: state.siteId });
+  await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
+  const own = ownRecord(state);
+  await checkPorts(
+    siteLayout({ dataDir, state, network, settings }),
+    tcpPorts({ ...own, roles: runningRoles(own, settings) }),
+  );
+  if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
+  if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines);
+  else if (saved === undefined) state = await createSite(dataDir, state);
+  else if (state !== saved) await saveState(dataDir, state);
+  if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
+  await saveNetwork(dataDir, network);
+  await repairSettings(dataDir, { warn: (_, message) => warn(message) });
+  return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
+}
+
+/** A new site of one node. */
+export function firstState({ portBase, roles = [...ROLES] }: NodeChoice, { deviceHosts }: MeshNetwork): NodeState {
+  const own = {
+    number: 1,
+    revision: 0,
+    hostname: hostname(),
+    host: deviceHosts[0] ?? LOOPBACK,
+    ...(portBase && { portBase }),
+    roles,
+    keyPin: '',
+  };
+  return { siteId: randomUUID(), own: 1, nodes: [own] };
+}
+
+function checkEnrolled(dataDir: string, state: NodeState): void {
+  const own = ownRecord(state);
+  if (own.isRemoved) throw new LatticeError('NODE_REMOVED', `${nodeName(own)} was removed from its site.`);
+  if (readSecrets(dataDir) !== undefined) return;
+  throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json. Copy it from another node or a backup.`);
+}
+
+/** Undefined if the folder has joined with this token: a container restarts with the same command line. */
+function unspentToken(dataDir: string, token: JoinToken, saved: NodeState | undefined): JoinToken | undefined {
+  if (saved?.joinedWith === hashOf(token.secret)) return undefined;
+  if (readSecrets(dataDir) === undefined) return token;
+  return refuse(`${dataDir} already belongs to a site. Start it without --join, or join with an empty --data folder.`);
+}
+
+function listenFor(token: JoinToken): string {
+  if (isLocalToken(token)) return LOOPBACK;
+  return token.at[0]?.startsWith('[') ? '::' : '0.0.0.0';
+}
+
+function withChoice(state: NodeState, choice: NodeChoice, { bindAddress }: MeshNetwork): NodeState {
+  const own = ownRecord(state);
+  const { roles = own.roles, portBase = own.portBase } = choice;
+  const dropped = own.roles.filter((role) => role !== 'console' && !roles.includes(role));
+  if (dropped.length > 0) {
+    refuse(
+      `--roles leaves out ${dropped.join(', ')}, whose data is on this node. Remove the node and join it again with fewer roles.`,
+    );
+  }
+  if (isLoopback(bindAddress) && activeNodes(state.nodes).some((node) => node !== own && !isLoopback(node.host))) {
+    refuse(`With --listen ${bindAddress}, the other nodes could not reach this one.`);
+  }
+  if (roles.join() === own.roles.join() && portBase === own.portBase) return state;
+  const changed = { ...own, ...(portBase && { portBase }), roles, revision: own.revision + 1 };
+  return { ...state, nodes: mergeRosters(state.nodes, [changed]) };
+}
+
+/** The further brokers and gateways of an `up` folder become removed nodes. */
+function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeChoice): NodeState {
+  const own = ownRecord(state);
+  if (!own.roles.includes('broker') || !own.roles.includes('gateway')) {
+    throw new LatticeError(
+      'USAGE',
+      'The first node of a site needs the roles broker and gateway. To add a node to a site, use --join.',
+    );
+  }
+  const { brokers = 1, gateways = 1, stores = 1 } = readCounts(dataDir) ?? {};
+  if (stores > 1)
+    refuse(
+      `${dataDir} spreads its readings over ${stores} stores. Move them with \`lattice backup\` and \`lattice restore --single-node\`.`,
+    );
+  const extra = Math.max(brokers, gateways) - 1;
+  if (extra > 0 && !forceLayout) {
+    refuse(
+      `${dataDir} was created by \`lattice up --brokers ${brokers} --gateways ${gateways}\`, and a node runs one of each. Check under \`up\` that \`lattice status\` shows nothing queued, then add --force-layout. Or use another --data folder.`,
+    );
+  }
+  return {
+    ...state,
+    nodes: [own, ...Array.from({ length: extra }, (_, at) => ({ ...own, number: at + 2, isRemoved: true }))],
+  };
+}
+
+function tcpPorts(own: NodeRecord): { port: number; purpose: string }[] {
+  const { broker, gateway, store, console, api } = portsOf(own);
+  const byRole = {
+    broker: [
+      broker.port,
+      ...(broker.tlsPort ? [broker.tlsPort] : []),
+      broker.wsPort,
+      broker.linkPort,
+      broker.metricsPort,
+    ],
+    gateway: [gateway.port, gateway.peerPort],
+    store: [store.port],
+    console: [console.port],
+  };
+  return [
+    ...own.roles.flatMap((role) => byRole[role].map((port) => ({ port, purpose: role }))),
+    { port: api, purpose: 'node API' },
+  ];
+}

@@ -1,0 +1,5 @@
+import { LatticeError } from '../core/errors/index.ts';
+
+export function refuse(detail: string): never {
+  throw new LatticeError('REFUSED_FOR_SAFETY', detail);
+}

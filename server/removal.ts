@@ -1,0 +1,49 @@
+import { LatticeError } from '../core/errors/index.ts';
+import type { NodeView } from './messages.ts';
+import { STORE_COPIES } from './plan.ts';
+import { refuse } from './refuse.ts';
+
+/** Throws unless the site can do without the named nodes. `force` accepts a possible loss of data. */
+export function checkRemoval(
+  nodes: readonly NodeView[],
+  names: readonly string[],
+  force: boolean,
+  usesEtcd = false,
+): void {
+  const unknown = names.find((name) => !nodes.some((node) => node.name === name));
+  if (unknown !== undefined) throw new LatticeError('USAGE', `There is no ${unknown}; the nodes are ${list(nodes)}.`);
+  const leaving = nodes.filter(({ name }) => names.includes(name));
+  const staying = nodes.filter((node) => !leaving.includes(node));
+  for (const role of ['broker', 'gateway']) {
+    if (withRole(staying, role).length === 0) refuse(`The site would have no ${role} left. Join another node first.`);
+  }
+  const voters = nodes.filter(({ raft }) => raft === 'leader' || raft === 'voter');
+  const hasQuorum =
+    usesEtcd || 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
+  if (!hasQuorum && withRole(staying, 'gateway').length > 1) {
+    refuse('The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one with --force.');
+  }
+  if (force) return;
+  const online = leaving.filter((node) => node.online);
+  if (online.length > 0) {
+    refuse(
+      `${list(online)}: still online, and may hold readings that are not stored yet. Stop it first, or add --force.`,
+    );
+  }
+  if (!hasQuorum) {
+    refuse(
+      `Without ${list(leaving)} there is no Raft quorum. Add --force to continue from the remaining node's copy, which may lack the last KV and shadow changes.`,
+    );
+  }
+  const stores = withRole(nodes, 'store');
+  const lacking = stores.filter((node) => leaving.includes(node) || node.history !== 'complete');
+  if (withRole(leaving, 'store').length > 0 && lacking.length >= Math.min(STORE_COPIES, stores.length)) {
+    refuse(
+      `${list(leaving)} may hold the only copy of some readings. Start it and wait until the others' history is complete, or add --force.`,
+    );
+  }
+}
+
+const list = (nodes: readonly NodeView[]): string => nodes.map(({ name }) => name).join(', ');
+const withRole = (nodes: readonly NodeView[], role: string): NodeView[] =>
+  nodes.filter(({ roles }) => roles.includes(role));

@@ -1,0 +1,93 @@
+import { z } from 'zod';
+import { planMesh } from '../core/local-mesh/index.ts';
+import { hostPort, parseHost } from '../core/net/index.ts';
+import { keyPinSchema } from '../core/net/links/index.ts';
+import { ROLES, type Role } from './roles.ts';
+
+/** The limit of a store group. */
+export const NODES_MAX = 16;
+
+/** Unknown fields are kept, so that nodes of different releases can share a roster. */
+export const nodeSchema = z.looseObject({
+  /** Never reused. */
+  number: z.int().min(1),
+  /** Only the node itself changes its record, and counts the changes here. */
+  revision: z.int().min(0),
+  hostname: z.string().max(255),
+  /** The machine's. The first node's is the site's default, so that every gateway reads a local time alike. */
+  timeZone: z.string().optional(),
+  /** Where the other nodes reach it. */
+  host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),
+  portBase: z.int().min(1).max(65_000).optional(),
+  roles: z.array(z.enum(ROLES)),
+  /** Of its certificate's key, which is all that identifies it to other nodes. Empty for a node that never enrolled. */
+  keyPin: keyPinSchema.or(z.literal('')),
+  /** A permanent tombstone, which any node may set. */
+  isRemoved: z.boolean().optional(),
+});
+export type NodeRecord = z.infer<typeof nodeSchema>;
+
+/** Every node that the site has ever had, ordered by number. */
+export type Roster = readonly NodeRecord[];
+
+/** Commutative, associative and idempotent: a tombstone wins, then the higher revision. */
+export function mergeRosters(one: Roster, other: Roster): NodeRecord[] {
+  const ascending = [...one, ...other].sort(
+    (a, b) =>
+      a.number - b.number ||
+      Number(a.isRemoved ?? false) - Number(b.isRemoved ?? false) ||
+      a.revision - b.revision ||
+      (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1),
+  );
+  return [...new Map(ascending.map((node) => [node.number, node])).values()];
+}
+
+/** The nodes that are not removed; with `role`, those that have it. */
+export function activeNodes(roster: Roster, role?: Role): NodeRecord[] {
+  return roster.filter(({ isRemoved, roles }) => !isRemoved && (role === undefined || roles.includes(role)));
+}
+
+export function nodeName({ number }: Pick<NodeRecord, 'number'>): string {
+  return `node-${number}`;
+}
+
+/** The id and folder of a node's part. The first node has those of `lattice up`. */
+export function partId({ number }: NodeRecord, role: Role): string {
+  return role === 'console' || (role === 'store' && number === 1) ? role : `${role}-${number}`;
+}
+
+export function removedParts(roster: Roster, role: Role): string[] {
+  return roster.filter(({ isRemoved }) => isRemoved).map((node) => partId(node, role));
+}
+
+/** Identifies the set of stores, and with it the placement of readings. */
+export function storeSetOf(roster: Roster): string {
+  return activeNodes(roster, 'store').map(nodeName).join();
+}
+
+/** The ports of the smallest `lattice up` mesh, then the node's own. */
+export function portsOf({ portBase }: Pick<NodeRecord, 'portBase'>) {
+  const { brokers, gateways, stores, console } = planMesh({
+    brokers: 1,
+    gateways: 1,
+    devices: 0,
+    demo: false,
+    portBase,
+  });
+  return {
+    broker: brokers[0] as (typeof brokers)[number],
+    gateway: gateways[0] as (typeof gateways)[number],
+    store: stores[0],
+    console,
+    api: portBase === undefined ? 7443 : portBase + 8,
+    gossip: portBase === undefined ? 8282 : portBase + 9,
+  };
+}
+
+export function apiAddress(node: Pick<NodeRecord, 'host' | 'portBase'>): string {
+  return hostPort(node.host, portsOf(node).api);
+}
+
+export function raftMember(node: NodeRecord): { name: string; address: string } {
+  return { name: partId(node, 'gateway'), address: hostPort(node.host, portsOf(node).gateway.peerPort) };
+}

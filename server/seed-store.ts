@@ -1,0 +1,26 @@
+import { ownLogin } from '../core/auth/index.ts';
+import { systemClock as clock } from '../core/time/index.ts';
+import { repair, repairPairs, storeTargetSchema } from '../gateway/outputs/index.ts';
+import { storeConfigSchema } from '../store/config.ts';
+
+/** Not the current time, because this machine's clock may be behind. */
+const END_MS = Date.UTC(2200, 0);
+
+/** Copies the points that a store lacks from the others in its group, then marks it as complete for queries. */
+export async function seedStore(storeConfig: unknown, signal: AbortSignal): Promise<void> {
+  const { group, database, ...keys } = storeConfigSchema.parse(storeConfig);
+  if (group === undefined) return;
+  const { name, members, copies } = group;
+  const account = ownLogin(keys, 'gateway', name);
+  const target = { ...account, url: members[0]?.url, database, group: { members, copies }, timeoutMs: 60_000 };
+  const { pairs, sides } = repairPairs(storeTargetSchema.parse(target), [], { clock });
+  const own = sides[members.findIndex((member) => member.name === name)];
+  try {
+    for (const { from, to, ...filter } of pairs) {
+      if (to === own) await repair(from, to, { ...filter, clock, signal, span: [0, END_MS] });
+    }
+    await own?.noteComplete(signal);
+  } finally {
+    await Promise.all(sides.map((side) => side.close()));
+  }
+}

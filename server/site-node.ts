@@ -1,0 +1,283 @@
+import { hostname } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
+import type { Logger } from 'pino';
+import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
+import {
+  certificateRenewer,
+  type Endpoints,
+  endpointsOf,
+  readSecrets,
+  type StoreChoice,
+  saveEndpoints,
+  saveEngines,
+  tlsOf,
+} from '../core/local-mesh/index.ts';
+import { interfaceAddresses, reachableHosts } from '../core/net/index.ts';
+import { systemClock as clock, delay, waitAtMost } from '../core/time/index.ts';
+import { trustConfigured } from '../core/tls/index.ts';
+import { VERSION } from '../core/version.ts';
+import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
+import { NodeKeys } from './keys.ts';
+import type { NodeView, Sync } from './messages.ts';
+import { Parts } from './parts.ts';
+import { Peers } from './peers.ts';
+import { type NodeSetup, partConfigs, runningRoles, siteLayout } from './plan.ts';
+import { nextMemberChanges } from './raft-plan.ts';
+import {
+  activeNodes,
+  apiAddress,
+  mergeRosters,
+  type NodeRecord,
+  nodeName,
+  partId,
+  type Roster,
+  storeSetOf,
+} from './roster.ts';
+import { serial } from './serial.ts';
+import { sharedSettings } from './shared-settings.ts';
+import { hashOf } from './tokens.ts';
+
+const INTERVAL_MS = 1_000;
+const RETRY_MS = 3_000;
+const MEMBER_CHANGE_TIMEOUT_MS = 5_000;
+
+/** One node of a site. It keeps its parts, the Raft membership and its copy of the readings in line with the roster. */
+export class SiteNode {
+  readonly setup: NodeSetup;
+  readonly tls: Omit<Credentials, 'caKey'>;
+  readonly parts: Parts;
+  readonly keys: NodeKeys;
+  readonly log: Logger;
+  readonly #peers: Peers;
+  readonly #onFatal: (error: unknown) => void;
+  readonly #stopped = new AbortController();
+  readonly #machine = { hostname: hostname(), timeZone: new Intl.DateTimeFormat().resolvedOptions().timeZone };
+  readonly #renewCertificate: ReturnType<typeof certificateRenewer>;
+  readonly #saving = serial();
+  readonly #applying = serial();
+  /** The roster that the parts run with. */
+  #applied: Roster | undefined;
+  #appliedKeys: string | undefined;
+  #appliedSettings: NodeSetup['settings'] | undefined;
+  #hasUnsavedEndpoints = false;
+
+  constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
+    const read = (name: keyof Credentials): string => readCredential(setup.dataDir, name);
+    this.setup = setup;
+    this.log = log;
+    this.#onFatal = onFatal;
+    this.tls = { ca: read('ca'), cert: read('cert'), key: read('key') };
+    this.#renewCertificate = certificateRenewer(setup.dataDir);
+    this.parts = new Parts(log, onFatal);
+    this.keys = new NodeKeys(setup);
+    this.#peers = new Peers({
+      tls: this.tls,
+      log,
+      state: () => setup.state,
+      message: () => ({ ...this.status(), ...this.secrets() }),
+      receive: async ({ nodes, keys, store }) => {
+        await this.merge(nodes);
+        await this.keys.refresh(keys);
+        await this.followStore(store);
+      },
+    });
+  }
+
+  get own(): NodeRecord {
+    return ownRecord(this.setup.state);
+  }
+
+  /** Throws NODE_REMOVED, and the error of a part that cannot start. */
+  async start(): Promise<void> {
+    // The loop below saves these changes once there is room.
+    const unlessDiskFull = (error: unknown): void => {
+      if (codeOf(error) !== 'DISK_FULL') throw error;
+    };
+    await this.#followAddress().catch(unlessDiskFull);
+    // The roster may have changed while this node was offline.
+    await waitAtMost(clock, INTERVAL_MS, this.#peers.exchange().catch(unlessDiskFull));
+    await this.apply();
+    void this.#loop('exchange the roster', async () => {
+      await this.#followAddress();
+      await this.#peers.exchange();
+      if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
+    });
+    void this.#loop('read the site key', () => this.keys.refresh());
+    void this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
+    void this.#loop('change the Raft membership', () => this.#reconcileRaft());
+    void this.#loop('copy earlier readings', () => this.#seedStore());
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#applying(() => this.parts.stop());
+    await this.#peers.stop();
+  }
+
+  /** Resolves once the merged roster is on disk. */
+  merge(nodes: Roster): Promise<void> {
+    return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
+  }
+
+  /** What only the site's own nodes may learn. */
+  secrets(): Pick<Sync, 'keys' | 'store'> {
+    return { keys: this.keys.current, store: this.setup.settings.engines?.store };
+  }
+
+  /** Adopts a peer's --store if it is the later choice. */
+  followStore(store: StoreChoice | undefined): Promise<void> {
+    return this.#saving(async () => {
+      const { dataDir, settings } = this.setup;
+      if (store === undefined || store.chosenMs <= (settings.engines?.store?.chosenMs ?? 0)) return;
+      const engines = { ...settings.engines, store };
+      await saveEngines(dataDir, engines);
+      this.setup.settings = { ...settings, engines };
+      this.log.warn(
+        { store: store.target?.url ?? 'embedded' },
+        'switching to the store that another node was started with',
+      );
+    });
+  }
+
+  /** Reconfigures the parts if the roster, the site key or the store has changed. */
+  apply(): Promise<void> {
+    return this.#applying(async () => {
+      const { nodes } = this.setup.state;
+      const keyState = this.keys.state;
+      const { settings } = this.setup;
+      const isApplied = nodes === this.#applied && keyState === this.#appliedKeys && settings === this.#appliedSettings;
+      if (this.#stopped.signal.aborted) return;
+      if (isApplied) return this.#hasUnsavedEndpoints ? this.#saveEndpoints() : undefined;
+      if (this.own.isRemoved)
+        throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
+      trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
+      await this.parts.apply(partConfigs(this.setup), nodes);
+      this.#applied = nodes;
+      this.#appliedKeys = keyState;
+      this.#appliedSettings = settings;
+      await this.#saveEndpoints();
+    });
+  }
+
+  status(): Sync {
+    const { siteId, nodes, seededFor } = this.setup.state;
+    const settingsHash = hashOf(siteId + JSON.stringify(sharedSettings(this.setup.settings))).slice(0, 8);
+    return {
+      siteId,
+      nodes,
+      seededFor,
+      settingsHash,
+      version: VERSION,
+      keyState: this.#appliedKeys,
+      runsWith: this.#applied && storeSetOf(this.#applied),
+    };
+  }
+
+  endpoints(): Endpoints {
+    const { dataDir } = this.setup;
+    const layout = siteLayout(this.setup);
+    // `lattice user` changes passwords in the file.
+    const secrets = readSecrets(dataDir) ?? this.setup.secrets;
+    const nodes = [{ ...this.own, host: layout.host }, ...this.#peers.others];
+    return {
+      ...endpointsOf(layout, { dataDir, secrets, pidOf: () => process.pid }),
+      nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}`, keyPin: node.keyPin })),
+    };
+  }
+
+  /** Contacts every node for its current state. */
+  async list(): Promise<NodeView[]> {
+    await this.#peers.exchange();
+    const raft = await this.#applying(async () =>
+      this.parts.agreement?.driver === 'raft' ? this.parts.agreement.status() : undefined,
+    );
+    const { nodes } = this.setup.state;
+    return activeNodes(nodes).map((node) => {
+      const status = node === this.own ? this.status() : this.#peers.statusOf(node);
+      const roles = runningRoles(node, this.setup.settings);
+      const gateway = partId(node, 'gateway');
+      const history = status?.seededFor === storeSetOf(nodes) ? 'complete' : 'copying';
+      return {
+        name: nodeName(node),
+        hostname: node.hostname,
+        address: apiAddress(node),
+        roles,
+        online: status !== undefined,
+        version: status?.version,
+        settingsHash: status?.settingsHash,
+        keyState: status?.keyState,
+        raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
+        history: status && roles.includes('store') ? history : undefined,
+      };
+    });
+  }
+
+  async #saveEndpoints(): Promise<void> {
+    try {
+      await saveEndpoints(this.setup.dataDir, this.endpoints());
+      this.#hasUnsavedEndpoints = false;
+    } catch (error) {
+      if (!this.#hasUnsavedEndpoints) this.log.warn({ reason: messageOf(error) }, 'failed to save mesh.json; retrying');
+      this.#hasUnsavedEndpoints = true;
+    }
+  }
+
+  #update(change: (state: NodeState) => NodeState): Promise<void> {
+    return this.#saving(async () => {
+      const state = change(this.setup.state);
+      if (isDeepStrictEqual(state, this.setup.state) || this.#stopped.signal.aborted) return;
+      await saveState(this.setup.dataDir, state);
+      this.setup.state = state;
+    });
+  }
+
+  async #loop(task: string, step: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      try {
+        await step();
+        await delay(clock, INTERVAL_MS, signal, 'coarse');
+      } catch (error) {
+        if (!signal.aborted) this.log.warn({ reason: messageOf(error) }, `failed to ${task}; retrying`);
+        await delay(clock, RETRY_MS, signal);
+      }
+    }
+  }
+
+  /** Keeps the recorded address while the machine has it, and while it has none at all. */
+  async #followAddress(): Promise<void> {
+    const { own, setup } = this;
+    const { advertise, bindAddress } = setup.network;
+    const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
+    const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
+    setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
+    // Before the other nodes learn of the address. A full disk must not stop the roster exchange.
+    await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>
+      this.log.warn({ reason: messageOf(error) }, 'failed to renew the server certificate'),
+    );
+    const current = { ...own, host, ...this.#machine };
+    if (!isDeepStrictEqual(current, own)) await this.merge([{ ...current, revision: own.revision + 1 }]);
+  }
+
+  async #reconcileRaft(): Promise<void> {
+    const { agreement } = this.parts;
+    const { nodes } = this.setup.state;
+    if (agreement?.driver !== 'raft' || nodes !== this.#applied) return;
+    const status = await agreement.status();
+    const changes = status.role === 'leader' ? nextMemberChanges(nodes, status) : [];
+    if (changes.length > 0) await agreement.changeMembers(changes, MEMBER_CHANGE_TIMEOUT_MS);
+  }
+
+  async #seedStore(): Promise<void> {
+    const storeSet = storeSetOf(this.setup.state.nodes);
+    if (this.setup.state.seededFor === storeSet || !runningRoles(this.own, this.setup.settings).includes('store'))
+      return;
+    // Once every gateway writes to the new set, no reading can fall between the copy and the live writes.
+    const involved = this.#peers.others.filter(({ roles }) => roles.includes('store') || roles.includes('gateway'));
+    const statuses = [this.status(), ...involved.map((node) => this.#peers.statusOf(node))];
+    if (statuses.some((status) => status?.runsWith !== storeSet)) return;
+    const { seedStore } = await import('./seed-store.ts');
+    await seedStore(partConfigs(this.setup).store, this.#stopped.signal);
+    await this.#update((state) => ({ ...state, seededFor: storeSet }));
+  }
+}

@@ -1,0 +1,99 @@
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import { generatePassword } from '../core/auth/index.ts';
+import { tryParseJson } from '../core/bytes/index.ts';
+import { LatticeError } from '../core/errors/index.ts';
+import { hostOf, isLoopback } from '../core/net/index.ts';
+import type { Clock } from '../core/time/index.ts';
+import { readJson, writeJson } from './folder.ts';
+
+const TOKENS_MAX = 256;
+/** A clock may be set back this far without ending the tokens that it timed. */
+const SET_BACK_MS_MAX = 600_000;
+
+const tokenSchema = z.object({
+  /** The node that issued it, and that node's API as host:port. */
+  node: z.string(),
+  at: z.array(z.string().refine((address) => URL.canParse(`https://${address}`))).min(1),
+  /** The fingerprint of the site's CA. */
+  ca: z.string(),
+  /** The issuer's key pin. A removed node could sign itself a certificate in the issuer's name. */
+  key: z.string(),
+  secret: z.string(),
+});
+export type JoinToken = z.infer<typeof tokenSchema>;
+
+export function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** The checksum keeps a mistyped token from being sent to a wrong address. */
+export function encodeToken({ node, at, ca, key, secret }: JoinToken): string {
+  const body = Buffer.from(JSON.stringify({ node, at, ca, key, secret })).toString('base64url');
+  return `lattice1.${body}.${hashOf(body).slice(0, 8)}`;
+}
+
+/** Ignores whitespace, which a terminal adds when it wraps. Throws TOKEN_INVALID. */
+export function decodeToken(text: string): JoinToken {
+  const compact = text.replace(/\s/g, '');
+  const token = tryParseJson(Buffer.from(compact.split('.')[1] ?? '', 'base64url'), tokenSchema);
+  if (token !== undefined && encodeToken(token) === compact) return token;
+  throw new LatticeError('TOKEN_INVALID', 'The join token is incomplete or mistyped.');
+}
+
+/** Whether its issuer listens on loopback only. */
+export function isLocalToken({ at }: JoinToken): boolean {
+  return at.every((address) => isLoopback(hostOf(`https://${address}`)));
+}
+
+const issuedSchema = z.object({
+  hash: z.string(),
+  issuedMs: z.number().optional(),
+  expiresMs: z.number(),
+  usedBy: z.string().optional(),
+});
+type Issued = z.infer<typeof issuedSchema>;
+
+/** The hashes of the tokens that this node has issued; the oldest give way. Calls must not overlap. */
+export class TokenStore {
+  readonly #path: string;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+
+  constructor(path: string, clock: Pick<Clock, 'wallMs'>) {
+    this.#path = path;
+    this.#clock = clock;
+  }
+
+  async create(ttlMs: number): Promise<{ secret: string; expiresMs: number }> {
+    const secret = generatePassword();
+    const issuedMs = Math.round(this.#clock.wallMs());
+    const expiresMs = issuedMs + ttlMs;
+    const tokens = [...(await this.#read()), { hash: hashOf(secret), issuedMs, expiresMs }].slice(-TOKENS_MAX);
+    await writeJson(this.#path, { tokens });
+    return { secret, expiresMs };
+  }
+
+  /** Spends the token if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
+  async redeem<T extends { name: string }>(secret: string, admit: () => Promise<T>): Promise<T> {
+    const tokens = await this.#read();
+    const token = tokens.find(({ hash }) => hash === hashOf(secret));
+    if (token === undefined) throw new LatticeError('TOKEN_INVALID', 'The site does not know this join token.');
+    if (token.usedBy !== undefined) {
+      throw new LatticeError('TOKEN_USED', `This join token was already used by ${token.usedBy}.`);
+    }
+    if (this.#clock.wallMs() >= token.expiresMs) {
+      throw new LatticeError('TOKEN_EXPIRED', `This join token expired at ${new Date(token.expiresMs).toISOString()}.`);
+    }
+    if ((token.issuedMs ?? 0) > this.#clock.wallMs() + SET_BACK_MS_MAX) {
+      throw new LatticeError('TOKEN_EXPIRED', 'This join token was issued before the clock was set back.');
+    }
+    const admitted = await admit();
+    token.usedBy = admitted.name;
+    await writeJson(this.#path, { tokens });
+    return admitted;
+  }
+
+  async #read(): Promise<Issued[]> {
+    return (await readJson(this.#path, z.object({ tokens: z.array(issuedSchema) })))?.tokens ?? [];
+  }
+}
