@@ -7,20 +7,23 @@ export interface CheckpointPolicy {
   trailingEntries: number;
 }
 
-/** Of the state, taken in one step: some milliseconds of work, so that a large one does not silence a leader. */
+/** Snapshot chunks serialised per step: a few milliseconds of work, so that a large state does not stall a leader's heartbeats. */
 const PIECES_PER_STEP = 16;
-/** Of the entries that are kept behind a checkpoint: they stand in memory, and each may be as large as a message. */
+/** Size limit for the entries kept before a checkpoint. They stay in memory, and each may be as large as a message. */
 const TRAILING_BYTES_MAX = 32 * 1024 * 1024;
-/** The same while a member needs more: one that is sent a snapshot goes on behind it, or it would need the next one, for ever. */
+/**
+ * The limit while a member is catching up. It needs the entries after the snapshot it received, or it would need new snapshots
+ * forever.
+ */
 const AWAITED_BYTES_MAX = 4 * TRAILING_BYTES_MAX;
-/** And at most as many entries as between so many checkpoints. */
+/** A member that is catching up holds back compaction by at most this many checkpoint intervals. */
 const AWAITED_CHECKPOINTS_MAX = 20;
-/** A large state is written out so many times more seldom at most, or the log would grow too long. */
+/** Maximum factor by which a large state lengthens the checkpoint interval, so that the log does not grow too long. */
 const RARER_MAX = 8;
 
 /**
- * When the state is written out as a whole, so that the log below may go: after so many entries or bytes, and, where the state is larger
- * than those bytes, after as many times more. One at a time: it is taken piece by piece, and then written.
+ * Schedules snapshots of the whole state, which allow log compaction. One is due after a number of entries or bytes, scaled up
+ * when the state is larger than that byte limit. Only one runs at a time: it is serialised in chunks and then written.
  */
 export class Checkpoints {
   readonly #policy: CheckpointPolicy;
@@ -28,7 +31,7 @@ export class Checkpoints {
   #entries = 0;
   #bytes = 0;
   #isDemanded = false;
-  /** Of the newest that is known. */
+  /** Size of the latest snapshot. */
   #stateBytes = 0;
   #taking: { metadata: Snapshot['metadata']; pieces: Iterator<Uint8Array>; taken: Uint8Array[] } | undefined;
   #writing: Snapshot | undefined;
@@ -43,7 +46,7 @@ export class Checkpoints {
     this.#bytes += bytes;
   }
 
-  /** One is due whatever the amount. */
+  /** Forces a checkpoint regardless of the thresholds. */
   demand(): void {
     this.#isDemanded = true;
   }
@@ -60,13 +63,13 @@ export class Checkpoints {
     return this.#entries >= rarer * checkpointEntries || this.#bytes >= rarer * checkpointBytes;
   }
 
-  /** The pieces are of the state as it is now, whenever they are taken. */
+  /** `pieces` must reflect the current state, however late they are read. */
   begin(metadata: Snapshot['metadata'], pieces: Iterable<Uint8Array>): void {
     this.#taking = { metadata, pieces: pieces[Symbol.iterator](), taken: [] };
     this.#countAnew();
   }
 
-  /** Takes some pieces; returns the snapshot once it is whole, for it to be written. */
+  /** Serialises some chunks, and returns the snapshot to write once it is complete. */
   take(): Snapshot | undefined {
     if (this.#taking === undefined) return undefined;
     const { metadata, pieces, taken } = this.#taking;
@@ -84,14 +87,14 @@ export class Checkpoints {
     return undefined;
   }
 
-  /** The state was replaced by a newer one of so many bytes. */
+  /** Call when a received snapshot has replaced the state. */
   replaced(stateBytes: number): void {
     this.#taking = undefined;
     this.#stateBytes = stateBytes;
     this.#countAnew();
   }
 
-  /** It is on disk. Others that are catching up need the entries from `awaited` on. */
+  /** Compacts the log once the checkpoint is durable. Members that are catching up need the entries from `awaited` on. */
   written(index: number, awaited: number): void {
     const snapshot = this.#writing;
     if (snapshot?.metadata.index !== index) throw new Error(`No checkpoint at ${index} was being written.`);

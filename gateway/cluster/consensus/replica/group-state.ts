@@ -14,7 +14,7 @@ export interface GroupStateOptions {
   tell: (effect: ReplicaEffect) => void;
 }
 
-/** What a member holds of all that was agreed on, as far as it has applied it: the machine's state, the members, and checkpoints of both. */
+/** A member's applied state: the state machine, the member list and checkpoints of both. */
 export class GroupState {
   readonly #machine: StateMachine;
   readonly #storage: ReplicaStorage;
@@ -22,7 +22,7 @@ export class GroupState {
   readonly #tell: (effect: ReplicaEffect) => void;
   #book = new MemberBook([]);
   #confState: ConfState;
-  /** The last entry in it. */
+  /** The last applied entry. */
   #applied = { index: 0, term: 0 };
 
   constructor({ machine, storage, policy, tell }: GroupStateOptions) {
@@ -54,13 +54,13 @@ export class GroupState {
     this.#checkpoints.replaced(data.length);
   }
 
-  /** Whoever asked for them is answered. */
+  /** Applies committed entries and responds to their proposers. */
   apply(entries: readonly Entry[], raft: RawNode, requests: Requests): void {
     for (const entry of entries) {
       this.#applied = { index: entry.index, term: entry.term };
       this.#checkpoints.noteApplied(entry.data.length);
       if (entry.type !== 'EntryNormal') this.#applyMembers(entry, raft, requests);
-      // An empty one is how a leader begins.
+      // A new leader's first entry is empty.
       else if (entry.data.length > 0) this.#applyCommand(entry, requests);
     }
   }
@@ -82,14 +82,14 @@ export class GroupState {
     try {
       this.#confState = raft.applyConfChange(change);
     } catch (error) {
-      // Agreed on, and void for a reason that is the same at each member.
+      // The change is committed but invalid. Every member rejects it for the same reason.
       if (!(error instanceof LatticeError)) throw error;
       requests.refuseProposal(context?.requestId, error.code, error.message);
       return;
     }
     this.#book.apply(context, this.#confState);
     if (context !== undefined && context.added.length > 0) {
-      // Whoever was taken in begins with a snapshot, and takes none that it is no member of.
+      // A new member starts from a snapshot, and rejects one that does not list it.
       this.#storage.sentFromIndex = entry.index;
       this.#checkpoints.demand();
     }
@@ -112,13 +112,13 @@ export class GroupState {
     return this.#checkpoints.isTaking;
   }
 
-  /** Goes on with the checkpoint that is being taken, if there is one. */
+  /** Continues the checkpoint in progress, if any. */
   takeCheckpoint(): void {
     const snapshot = this.#checkpoints.take();
     if (snapshot !== undefined) this.#tell({ type: 'checkpoint', snapshot });
   }
 
-  /** The checkpoint at that index is on disk. Others that are catching up need the entries from `awaited` on. */
+  /** Call when the checkpoint at `index` is durable. Members that are catching up need the entries from `awaited` on. */
   checkpointed(index: number, awaited: number): void {
     this.#checkpoints.written(index, awaited);
     this.checkpointIfDue();

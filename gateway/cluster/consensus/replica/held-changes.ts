@@ -1,18 +1,18 @@
 import { decodeConfChange, encodeConfChange, type Message, NONE, type RawNode } from '../raft/index.ts';
 import { decodeContext, encodeContext, voidContext } from './member-book.ts';
 
-/** Beyond so many they are as good as lost. */
+/** Further changes are dropped. */
 const HELD_MAX = 16;
 
 /**
- * Changes of the members that others have handed to this leader while another one was under way, or the lead was being handed over. Raft would drop
- * them, and nobody would be told: whoever asked proposes such a change once. So they wait here. What was asked for before another change took
- * effect is not made any more, since it was thought of for other members; it is agreed on as void, which tells whoever asked.
+ * Queues membership changes forwarded to this leader during another change or a leadership transfer. Raft would drop them
+ * silently, and the requester proposes only once. A change that had to wait for another change was planned for different members,
+ * so it is committed as a no-op, which notifies the requester.
  */
 export class HeldChanges {
   readonly #held: { message: Message; isLate: boolean }[] = [];
 
-  /** Whether that message waits here from now on. */
+  /** Queues the message if it has to wait, and returns whether it did. */
   holds(message: Message, raft: RawNode): boolean {
     if (message.type !== 'MsgProp' || message.entries.every(({ type }) => type === 'EntryNormal')) return false;
     if (!isBusy(raft) || this.#held.length >= HELD_MAX) return false;
@@ -20,7 +20,7 @@ export class HeldChanges {
     return true;
   }
 
-  /** The next one, if it can be proposed now, or be handed on to another leader. */
+  /** The next queued change, if it can now be proposed or forwarded to another leader. */
   next(raft: RawNode): Message | undefined {
     if (this.#held.length === 0) return undefined;
     if (raft.isChangingMembers) for (const held of this.#held) held.isLate = true;

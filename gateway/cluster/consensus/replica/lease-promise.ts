@@ -1,11 +1,11 @@
 import { isTransferVote, type Message } from '../raft/index.ts';
 
-/** By these a leader is heard, and what is answered to them it counts on. */
+/** Leader messages whose responses extend the leader's lease. */
 const OF_LEADER = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
 
 /**
- * A leader that leases its reads counts on every member that has heard it to vote for nobody else for a while: also when that one has heard
- * of a higher term since, and forgotten its leader. One that has only just begun does not know what it heard before.
+ * Lease reads require every member that has heard the leader to vote for no other for a while, even if it has since seen a higher
+ * term and forgotten its leader. A member that has just started also waits, since it does not know what it heard before.
  */
 export class LeasePromise {
   readonly #electionTicks: number;
@@ -16,7 +16,7 @@ export class LeasePromise {
     this.#untilTick = electionTicks;
   }
 
-  /** Whether a message may not be answered; to be asked about each that comes. `term` and `tick` are the member's own. */
+  /** Whether a message must be ignored. Call it for every incoming message, with the member's own `term` and `tick`. */
   forbids(message: Message, term: number, tick: number): boolean {
     const { type } = message;
     if (OF_LEADER.has(type) && message.term >= term) this.#untilTick = tick + this.#electionTicks;

@@ -1,15 +1,15 @@
 import { type ConfChangeSingle, type ConfState, NONE, type NodeId } from '../raft/index.ts';
 import type { Member, MemberChange } from './types.ts';
 
-/** What travels with a change of the members: who asked, and who is meant by the ids. */
+/** Context of a membership change: the request id, and the name and address of each added id. */
 export interface MemberContext {
   requestId: string;
   added: { id: NodeId; name: string; address: string }[];
 }
 
 /**
- * Names and addresses of the members. Raft knows ids alone, and an id is never given twice: a member that was removed and comes back
- * is another one, since the votes of its first life may be lost (Ongaro 2014, section 4.4).
+ * Maps Raft ids to member names and addresses. Ids are never reused: a removed member that returns gets a new one, since it may
+ * have lost its earlier votes (Ongaro 2014, section 4.4).
  */
 export class MemberBook {
   #members: Member[];
@@ -35,7 +35,7 @@ export class MemberBook {
     return this.#members;
   }
 
-  /** The change in Raft's words; or why it makes no sense. */
+  /** Translates changes to Raft's format, or returns why they are invalid. */
   plan(changes: readonly MemberChange[]): { changes: ConfChangeSingle[]; added: MemberContext['added'] } | string {
     const planned: ConfChangeSingle[] = [];
     const added: MemberContext['added'] = [];
@@ -60,8 +60,8 @@ export class MemberBook {
   }
 
   /**
-   * Why a change that was agreed on must not take effect: it was planned by a member that had not heard of another one yet, and
-   * gives an id or a name a second meaning. The same at each member.
+   * Why a committed change must not take effect: its proposer had not seen an earlier change, so it reuses an id or a name. Every
+   * member reaches the same result.
    */
   conflict(context: MemberContext | undefined): string | undefined {
     for (const { id, name } of context?.added ?? []) {
@@ -73,7 +73,7 @@ export class MemberBook {
     return undefined;
   }
 
-  /** Takes over what was agreed. The same entry gives the same book at each member. */
+  /** Applies a committed change, deterministically. */
   apply(context: MemberContext | undefined, state: ConfState): void {
     for (const { id, name, address } of context?.added ?? []) {
       this.#nextId = Math.max(this.#nextId, id + 1);
@@ -95,7 +95,7 @@ export class MemberBook {
 
 const decoder = new TextDecoder();
 
-/** Of the same request, and in conflict with whatever members there are: by that whoever asked is told. */
+/** A context for the same request that always conflicts, so that the requester gets a rejection. */
 export function voidContext({ requestId }: MemberContext): MemberContext {
   return { requestId, added: [{ id: NONE, name: '', address: '' }] };
 }

@@ -3,14 +3,14 @@ import type { PersistBatch } from './types.ts';
 
 interface Outstanding {
   message: Message;
-  /** Undefined when nothing of it has to be on disk. */
+  /** Undefined if nothing is left to write. */
   batch: PersistBatch | undefined;
   hasVote: boolean;
 }
 
 /**
- * What Raft wants on disk, in order. The core reads its log from memory; an entry gets there when it is on disk, and the
- * messages that hang on it are handed on then.
+ * Orders Raft's pending writes. The core reads its log from memory; an entry is added there, and the messages that depend on it
+ * are released, once it is durable.
  */
 export class Persistence {
   readonly #storage: MemoryStorage;
@@ -22,7 +22,7 @@ export class Persistence {
     this.#hardState = hardState;
   }
 
-  /** Takes a MsgStorageAppend; returns what has to be written. A new commit index alone need not be: it is learnt again. */
+  /** Takes a MsgStorageAppend and returns the batch to write. A new commit index alone is not written, since it can be relearned. */
   take(message: Message): PersistBatch | undefined {
     const { term, vote, commit, entries, snapshot } = message;
     const hasHardState = term !== 0 || vote !== NONE || commit !== 0;
@@ -31,7 +31,7 @@ export class Persistence {
     const isNeeded = isVoteNew || entries.length > 0 || snapshot !== undefined;
     const last = this.#outstanding.at(-1);
     if (!isNeeded && !hasHardState && last !== undefined) {
-      // The leader goes on asking, and a disk may be full for days: the same answer once is enough.
+      // Deduplicate responses: the leader keeps retrying, and a disk may be full for days.
       const { responses: waiting = [] } = last.message;
       const news = (message.responses ?? []).filter((response) => !waiting.some((other) => isSame(other, response)));
       if (news.length > 0) last.message.responses = [...waiting, ...news];
@@ -42,18 +42,18 @@ export class Persistence {
     return batch;
   }
 
-  /** A vote, its own or for another member, is not on disk yet. */
+  /** Whether a vote, for this member or another, is not yet durable. */
   get isWritingVote(): boolean {
     return this.#outstanding.some(({ batch, hasVote }) => hasVote && batch !== undefined);
   }
 
-  /** The oldest batch is on disk. */
+  /** Marks the oldest batch as durable. */
   persisted(): void {
     if (this.#outstanding[0]?.batch === undefined) throw new Error('No write is in progress.');
     this.#outstanding[0].batch = undefined;
   }
 
-  /** The next message, in order, that nothing on disk is missing for any more; undefined when there is none. */
+  /** Dequeues the oldest message if its write is complete. */
   next(): Message | undefined {
     const [oldest] = this.#outstanding;
     if (oldest === undefined || oldest.batch !== undefined) return undefined;

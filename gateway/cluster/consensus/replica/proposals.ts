@@ -2,30 +2,29 @@ import type { ErrorCode } from '../../../../core/errors/index.ts';
 
 interface Pending {
   deadlineMs: number;
-  /** Hands it to Raft; false when Raft does not take it now. */
+  /** Submits the proposal to Raft; false if Raft rejects it for now. */
   propose: () => boolean;
-  /** Whether Raft has taken it at least once, so that it may take effect. */
+  /** Whether Raft has accepted it at least once, so that it may take effect. */
   isProposed: boolean;
   proposedAtTick: number;
 }
 
 interface Waiting extends Pending {
-  /** When the present leader was asked for it first, and how often again. */
+  /** When it was first proposed to the current leader. */
   sinceTick: number;
   retries: number;
 }
 
 /**
- * Requests that wait for their entry to be applied here. Raft may lose a proposal (no leader, a lost message, another leader), so
- * it is proposed again, after a while and when there is another leader; the state machine carries an id out once. Mostly it was not lost, but the
- * disks are behind, and each copy is more for them to write: so it waits for twice as long as the last one that was answered took, and twice
- * as long again each time.
+ * Requests waiting for their entry to be applied here. Raft may lose a proposal (no leader, lost message, new leader), so it is
+ * retried after a delay and on a leader change; the state machine deduplicates by id. Usually the cause is slow disks, which each
+ * retry loads further, so the delay is twice the latency of the last completed request and doubles with each retry.
  */
 export class Proposals {
   readonly #pending = new Map<string, Waiting>();
   readonly #retryTicks: number;
   #tick = 0;
-  /** How long the last one that was answered took. */
+  /** Latency of the last completed request. */
   #answerTicks = 0;
 
   constructor(retryTicks: number) {
@@ -40,14 +39,14 @@ export class Proposals {
     this.#pending.set(id, { ...pending, sinceTick: pending.proposedAtTick, retries: 0 });
   }
 
-  /** Whether somebody waits for that id; no longer after this. */
+  /** Removes the request and returns whether it was pending. */
   settle(id: string): boolean {
     const settled = this.#pending.get(id);
     if (settled !== undefined) this.#answerTicks = this.#tick - settled.sinceTick;
     return this.#pending.delete(id);
   }
 
-  /** Proposes again what was proposed long ago, or everything. What Raft does not take of one it does not take of the next. */
+  /** Retries overdue proposals, or all if `isAll`. Stops at the first one that Raft rejects, since it would reject the rest too. */
   retry(tick: number, isAll: boolean): void {
     this.#tick = tick;
     const waitTicks = Math.max(this.#retryTicks, 2 * this.#answerTicks);

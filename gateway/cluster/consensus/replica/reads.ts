@@ -16,9 +16,8 @@ interface Round {
 }
 
 /**
- * Linearizable reads by ReadIndex (Ongaro 2014, section 6.4): the leader confirms by a round of heartbeats that it still leads,
- * and the read is answered once everything committed before is applied here. Reads that come while a round is under way share
- * the next one.
+ * Linearizable reads by ReadIndex (Ongaro 2014, section 6.4): the leader confirms its leadership with a round of heartbeats, and
+ * the read is served once all earlier commits are applied here. Reads that arrive during a round share the next one.
  */
 export class Reads {
   readonly #owner: number;
@@ -45,12 +44,12 @@ export class Reads {
     );
   }
 
-  /** When the last round that was confirmed had begun: since then at the least a majority had followed the leader, in ms. */
+  /** Start time of the last confirmed round. A majority still followed the leader at that time. */
   get confirmedSinceMs(): number {
     return this.#confirmedSinceMs;
   }
 
-  /** Another leader, or another term: what was confirmed before says nothing of it. */
+  /** Call on a new leader or term, for which earlier confirmations are invalid. */
   forgetLease(): void {
     this.#confirmedSinceMs = Number.NEGATIVE_INFINITY;
   }
@@ -60,19 +59,19 @@ export class Reads {
     if (this.#asked === undefined) this.#begin(tick, nowMs);
   }
 
-  /** One that needs no round: the leader knows that it leads, and that so much is committed. */
+  /** Adds a read that needs no round, because the leader holds a lease and knows that `index` is committed. */
   addConfirmed(read: Read, index: number): void {
     this.#confirmed.push({ index, reads: [read] });
   }
 
-  /** A round for its own sake, to learn that the leader is followed. */
+  /** Starts a round without a read, to confirm leadership. */
   probe(tick: number, nowMs: number): void {
     if (this.#asked === undefined) this.#begin(tick, nowMs);
   }
 
   /**
-   * Asks again when the question or the answer was lost. Unless somebody else leads (`isNow`) it is the same question: the way there and back
-   * may only be long, and then the answer to the first has to count.
+   * Retries the round in case a message was lost. It reuses the context unless the leader changed (`isNow`), because the round
+   * trip may just be slow and the first response must still count.
    */
   retry(tick: number, nowMs: number, isNow: boolean): void {
     const asked = this.#asked;
@@ -88,8 +87,8 @@ export class Reads {
   }
 
   /**
-   * A message of another member as Raft is to have it. The same question may come twice, and Raft tells questions apart by their context: what was
-   * answered to the heartbeats of the first one would confirm the second, with all that were asked in between.
+   * Makes the context of a forwarded read unique. Raft identifies reads by context, so with a duplicated request, heartbeat
+   * responses for the first copy would confirm the second and all reads in between.
    */
   distinct(message: Message): Message {
     if (message.type !== 'MsgReadIndex' || message.context === undefined) return message;
@@ -108,7 +107,7 @@ export class Reads {
     if (this.#waiting.length > 0) this.#begin(tick, nowMs);
   }
 
-  /** Reads that may be answered from the state with that much applied. */
+  /** Removes and returns the reads that can be served at this applied index. */
   ready(appliedIndex: number): Read[] {
     if (this.#confirmed.length === 0) return [];
     const ready = this.#confirmed.filter(({ index }) => index <= appliedIndex);
@@ -126,7 +125,7 @@ export class Reads {
     };
     this.#waiting = this.#waiting.filter(inTime);
     if (this.#asked !== undefined) this.#asked.reads = this.#asked.reads.filter(inTime);
-    // What is left of them goes as well: a disk may be full for days, and nothing is applied meanwhile.
+    // Drop empty groups too: a disk may be full for days, and nothing is applied meanwhile.
     this.#confirmed = this.#confirmed.flatMap(({ index, reads }) => {
       const left = reads.filter(inTime);
       return left.length === 0 ? [] : [{ index, reads: left }];
@@ -143,7 +142,10 @@ export class Reads {
 
 const CONTEXT_BYTES = 16;
 
-/** Who asks, and which round of its; a leader adds the like of its own. The owner is of one life of a member, so that an old answer is not taken for a new one. */
+/**
+ * Encodes the requester and its round number; a leader appends its own pair. `owner` is unique per incarnation, so that an old
+ * response is not mistaken for a new one.
+ */
 function encodeContext(owner: number, number: number): Uint8Array {
   const context = Buffer.allocUnsafe(CONTEXT_BYTES);
   context.writeDoubleBE(owner, 0);

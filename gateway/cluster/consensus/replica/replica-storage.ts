@@ -1,18 +1,15 @@
 import { MemoryStorage, NO_LIMIT, type Snapshot, StorageError } from '../raft/index.ts';
 
-/**
- * The log of a replica, whose snapshot is not sent while it is of before the newest member: that one would not take it, and would be
- * sent it again at once.
- */
+/** A replica's log. Withholds a snapshot that predates the newest member, which would reject it and be sent it again in a loop. */
 export class ReplicaStorage extends MemoryStorage {
-  /** Index of the entry that took the newest member in. */
+  /** Index of the entry that added the newest member. */
   sentFromIndex = 0;
 
   get snapshotIndex(): number {
     return super.snapshot().metadata.index;
   }
 
-  /** What to compact to, `from` or more, so that up to `index` at most so many bytes are left. */
+  /** The index to compact to, at least `from`, that leaves at most bytesMax of entries up to `index`. */
   leaving(bytesMax: number, from: number, index: number): number {
     const low = Math.max(from + 1, this.firstIndex());
     let bytes = 0;

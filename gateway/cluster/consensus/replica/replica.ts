@@ -36,18 +36,20 @@ const INFLIGHT_MESSAGES_MAX = 256;
 const INFLIGHT_BYTES_MAX = 16 * MIB;
 const UNCOMMITTED_BYTES_MAX = 64 * MIB;
 const RETRY_ELECTIONS = 2;
-/** So many election time-outs a leader waits for the first answers of the others, and for the one that it hands over to: the way or the disks may be slow. */
+/**
+ * Election timeouts that a leader waits for its followers' first responses, or for a transfer target. The network or disks may be
+ * slow.
+ */
 const LEADER_TIMEOUT_FACTOR = 8;
-/** Clocks of two members that run unlike by more than this part of the lease make a lease read stale. */
+/** Fraction of the lease reserved for clock drift between members. More drift can make a lease read stale. */
 const LEASE_DRIFT = 0.1;
 
 export interface ReplicaDeps {
   machine: StateMachine;
   duties: LeaderDuties;
   random: Random;
-  /** Length of a tick, for what is counted in ms. */
   tickMs: number;
-  /** Lines that an election can be followed by; no text is made without it. */
+  /** Receives Raft's log lines. Without it, no log strings are built. */
   onLog?: LogSink;
 }
 
@@ -55,12 +57,11 @@ type ChangeMembers = Extract<ReplicaEvent, { type: 'changeMembers' }>;
 type Read = Extract<ReplicaEvent, { type: 'read' }>;
 
 /**
- * One member of a Raft group with the state that is agreed on: events in, effects out. Whoever runs it (the gateway, or the
- * simulator) carries the effects out, in order, and tells of what happened. A throw means that an invariant is broken: the
- * member must stop.
+ * One member of a Raft group with its replicated state: events in, effects out. The host (gateway or simulator) executes the
+ * effects in order and reports the results as events. A throw means that an invariant is broken and the member must stop.
  *
- * A write goes: propose, Raft, `persist`, a majority, apply, `answer`. Nothing leaves for another member that hangs on something
- * that is not on disk: Raft itself holds such messages back until `persisted`.
+ * The write path is: propose, Raft, `persist`, majority, apply, `answer`. Raft holds back messages that depend on a write until
+ * `persisted`.
  */
 export class Replica {
   readonly id: NodeId;
@@ -77,7 +78,7 @@ export class Replica {
   readonly #electionBackoff = new ElectionBackoff();
   readonly #attendance = new Attendance();
   readonly #held = new HeldChanges();
-  /** Undefined when no leader leases its reads. */
+  /** Undefined unless lease reads are enabled. */
   readonly #promise: LeasePromise | undefined;
   readonly #group: GroupState;
   #effects: ReplicaEffect[] = [];
@@ -85,14 +86,14 @@ export class Replica {
   #role: Role = 'StateFollower';
   #lead: NodeId = NONE;
   #term: number;
-  /** It leads, and has applied everything that was committed before. */
+  /** Whether this member leads and has applied all commits of earlier terms. */
   #isOnDuty = false;
-  /** Somebody was asked to take over in this term. That may arrive at any time later, and its votes are given whatever the lease. */
+  /** A transfer was requested in this term. The request may arrive arbitrarily late, and its votes override the lease. */
   #mayBeSucceeded = false;
-  /** Term of the last leader that this member has known; none has come of the elections since. */
+  /** Term of the last known leader. Elections since then have failed. */
   #settledTerm: number;
 
-  /** `recovered` is what was found on disk; for the members that begin a group, a snapshot that names them. */
+  /** `recovered` is the state read from disk. For a new group, it is a snapshot that lists the initial members. */
   constructor(options: ReplicaOptions, deps: ReplicaDeps, recovered: Recovered) {
     const { id, electionTicks = 10, heartbeatTicks = 2, leaseReads = false, requestsMax = 1_024 } = options;
     const { checkpointEntries = 10_000, checkpointBytes = 16 * MIB, trailingEntries = 1_000 } = options;
@@ -147,7 +148,10 @@ export class Replica {
     return this.#lead !== NONE;
   }
 
-  /** It leads a group of one, has applied its whole log, and has no request to retry or lease to expire: ticks would change nothing. */
+  /**
+   * Whether ticks would change nothing: this member leads a group of one, has applied its whole log, and has no request to retry
+   * or lease to expire.
+   */
   get isIdle(): boolean {
     const { applied, book, isTakingCheckpoint } = this.#group;
     const isApplied = applied.index === this.#storage.lastIndex() && !isTakingCheckpoint;
@@ -174,17 +178,17 @@ export class Replica {
     };
   }
 
-  /** It has applied all that was on its disk when it began; of what was never agreed on another leader may have put less in its place. */
+  /** Whether the log found at startup is fully applied. A new leader may have truncated its uncommitted tail. */
   get hasRecovered(): boolean {
     return this.#group.applied.index >= Math.min(this.#recoveredIndex, this.#storage.lastIndex());
   }
 
-  /** What is on disk, for checks. */
+  /** The durable log, for invariant checks. */
   get storage(): ReplicaStorage {
     return this.#storage;
   }
 
-  /** Who the members are, in full, for checks: the same at all that have applied the same. */
+  /** The full membership state, for invariant checks. Equal on all members at the same applied index. */
   get membership(): Pick<GroupState, 'book' | 'confState'> {
     return this.#group;
   }
@@ -212,7 +216,7 @@ export class Replica {
         this.#attendance.heard(event.message.from, this.#tick);
         if (this.#promise?.forbids(event.message, this.#term, this.#tick)) break;
         if (this.#held.holds(event.message, this.#raft)) break;
-        // What Raft does not want (of one that is no member any more, or a proposal while it cannot take any) is as good as lost.
+        // Drop messages that Raft rejects, such as those from a removed member or proposals that it cannot accept now.
         this.#requests.raftTakes((raft) => raft.step(this.#requests.distinct(event.message)));
         break;
       case 'persisted':
@@ -263,7 +267,10 @@ export class Replica {
     if (this.#leaseReads && this.#tick % this.#heartbeatTicks === 0) this.#requests.probe(this.#tick, nowMs);
   }
 
-  /** Who is to take over may need long, but not once it cannot be reached: nothing is taken in until that has failed. */
+  /**
+   * Whether the leader uses the longer timeout: before it is established, or while a transfer target is reachable. An unreachable
+   * target must time out quickly, since proposals are blocked until then.
+   */
   get #isPatient(): boolean {
     if (this.#role !== 'StateLeader') return false;
     let isPatient = !this.#isOnDuty;
@@ -276,8 +283,8 @@ export class Replica {
   }
 
   /**
-   * The process of a member has ended. If it led, there is no need to wait for the election time-out: the lease that a leader
-   * has over its followers' votes is over too. Members stand one after the other, so that they do not split the votes.
+   * Handles the exit of a member's process. If it was the leader, skip the election timeout and its hold on our vote. Members
+   * campaign in turn to avoid split votes.
    */
   #onDead(peer: NodeId): void {
     this.#attendance.left(peer);
@@ -291,7 +298,8 @@ export class Replica {
     if (consistency === 'serializable') {
       this.#requests.readNow(id, query);
     } else if (consistency === 'lease' && this.#hasLease(nowMs)) {
-      // Followers may be further than a leader whose own disk is slow: what it knows to be committed may be known to clients.
+      // Wait for the commit index to be applied: followers may be ahead of a leader with a slow disk, so clients may have seen
+      // it.
       this.#requests.readAt(this.#raft.basicStatus().hardState.commit, id, query, deadlineMs);
     } else {
       this.#requests.read(id, query, deadlineMs, this.#tick, nowMs);
@@ -303,7 +311,7 @@ export class Replica {
     return nowMs - this.#requests.confirmedSinceMs < this.#leaseMs;
   }
 
-  /** The first entry that others need; nobody waits for one who does not lead. */
+  /** The first entry that followers still need. Infinity unless this member leads. */
   get #awaitedIndex(): number {
     const isLeader = this.#role === 'StateLeader';
     return isLeader ? this.#attendance.awaitedIndex(this.#raft, this.#tick) : Number.POSITIVE_INFINITY;
@@ -319,7 +327,7 @@ export class Replica {
     }
     const context = encodeContext({ requestId: id, added: planned.added });
     const change = { transition: 'ConfChangeTransitionAuto' as const, changes: planned.changes, context };
-    // The leader has applied all of the terms before. Without one Raft itself refuses.
+    // Wait until earlier terms are applied. Without a leader, Raft rejects the proposal anyway.
     const isSettled = (): boolean => this.#lead === NONE || this.#group.applied.term === this.#term;
     this.#requests.proposeMembers(id, change, deadlineMs, this.#tick, isSettled);
   }
@@ -375,7 +383,7 @@ export class Replica {
       this.#effects.push({ type: 'restored', index: snapshot.metadata.index }, this.#group.membersEffect());
     }
     for (const response of responses) {
-      // A leader that was removed meanwhile does not want to hear from itself.
+      // Raft rejects a leader's response to itself if it was removed meanwhile.
       if (response.to === this.id) this.#requests.raftTakes((raft) => raft.step(response));
       else this.#effects.push({ type: 'send', message: response });
     }
@@ -384,7 +392,7 @@ export class Replica {
   #apply(message: Message, nowMs: number): void {
     const wasMember = this.#group.book.nameOf(this.#lead) !== undefined;
     this.#group.apply(message.entries, this.#raft, this.#requests);
-    // Who led and was taken out leads no more: there is no need to wait for it, and nothing to be asked of it.
+    // Treat a removed leader as dead, so that an election starts without waiting for the timeout.
     const isLeadGone = wasMember && this.#group.book.nameOf(this.#lead) === undefined;
     if (isLeadGone && this.#lead !== this.id) this.#onDead(this.#lead);
     if (this.#role === 'StateLeader' && !this.#isOnDuty && this.#group.applied.term === this.#term) {

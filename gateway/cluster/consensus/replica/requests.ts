@@ -7,15 +7,15 @@ import type { ProposedRequest, ReplicaEffect, StateMachine } from './types.ts';
 export interface RequestsOptions {
   raft: RawNode;
   machine: StateMachine;
-  /** Tells this life of this member from every other one. */
+  /** A number unique to this incarnation of this member. */
   owner: number;
-  /** A proposal or a question that nobody answered is put again after so many ticks. */
+  /** An unanswered proposal or read is retried after this many ticks. */
   retryTicks: number;
   requestsMax: number;
   tell: (effect: ReplicaEffect) => void;
 }
 
-/** What clients of this member have asked and not been answered yet. */
+/** The pending client requests of this member. */
 export class Requests {
   readonly #options: RequestsOptions;
   readonly #proposals: Proposals;
@@ -49,14 +49,14 @@ export class Requests {
   }
 
   /**
-   * Once: a second try could undo what somebody else has changed in between. And not before `isSettled`: a leader that may have another change to
-   * apply drops this one, and nobody is told.
+   * Proposes only once, since a retry could undo another change made in between. Waits for `isSettled`, because a leader with a
+   * possibly unapplied change drops this one silently.
    */
   proposeMembers(id: string, change: ConfChangeV2, deadlineMs: number, tick: number, isSettled: () => boolean): void {
     if (this.#hasNoRoom(id)) return;
     let isProposed = false;
     const propose = (): boolean => {
-      // As if it were taken: it is tried again later, and does not hold up what is behind it.
+      // Report success, so that it is retried later without blocking other proposals.
       if (!isSettled()) return true;
       isProposed ||= this.raftTakes((raft) => raft.proposeConfChange(change));
       return isProposed;
@@ -68,12 +68,12 @@ export class Requests {
     if (!this.#hasNoRoom(id)) this.#reads.add({ id, query, deadlineMs }, tick, nowMs);
   }
 
-  /** Answers once so much is applied here. */
+  /** Serves the read once `index` is applied here. */
   readAt(index: number, id: string, query: unknown, deadlineMs: number): void {
     if (!this.#hasNoRoom(id)) this.#reads.addConfirmed({ id, query, deadlineMs }, index);
   }
 
-  /** Answers from the state as it is here. */
+  /** Serves the read from the current local state. */
   readNow(id: string, query: unknown): void {
     try {
       this.#options.tell({ type: 'answer', id, answer: this.#options.machine.query(query) });
@@ -115,7 +115,7 @@ export class Requests {
     this.#reads.retry(tick, nowMs, false);
   }
 
-  /** Another leader, or another term: what was asked of the one before may be lost. */
+  /** Retries all requests after a change of leader or term, which may have lost them. */
   onLeader(tick: number, nowMs: number): void {
     this.#reads.forgetLease();
     this.#proposals.retry(tick, true);
@@ -126,12 +126,12 @@ export class Requests {
     this.#options.tell({ type: 'refuse', id, code, reason });
   };
 
-  /** Whether Raft takes the commands, all of them. */
+  /** Proposes all commands or none, and returns whether Raft accepted them. */
   offer(commands: readonly Uint8Array[]): boolean {
     return this.#options.raft.offer(commands) === undefined;
   }
 
-  /** Whether Raft takes a proposal; it does not while there is no leader, or too much is under way. */
+  /** Returns whether Raft accepted the call. It rejects proposals without a leader, or with too much uncommitted. */
   raftTakes(propose: (raft: RawNode) => void): boolean {
     try {
       propose(this.#options.raft);
@@ -142,7 +142,7 @@ export class Requests {
     }
   }
 
-  /** `more` are about to be added. */
+  /** Rejects the request if the limit is reached, counting `more` requests about to be added. */
   #hasNoRoom(id: string, more = 0): boolean {
     const { requestsMax } = this.#options;
     if (this.size + more < requestsMax) return false;

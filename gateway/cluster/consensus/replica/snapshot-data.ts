@@ -1,6 +1,6 @@
 import { MemberBook } from './member-book.ts';
 
-/** A snapshot's data: how long the book of members is, the book, and the state machine's own snapshot; piece by piece. */
+/** Yields a snapshot's data in chunks: the length of the member list, the member list, and the state machine's snapshot. */
 export function* snapshotPieces(book: MemberBook, state: Iterable<Uint8Array>): Generator<Uint8Array> {
   const members = Buffer.from(book.toJson());
   const length = Buffer.allocUnsafe(4);
@@ -14,7 +14,7 @@ export function joinSnapshot(book: MemberBook, state: Iterable<Uint8Array>): Uin
   return Buffer.concat([...snapshotPieces(book, state)]);
 }
 
-/** Throws RangeError or SyntaxError when it is no snapshot. */
+/** Throws RangeError or SyntaxError for invalid data. */
 export function splitSnapshot(data: Uint8Array): { book: MemberBook; state: Uint8Array } {
   const bytes = new DataView(data.buffer, data.byteOffset, data.byteLength).getUint32(0);
   const members = new TextDecoder().decode(data.subarray(4, 4 + bytes));

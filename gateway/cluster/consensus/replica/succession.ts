@@ -1,9 +1,9 @@
 import type { NodeId } from '../raft/index.ts';
 
-/** Ticks between two members that stand after a leader's death: time enough for votes on a LAN. */
+/** Ticks between successive candidates after a leader dies: enough for an election on a LAN. */
 const TURN_TICKS = 2;
 
-/** Who stands when, after the process of a leader has ended: the voters in the order of their ids, this one at its turn. */
+/** Staggers elections after the leader's process exits: voters campaign in order of id. */
 export class Succession {
   readonly #id: NodeId;
   #standAtTick = Number.POSITIVE_INFINITY;
@@ -14,16 +14,16 @@ export class Succession {
 
   leaderDied(leader: NodeId, voters: readonly NodeId[], tick: number): void {
     const turn = voters.filter((voter) => voter !== leader && voter < this.#id).length;
-    // The others need to hear of the death as well before they vote.
+    // Wait one extra tick, so that the others also learn of the exit before they vote.
     if (voters.includes(this.#id)) this.#standAtTick = tick + 1 + turn * TURN_TICKS;
   }
 
-  /** There is a leader again. */
+  /** Cancels the campaign, because there is a leader again. */
   settled(): void {
     this.#standAtTick = Number.POSITIVE_INFINITY;
   }
 
-  /** Whether it is this member's turn; once. */
+  /** Returns true once, when it is this member's turn. */
   isDue(tick: number): boolean {
     if (tick < this.#standAtTick) return false;
     this.#standAtTick = Number.POSITIVE_INFINITY;

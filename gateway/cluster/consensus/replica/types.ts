@@ -2,30 +2,30 @@ import type { ErrorCode } from '../../../../core/errors/index.ts';
 import type { Entry, HardState, Message, NodeId, Role, Snapshot } from '../raft/index.ts';
 
 /**
- * What a group agrees on: the same commands in the same order give the same state at each member. `apply` must not throw,
- * whatever the bytes, and must depend on nothing but the state and its arguments.
+ * The replicated state machine: the same commands in the same order give the same state on every member. `apply` must be
+ * deterministic and must not throw for any input.
  */
 export interface StateMachine {
   apply(command: Uint8Array, index: number): Applied;
   /** Answers a read of the present state; throws LatticeError. */
   query(query: unknown): unknown;
-  /** The state as it is now, in pieces; commands may be applied while they are taken, one after the other. */
+  /** The current state in chunks. Commands may be applied between chunks without affecting the result. */
   snapshot(): Iterable<Uint8Array>;
   /** Throws when the bytes are damaged. */
   restore(snapshot: Uint8Array): void;
 }
 
 export interface Applied {
-  /** Id of the request that the command carries; whoever proposed it gets the answer. */
+  /** The request id in the command. Its proposer receives `answer`. */
   id: string | undefined;
   answer: unknown;
-  /** What watchers are told; undefined when nothing changed. */
+  /** The event for watchers; undefined if nothing changed. */
   change?: unknown;
 }
 
-/** What the leader does beside replicating, for example ending leases. Told the time in monotonic ms. */
+/** Leader-only work besides replication, such as expiring leases. Times are monotonic ms. */
 export interface LeaderDuties {
-  /** It leads and has applied everything that was committed before. */
+  /** Called once this member leads and has applied all commits of earlier terms. */
   begin(nowMs: number): void;
   end(): void;
   /** Commands to propose now. */
@@ -34,7 +34,7 @@ export interface LeaderDuties {
   readonly isIdle?: boolean;
 }
 
-/** A member of the group, as people and the transport know it. */
+/** A member of the group with its name and address. */
 export interface Member {
   id: NodeId;
   name: string;
@@ -48,21 +48,21 @@ export type MemberChange =
   | { change: 'remove'; name: string };
 
 export interface ProposedRequest {
-  /** The one that the state machine finds in the command. */
+  /** Must equal the id that the state machine finds in the command. */
   id: string;
   command: Uint8Array;
   deadlineMs: number;
 }
 
 export type ReplicaEvent =
-  /** One tick of the group's clock. It counts for `electionTicks` of the election timeout: 1 unless given, or less. */
+  /** A tick of the logical clock. `electionTicks` is its weight towards the election timeout: at most 1, and 1 by default. */
   | { type: 'tick'; electionTicks?: number }
   | { type: 'message'; message: Message }
-  /** The oldest `persist` that was not answered yet is on disk. */
+  /** The oldest unconfirmed `persist` is durable. */
   | { type: 'persisted' }
-  /** The checkpoint at that index is on disk, and the log below may go. */
+  /** The checkpoint at `index` is durable, so the log can be compacted. */
   | { type: 'checkpointed'; index: number }
-  /** Each becomes an entry of its own; they go to the others in one message. */
+  /** Each request becomes its own entry; they are replicated in one message. */
   | { type: 'propose'; requests: readonly ProposedRequest[] }
   | {
       type: 'read';
@@ -73,15 +73,15 @@ export type ReplicaEvent =
     }
   | { type: 'changeMembers'; id: string; changes: MemberChange[]; deadlineMs: number }
   | { type: 'transfer'; to: NodeId }
-  /** Stands for election now, as the only member of a group need not wait. */
+  /** Starts an election now. Used by a group's only member. */
   | { type: 'stand' }
-  /** A message of the kind could not be handed over; the member is tried more gently. */
+  /** A message could not be sent, so the leader falls back to probing that member. */
   | { type: 'unreachable'; peer: NodeId }
-  /** The process of a member has ended: its machine refuses connections. Never said of a member that is only silent. */
+  /** The member's process has exited: its machine refuses connections. Never reported for a member that is merely silent. */
   | { type: 'dead'; peer: NodeId }
   | { type: 'snapshotSent'; to: NodeId; ok: boolean };
 
-/** What is written as one record and synced before the messages that hang on it go out. */
+/** Written as one record and fsynced before the messages that depend on it are sent. */
 export interface PersistBatch {
   hardState: HardState | undefined;
   entries: Entry[];
@@ -90,18 +90,18 @@ export interface PersistBatch {
 
 export type ReplicaEffect =
   | { type: 'send'; message: Message }
-  /** In order; each is answered by one `persisted`. */
+  /** Must be written in order, each confirmed by one `persisted` event. */
   | { type: 'persist'; batch: PersistBatch }
   | { type: 'checkpoint'; snapshot: Snapshot }
   | { type: 'answer'; id: string; answer: unknown }
   | { type: 'refuse'; id: string; code: ErrorCode; reason: string }
   | { type: 'changed'; index: number; change: unknown }
-  /** The state was replaced by a leader's snapshot: watchers read it anew. */
+  /** A leader's snapshot replaced the state, so watchers must reread it. */
   | { type: 'restored'; index: number }
   | { type: 'role'; role: Role; term: number; lead: NodeId }
   | { type: 'members'; members: Member[] };
 
-/** What is found on disk at the start. */
+/** The state read from disk at startup. */
 export interface Recovered {
   snapshot: Snapshot | undefined;
   hardState: HardState;
@@ -110,14 +110,14 @@ export interface Recovered {
 
 export interface ReplicaOptions {
   id: NodeId;
-  /** Ticks without a leader before a member stands for election: from this, up to twice as many less one. Default 10. */
+  /** Minimum ticks without a leader before an election; randomised up to twice this, less one. Default 10. */
   electionTicks?: number;
   /** Ticks between two heartbeats of the leader. Default 2. */
   heartbeatTicks?: number;
   /**
-   * Lets the leader answer `lease` reads without asking the others, as long as a majority has answered it within the shortest
-   * election time-out, less a tenth for clocks that run unlike. A clock that runs wronger than that makes such a read stale. After a transfer was asked
-   * for, the leader reads as ever until there is another term. With it a member whose process died is no longer replaced at once, since the lease may still run. Default false.
+   * Lets the leader serve `lease` reads locally if a majority has responded within the minimum election timeout, less a tenth for
+   * clock drift. More drift can make such reads stale. After a transfer request, the leader uses ReadIndex until the next term.
+   * With this option, a crashed leader is not replaced immediately, since its lease may still be valid. Default false.
    */
   leaseReads?: boolean;
   /** Entries between two checkpoints. Default 10,000. */
@@ -126,7 +126,7 @@ export interface ReplicaOptions {
   checkpointBytes?: number;
   /** Entries kept behind a checkpoint for members that lag a little. Default 1,000. */
   trailingEntries?: number;
-  /** Requests under way at this member; beyond it they are refused. Default 1,024. */
+  /** Maximum requests in flight at this member; further ones are rejected. Default 1,024. */
   requestsMax?: number;
 }
 
@@ -139,6 +139,6 @@ export interface ReplicaStatus {
   leader: string | undefined;
   commit: number;
   applied: number;
-  /** As of this member; the leader knows how far the log of each has got. */
+  /** The members as this replica knows them. Only the leader knows each one's `match` index. */
   members: (Member & { match: number | undefined })[];
 }

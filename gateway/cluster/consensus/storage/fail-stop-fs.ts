@@ -1,16 +1,16 @@
 import type { EncryptionKey } from '../../../../core/files/index.ts';
 import type { LogFile, LogFs } from '../../../../core/wal/index.ts';
 
-/** What would not be given back, by disk and folder. */
+/** Locks whose release failed, by file system and directory. */
 const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();
 
 /**
- * The log takes blocks that cannot be read for damage, and cuts them off at its end. Where others count on what is there it has to be read
- * again, perhaps later: so nothing is changed any more once a read has failed.
+ * Blocks all writes once a read has failed. The log treats unreadable blocks at its end as damage and truncates them, but peers
+ * rely on that data and a later read may succeed.
  */
 export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
-  /** Why something could not be read. */
+  /** The read error, if any. */
   failure: unknown;
   /** The repair of mirrors must be able to replace a file that cannot be read. */
   readonly forRepair: LogFs;
@@ -30,7 +30,7 @@ export class FailStopFs implements LogFs {
   rename = (from: string, to: string): Promise<void> => this.#change(() => this.#fs.rename(from, to));
   unlink = (path: string): Promise<void> => this.#change(() => this.#fs.unlink(path));
 
-  /** A disk that has failed may not let a folder be given back. Then that is done when it is taken again. */
+  /** Releasing a lock may fail on a failed disk. The release is then retried when the directory is next locked. */
   async lock(directory: string): Promise<() => Promise<void>> {
     const held = HELD.get(this.#fs) ?? new Map<string, () => Promise<void>>();
     HELD.set(this.#fs, held);

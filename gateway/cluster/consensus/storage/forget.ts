@@ -4,19 +4,19 @@ import type { NodeId } from '../raft/index.ts';
 import { SNAPSHOT_FILES } from './snapshot-file.ts';
 
 export const LOG_FOLDER = 'log';
-/** What was forgotten last; for a person who finds that it was the last copy. */
+/** Holds the most recently discarded storage, in case an operator finds that it was the last copy. */
 export const FORMER_FOLDER = 'former';
-/** Stands while the rest is being put away, so that what a crash leaves of it is not taken for damage. */
+/** Marker file that exists while the storage is being moved, so that a crash midway is not mistaken for damage. */
 const MARK = 'forgetting';
 /**
- * Says from then on as whom this member was taken out. It must never be that one again, nor one before, whoever has not heard of it yet:
- * what it had acknowledged is gone.
+ * Records the id under which this member was removed. It must never use that id or an earlier one again, even if a peer has not
+ * learned of the removal, because its acknowledged entries are gone.
  */
 const TAKEN_OUT_FILE = 'taken-out';
 
-/** Puts away what the member with that id has on disk: the group has taken it out. */
+/** Moves a removed member's storage to `former`. */
 export async function forgetRaftStorage(directory: string, id: NodeId, fs: LogFs): Promise<void> {
-  // It was interrupted: what is put away already stays.
+  // Resume an interrupted run without deleting the files already moved.
   if ((await fs.readDirectory(directory)).includes(MARK)) return finishForgetting(directory, fs);
   const former = join(directory, FORMER_FOLDER);
   await fs.makeDirectory(former);
@@ -41,11 +41,11 @@ export async function finishForgetting(directory: string, fs: LogFs): Promise<vo
     if (names.includes(name)) await fs.rename(join(directory, name), join(former, name));
   await fs.syncDirectory(directory);
   await fs.unlink(join(directory, MARK));
-  // Lest the mark comes back after a power cut, when there is a new log.
+  // Otherwise a power cut could restore the marker after a new log exists.
   await fs.syncDirectory(directory);
 }
 
-/** As whom this member was taken out last; undefined when it never was. */
+/** The id under which this member was last removed, if any. */
 export async function readFormerId(directory: string, fs: LogFs): Promise<NodeId | undefined> {
   if (!(await fs.readDirectory(directory)).includes(TAKEN_OUT_FILE)) return undefined;
   const file = await fs.open(join(directory, TAKEN_OUT_FILE), 'existing');

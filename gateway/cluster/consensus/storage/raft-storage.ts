@@ -14,25 +14,25 @@ const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 4 * MIB;
 const LOG_BYTES_MAX = 512 * MIB;
 const RECORD_BYTES_MAX = 64 * MIB;
-/** Entries of one record; more are written as several. */
+/** Entry bytes per record; larger batches are split. */
 const RECORD_ENTRY_BYTES = MIB;
 const READ_BYTES = 4 * MIB;
 const NOTHING: HardState = { term: 0, vote: 0, commit: 0 };
 
-/** What a member of a Raft group has on disk: the newest snapshot and the log behind it. */
+/** A Raft member's durable state: the newest snapshot and the log after it. */
 export interface RaftStorage {
-  /** What was found at opening. */
+  /** The state read when opening. */
   readonly recovered: Recovered;
-  /** Nothing was found: this member has never been part of the group, or has lost its disk. */
+  /** The storage is empty: this member is new or has lost its disk. */
   readonly isNew: boolean;
-  /** As whom this member was taken out of its group last; undefined when it never was. */
+  /** The id under which this member was last removed, if any. */
   readonly formerId: NodeId | undefined;
   /**
-   * Resolves once the batch is on disk. One at a time: one that was refused (DISK_FULL, LOG_FULL, DISK_FAILED) has to be written,
-   * the very same object, before what follows it.
+   * Resolves once the batch is durable. Call it for one batch at a time. After a rejection (DISK_FULL, LOG_FULL, DISK_FAILED),
+   * retry with the same object before any later batch.
    */
   persist(batch: PersistBatch): Promise<void>;
-  /** Writes a snapshot of the present state, and drops the log below it; also while a batch is being written. */
+  /** Writes a snapshot and compacts the log before it. May run concurrently with `persist`. */
   checkpoint(snapshot: Snapshot): Promise<void>;
   close(): Promise<void>;
 }
@@ -40,7 +40,7 @@ export interface RaftStorage {
 export interface RaftStorageDeps {
   clock: Clock;
   fs?: LogFs;
-  /** Told of each damaged file that was replaced from its mirror. */
+  /** Called for each damaged file that was restored from its mirror. */
   onRepaired?: (path: string) => void;
 }
 
@@ -51,8 +51,8 @@ export function openRaftLog(directory: string, { onRepaired, ...deps }: RaftStor
 }
 
 /**
- * Opens what is in the folder. Rejects with RAFT_STORAGE_DAMAGED when others may count on something that is not there any more;
- * a write that was torn by a crash is none of that, since nothing was sent that hung on it.
+ * Rejects with RAFT_STORAGE_DAMAGED if data that peers may rely on is missing. A write torn by a crash is not damage, since it
+ * was never acknowledged.
  */
 export async function openRaftStorage(directory: string, deps: RaftStorageDeps): Promise<RaftStorage> {
   const { fs: disk = nodeLogFs, onRepaired } = deps;
@@ -62,11 +62,11 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   const log = await openRaftLog(directory, { ...deps, fs });
   try {
     if (fs.failure !== undefined) throw fs.failure;
-    // Others would be told that it is there, and a power cut could take it away.
+    // We would acknowledge entries that a power cut could still lose.
     if (!log.isDurable) throw new LatticeError('DISK_FAILED', 'The Raft log cannot be written to disk.');
     const [gap] = log.gaps;
     if (gap !== undefined) throw damaged(`records ${gap.fromPosition} to ${gap.toPosition} are lost`);
-    // A process that was killed may have put it in its place in memory alone, and the log is about to go on behind it.
+    // A killed process may have renamed a snapshot without syncing the directory, and the log is about to build on it.
     await fs.syncDirectory(directory);
     const snapshot = await loadSnapshot(disk, directory, onRepaired).catch((error: unknown) => {
       throw error instanceof LatticeError ? error : unreadable(error);
@@ -93,7 +93,7 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   }
 }
 
-/** For now: unlike damage it may pass. */
+/** Unlike damage, a read error may be transient. */
 function unreadable(cause: unknown): LatticeError {
   const detail = `The Raft state cannot be read: ${messageOf(cause)}.`;
   return new LatticeError('DISK_FAILED', detail, { cause });
@@ -113,16 +113,16 @@ class DiskStorage implements RaftStorage {
   readonly #log: SegmentedLog;
   readonly #ends: RecordEnd[];
   /**
-   * The newest that was asked to be written. A checkpoint that is written beside a batch ends up behind it, and what stands last holds:
-   * with an older vote it would undo that of the batch.
+   * The newest hard state submitted. A checkpoint record may follow a concurrent batch, and the last record wins, so an older
+   * vote in it would undo the batch's vote.
    */
   #hardState: HardState;
-  /** The newest commit index of which all entries are there. */
+  /** The highest commit index whose entries are all stored. */
   #commit: number;
   #snapshotIndex: number;
   /** See Replay. */
   #owedReset: number | undefined;
-  /** How many records of the batch that was asked for last are there. Written again, they would take away what came behind them. */
+  /** How many records of the latest batch are already written. A retry skips them, since rewriting them would truncate later entries. */
   #begun: { batch: PersistBatch | undefined; records: number } = { batch: undefined, records: 0 };
   #snapshotWritten: Promise<void> = Promise.resolve();
   #appended: Promise<void> = Promise.resolve();
@@ -150,14 +150,14 @@ class DiskStorage implements RaftStorage {
     const after = hardState ?? this.#hardState;
     this.#hardState = after;
     if (snapshot !== undefined) {
-      // So that a snapshot without any log is known for what it is: a log that was lost, and the votes with it.
+      // Write a record first, so that a snapshot without a log always means that the log and its votes were lost.
       if (this.#ends.length === 0) await this.#append({ hardState: NOTHING, resetTo: undefined, entries: [] });
       await this.#writeSnapshot(snapshot);
     }
     for (const [nth, { run, finalTo }] of inRuns(entries).entries()) {
       if (nth < this.#begun.records) continue;
-      // The term goes first, since an entry must not be there without the term that it was taken in. Of the commit index as much as the entries
-      // are there: a change of the members must not be there without it saying that the one before is committed.
+      // Every record carries the new term, since an entry must not be stored without it. It also carries the commit index as far
+      // as its entries reach, since a membership change must not be stored without the previous one marked committed.
       const commit = Math.max(this.#commit, Math.min(after.commit, finalTo));
       const resetTo = nth === 0 ? snapshot?.metadata.index : undefined;
       await this.#append({ hardState: { ...after, commit }, resetTo, entries: run });
@@ -169,9 +169,10 @@ class DiskStorage implements RaftStorage {
 
   async checkpoint(snapshot: Snapshot): Promise<void> {
     await this.#writeSnapshot(snapshot);
-    // Before the record: a log that is full has no room for it otherwise, and would stay full. But what is void is known by the records before it.
+    // Trim first, or a full log would never have room for the record. Not while a reset is pending, since the old records show
+    // which entries are obsolete.
     if (this.#owedReset === undefined) await this.#trim(snapshot.metadata.index);
-    // The vote must not go with the records that are dropped.
+    // Rewrite the vote, so that it survives the trim.
     const hardState = { ...this.#hardState, commit: snapshot.metadata.index };
     await this.#append({ hardState, resetTo: undefined, entries: [] });
     await this.#trim(snapshot.metadata.index);
@@ -182,7 +183,7 @@ class DiskStorage implements RaftStorage {
     await this.#log.close();
   }
 
-  /** One at a time; an older one does not take the place of a newer one. */
+  /** Writes snapshots one at a time, and never replaces a newer one. */
   #writeSnapshot(snapshot: Snapshot): Promise<void> {
     const written = this.#snapshotWritten.then(async () => {
       if (snapshot.metadata.index <= this.#snapshotIndex) return;
@@ -193,7 +194,7 @@ class DiskStorage implements RaftStorage {
     return written;
   }
 
-  /** One at a time: of two in one write a power cut may leave the second alone, and that looks like damage. */
+  /** Appends one record at a time. Of two records in one write, a power cut may keep only the second, which looks like damage. */
   #append(record: LogRecord): Promise<void> {
     const appended = this.#appended.then(async () => {
       const resetTo = record.resetTo ?? this.#owedReset;
@@ -215,7 +216,7 @@ class DiskStorage implements RaftStorage {
   }
 }
 
-/** In runs of a bounded size, at least one, each with the index up to which no later one takes the place of what is there. */
+/** Splits entries into at least one size-limited run. `finalTo` is the index up to which no later run overwrites entries. */
 function inRuns(entries: readonly Entry[]): { run: Entry[]; finalTo: number }[] {
   const runs: Entry[][] = [[]];
   let bytes = 0;

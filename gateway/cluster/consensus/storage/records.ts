@@ -4,10 +4,10 @@ import { type FormatCheck, unknownVersion } from '../../../../core/files/index.t
 import { readEntry, writeEntry } from '../codec/index.ts';
 import type { Entry, HardState } from '../raft/index.ts';
 
-/** What stands in one record of the log on disk. */
+/** One record of the on-disk log. */
 export interface LogRecord {
   hardState: HardState;
-  /** The log was replaced by the snapshot up to this index, before the entries. */
+  /** A snapshot up to this index replaced the log, before `entries` were appended. */
   resetTo: number | undefined;
   entries: Entry[];
 }

@@ -10,12 +10,12 @@ import { loadSnapshot, SNAPSHOT_FILES, writeSnapshotFiles } from './snapshot-fil
 
 const READ_BYTES = 4 * 1024 * 1024;
 
-/** What is intact in a damaged storage. No member may vote or acknowledge with it. */
+/** The intact parts of a damaged storage. A member must not vote or acknowledge based on them. */
 export interface Remains {
   snapshot: Snapshot | undefined;
-  /** After the snapshot and in order, with holes where records are lost. */
+  /** The entries after the snapshot, in order, with gaps where records are lost. */
   entries: Entry[];
-  /** The highest that was found. */
+  /** The highest term found. */
   term: number;
   /** Whether entries after the last one may be lost. */
   mayLackTail: boolean;
@@ -55,8 +55,8 @@ export async function readRemains(directory: string, { clock, fs = nodeLogFs }: 
 }
 
 /**
- * Replaces a damaged storage by a snapshot that is newer than all its entries, and keeps the old files in `former`. If this is
- * interrupted, what is left opens as that snapshot, or as damaged with nothing more lost.
+ * Replaces a damaged storage with a snapshot newer than all its entries, and keeps the old files in `former`. If interrupted, the
+ * storage opens either as that snapshot, or as damaged with no further loss.
  */
 export async function replaceRaftStorage(directory: string, snapshot: Snapshot, deps: RaftStorageDeps): Promise<void> {
   const { fs = nodeLogFs } = deps;

@@ -3,16 +3,16 @@ import type { Recovered } from '../replica/index.ts';
 import { damaged, type LogRecord } from './records.ts';
 
 /**
- * Makes of the newest snapshot and the records of the log, oldest first, what a member knew when it stopped. Throws
- * RAFT_STORAGE_DAMAGED when something is missing in between: what others count on must not be forgotten silently.
+ * Rebuilds a member's state from the newest snapshot and the log records, oldest first. Throws RAFT_STORAGE_DAMAGED on a gap,
+ * because peers rely on acknowledged entries.
  */
 export class Replay {
   readonly #snapshot: Snapshot | undefined;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   #entries: Entry[] = [];
   /**
-   * A power cut came between a snapshot of the leader's and the record of it. The next record has to make up for that, or entries that come
-   * behind the snapshot from now on could not be told from those before.
+   * Set if a crash came between writing a leader's snapshot and its reset record. The next record must carry the reset, or
+   * entries appended after the snapshot could not be distinguished from obsolete ones.
    */
   owedReset: number | undefined;
 
@@ -21,8 +21,8 @@ export class Replay {
   }
 
   add({ hardState, resetTo, entries }: LogRecord): void {
-    // What was agreed on stays so, whatever a record says that was written beside newer ones: whoever forgets that a change of the members is
-    // committed may stand for election by members that have had their say.
+    // Never lower the commit index, even if a concurrently written record has an older one. A member that forgets a committed
+    // membership change could campaign with an outdated configuration.
     this.#hardState = { ...hardState, commit: Math.max(this.#hardState.commit, hardState.commit) };
     if (resetTo !== undefined) {
       if (resetTo > this.#base) throw damaged(`the snapshot up to ${resetTo} is missing`);
@@ -37,7 +37,7 @@ export class Replay {
     if (snapshot === undefined) return { snapshot, hardState: this.#hardState, entries: this.#checked(1) };
     const { index, term: snapshotTerm } = snapshot.metadata;
     const known = this.#entries.find((entry) => entry.index === index);
-    // What does not fit to the snapshot is void.
+    // Discard a log that conflicts with the snapshot.
     if (known !== undefined && known.term !== snapshotTerm) {
       this.#entries = [];
       this.owedReset = index;
@@ -54,13 +54,13 @@ export class Replay {
     return this.#snapshot?.metadata.index ?? 0;
   }
 
-  /** An entry takes the place of one with its index, and of those behind. */
+  /** An entry overwrites the entry at its index and all later ones. */
   #put(entry: Entry): void {
     const first = this.#entries[0];
     if (first !== undefined && entry.index >= first.index) {
       const at = entry.index - first.index;
       if (at <= this.#entries.length) this.#entries.length = at;
-      // A power cut between a snapshot of the leader's and the record of it, and the log went on behind the snapshot.
+      // A crash came between a leader's snapshot and its reset record, and the log continued after the snapshot.
       else if (entry.index <= this.#base + 1) this.#entries = [];
       else throw damaged(`the entries before ${entry.index} are missing`);
     } else {

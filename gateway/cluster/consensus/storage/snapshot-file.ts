@@ -24,7 +24,7 @@ export async function writeSnapshotFiles(fs: LogFs, directory: string, snapshot:
   for (const name of SNAPSHOT_FILES) await writeSnapshotFile(fs, directory, name, snapshot);
 }
 
-/** Writes beside it, syncs, renames over it and syncs the folder, so that there is always one that is whole. */
+/** Writes a temporary file, syncs it, renames it and syncs the directory, so that a complete snapshot always exists. */
 async function writeSnapshotFile(fs: LogFs, directory: string, name: string, snapshot: Snapshot): Promise<void> {
   const { metadata, data } = snapshot;
   const encoded = encodeSnapshotMetadata(metadata);
@@ -46,7 +46,7 @@ async function writeSnapshotFile(fs: LogFs, directory: string, name: string, sna
     }
     await fs.rename(temporary, join(directory, name));
   } catch (error) {
-    // What a disk that is full has taken of it is room that the log needs.
+    // On a full disk, the partial file takes space that the log needs.
     await fs.unlink(temporary).catch(() => {});
     throw diskError(error, `Writing ${temporary}`);
   }
@@ -54,8 +54,8 @@ async function writeSnapshotFile(fs: LogFs, directory: string, name: string, sna
 }
 
 /**
- * The newest intact snapshot, with which it replaces the other file if that differs; undefined when there is none. Rejects with
- * RAFT_STORAGE_DAMAGED, or the disk's error, when neither file is usable.
+ * Loads the newest intact snapshot and repairs the other copy if it differs. Undefined if there is none. Rejects with
+ * RAFT_STORAGE_DAMAGED, or the disk's error, if neither file is usable.
  */
 export async function loadSnapshot(
   fs: LogFs,
@@ -69,7 +69,7 @@ export async function loadSnapshot(
   const indexes = found.map((snapshot) => snapshot?.metadata.index ?? -1);
   const newest = found[indexes.indexOf(Math.max(...indexes))];
   if (newest === undefined) {
-    // A read error may pass.
+    // Prefer a read error, which may be transient.
     if (errors.length > 0) throw errors.find((error) => codeOf(error) !== 'RAFT_STORAGE_DAMAGED') ?? errors[0];
     return undefined;
   }

@@ -5,7 +5,7 @@ import type { CallOptions } from '../../types.ts';
 import { faultOf } from './faults.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** Waits between two attempts, ms: the first, doubled to the last; half of each is random. */
+/** Retry delay: doubles from firstMs to lastMs, and half of each delay is random jitter. */
 export const RETRY_BACKOFF = { firstMs: 20, lastMs: 1_000 } as const;
 
 export interface CallerDeps {
@@ -14,8 +14,8 @@ export interface CallerDeps {
 }
 
 /**
- * Makes calls within their deadline, again and again where that can do no harm. etcd3's own retries are off: they would
- * repeat a write that had been carried out before the connection broke.
+ * Makes calls with a deadline and retries them when that is safe. etcd3's own retries are off, because they would repeat a write
+ * that was applied before the connection broke.
  */
 export class Caller {
   readonly #deps: CallerDeps;
@@ -79,7 +79,7 @@ export class Caller {
     this.closed.addEventListener('abort', onClosed, { once: true });
     if (signal?.aborted) onAbort();
     try {
-      // A call that was given up goes on to its deadline in etcd3, which cannot cancel one; race() hears its failure.
+      // etcd3 cannot cancel a call, so an abandoned one runs to its deadline; race() handles its rejection.
       return await Promise.race(signal?.aborted ? [givenUp.promise] : [givenUp.promise, attempts()]);
     } finally {
       timer.cancel();

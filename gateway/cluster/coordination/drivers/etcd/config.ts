@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** An etcd cluster that the site's gateways agree through, instead of by themselves. */
+/** An external etcd cluster, used for consensus instead of built-in Raft. */
 export const etcdDriverSchema = z
   .strictObject({
     driver: z.literal('etcd').describe('Use an external etcd cluster.'),

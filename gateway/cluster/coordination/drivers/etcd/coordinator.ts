@@ -19,7 +19,7 @@ import { watchEtcd } from './watch.ts';
 
 const MS_PER_S = 1_000;
 
-/** The port on an etcd cluster, by the plain calls of its protocol. */
+/** A Coordinator on an etcd cluster, using its low-level gRPC calls. */
 export class EtcdCoordinator implements Coordinator {
   readonly #client: Etcd3;
   readonly #keys: KeySpace;
@@ -42,7 +42,7 @@ export class EtcdCoordinator implements Coordinator {
       ...this.#keys.range(range),
       limit: options.limit ?? 0,
       revision: options.revision ?? 0,
-      // etcd has no reads by lease: those are linearizable too, which is as good and a round-trip slower.
+      // etcd has no lease reads. They become linearizable reads, which are as safe and one round trip slower.
       serializable: options.consistency === 'serializable',
     };
     const answer = await this.#caller.read('range', options, (deadline) =>
@@ -98,7 +98,7 @@ export class EtcdCoordinator implements Coordinator {
     if (!(ttlMs >= MS_PER_S)) {
       throw new LatticeError('COORDINATION_REJECTED', `The lease TTL must be at least ${MS_PER_S} ms, not ${ttlMs}.`);
     }
-    // Never shorter than asked: etcd counts in whole seconds.
+    // Round up: etcd's TTLs are whole seconds.
     const request = { TTL: Math.ceil(ttlMs / MS_PER_S) };
     const answer = await this.#caller.write('grantLease', options, (deadline) =>
       this.#client.leaseClient.leaseGrant(request, { deadline }),
@@ -106,11 +106,11 @@ export class EtcdCoordinator implements Coordinator {
     return { id: fromEtcdLease(answer.ID), ttlMs: Number(answer.TTL) * MS_PER_S };
   }
 
-  /** May be repeated, so it is called as a read is. */
+  /** Idempotent, so it is retried like a read. */
   async keepAlive(leaseId: string, options: CallOptions = {}): Promise<Lease> {
     const ID = toEtcdLease(leaseId);
     const answer = await this.#caller.read('keepAlive', options, (deadline) => this.#keepAliveOnce(ID, deadline));
-    // What has ended is answered with a time to live of 0.
+    // etcd reports an expired or revoked lease with a TTL of 0.
     if (Number(answer.TTL) <= 0) throw new LatticeError('LEASE_NOT_FOUND', `Lease ${leaseId} expired or was revoked.`);
     return { id: leaseId, ttlMs: Number(answer.TTL) * MS_PER_S };
   }
@@ -156,7 +156,7 @@ export class EtcdCoordinator implements Coordinator {
     this.#client.close();
   }
 
-  /** One renewal on a stream of its own: renewals are few, and a stream that broke would have to be told from a slow one. */
+  /** Uses a new stream per renewal. Renewals are rare, and this avoids having to distinguish a broken stream from a slow one. */
   async #keepAliveOnce(ID: string, deadline: number): Promise<ILeaseKeepAliveResponse> {
     const stream = (await this.#client.leaseClient.leaseKeepAlive({ deadline })) as unknown as KeepAliveStream;
     try {

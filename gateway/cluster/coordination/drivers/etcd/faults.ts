@@ -1,12 +1,12 @@
 import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 
-/** A failed call in our words. `isRetrySafe`: it can be made again without harm, since etcd has not carried it out. */
+/** A failed call as a LatticeError. `isRetrySafe` means that etcd changed nothing, so the call can be retried. */
 export interface Fault {
   error: LatticeError;
   isRetrySafe: boolean;
 }
 
-/** What etcd says (server/etcdserver/api/v3rpc/rpctypes) when it will not do it, however often it is asked. */
+/** etcd's error texts (server/etcdserver/api/v3rpc/rpctypes) for failures that a retry cannot fix. */
 const REFUSALS: readonly [text: string, code: ConstructorParameters<typeof LatticeError>[0]][] = [
   ['required revision has been compacted', 'REVISION_COMPACTED'],
   ['required revision is a future revision', 'REVISION_IN_FUTURE'],
@@ -22,7 +22,7 @@ const REFUSALS: readonly [text: string, code: ConstructorParameters<typeof Latti
   ['user name is empty', 'COORDINATION_REJECTED'],
 ];
 
-/** The request has not left, or etcd turned it away before it was proposed. */
+/** Errors for a request that was never sent, or that etcd rejected before proposing it. */
 const NEVER_SENT = [
   'No connection established',
   'Channel closed before call started',
@@ -32,12 +32,15 @@ const NEVER_SENT = [
   'etcdserver: not capable',
 ];
 
-/** gRPC's INVALID_ARGUMENT and UNIMPLEMENTED: a fault of the request itself. */
+/** gRPC's INVALID_ARGUMENT and UNIMPLEMENTED: the request itself is invalid. */
 const FAULTY_REQUEST = /^(3|12) [A-Z_]+: /;
 
 const DEADLINE_EXCEEDED = /^4 [A-Z_]+: /;
 
-/** Tells from the text of the error, since etcd3 keeps neither status nor details. `isWrite`: it may have changed something. */
+/**
+ * Classifies an error by its text, since etcd3 keeps neither status nor details. `isWrite` means that the call may have changed
+ * state.
+ */
 export function faultOf(cause: unknown, what: string, isWrite: boolean): Fault {
   if (cause instanceof LatticeError) return { error: cause, isRetrySafe: false };
   const text = messageOf(cause);

@@ -2,13 +2,13 @@ import type { IEvent, IKeyValue } from 'etcd3';
 import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { KeyRange, KeyValue, WatchEvent } from '../../types.ts';
 
-/** Range of etcd: from key to before range_end by bytes; without range_end the key alone. */
+/** An etcd key range [key, range_end) in byte order; a single key without range_end. */
 export interface EtcdRange {
   key: Buffer;
   range_end?: Buffer;
 }
 
-/** Our keys inside etcd's: each has the prefix before it, and no range reaches beyond the prefix. */
+/** Maps our keys into etcd's key space under a prefix. No range extends beyond the prefix. */
 export class KeySpace {
   readonly #prefix: string;
 
@@ -58,7 +58,7 @@ export class KeySpace {
   }
 }
 
-/** In UTF-8. Throws COORDINATION_REJECTED for half of a surrogate pair, which would come back as another character. */
+/** Encodes as UTF-8. Throws COORDINATION_REJECTED for an unpaired surrogate, which would not round-trip. */
 export function encodeText(text: string): Buffer {
   if (!text.isWellFormed()) {
     throw new LatticeError('COORDINATION_REJECTED', 'The text contains an unpaired surrogate.');
@@ -67,8 +67,8 @@ export function encodeText(text: string): Buffer {
 }
 
 /**
- * The first key after all that begin with the prefix: its last byte plus one. UTF-8 has no byte 0xff, so that there is always
- * a byte to add to.
+ * The exclusive end of a prefix range: the prefix with its last byte incremented. This cannot overflow, since UTF-8 has no byte
+ * 0xff.
  */
 function endOfPrefix(prefix: Buffer): Buffer {
   const end = Buffer.from(prefix);
@@ -76,14 +76,14 @@ function endOfPrefix(prefix: Buffer): Buffer {
   return end;
 }
 
-/** etcd writes its leases as int64, and 0 for none. */
+/** etcd's lease ids are int64, with 0 for none. */
 export function fromEtcdLease(lease: string): string {
   return lease === '0' ? '' : lease;
 }
 
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** Throws LEASE_NOT_FOUND for what cannot be a lease of etcd. */
+/** Throws LEASE_NOT_FOUND if the id is not a valid etcd lease id. */
 export function toEtcdLease(leaseId: string): string {
   if (!/^[1-9]\d{0,18}$/.test(leaseId) || BigInt(leaseId) > INT64_MAX) {
     throw new LatticeError('LEASE_NOT_FOUND', `There is no lease '${leaseId}'.`);

@@ -8,11 +8,11 @@ import { credentialsOf, renewOutdatedTokens } from './credentials.ts';
 import { KeySpace } from './key-space.ts';
 import { RestingMembers } from './resting-members.ts';
 
-/** A member that has gone silent is noticed after the sum of both, ms. etcd allows a ping every 5 s. */
+/** An unresponsive member is detected after the interval plus the timeout. etcd allows a ping every 5 s. */
 const PING_INTERVAL_MS = 5_000;
 const PING_TIMEOUT_MS = 3_000;
 
-/** Loads etcd3, which nobody else needs. Nothing is sent before the first call. Rejects with CONFIG_INVALID for a bad PEM file. */
+/** Loads etcd3 on demand. Nothing is sent before the first call. Rejects with CONFIG_INVALID for a bad PEM file. */
 export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: CallerDeps): Promise<Coordinator> {
   const { Etcd3 } = await import('etcd3');
   const client = new Etcd3(await clientOptions(config, deps.clock));
@@ -22,17 +22,17 @@ export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: Caller
 async function clientOptions(config: EtcdDriverConfig, clock: Clock): Promise<IOptions> {
   const resting = new RestingMembers(clock);
   return {
-    // etcd3 would take a trailing slash for a part of the address.
+    // etcd3 would treat a trailing slash as part of the address.
     hosts: config.endpoints.map((endpoint) => new URL(endpoint).origin),
     ...(await credentialsOf(config, clock)),
     faultHandling: { host: (host) => resting.policyOf(host), global: NO_POLICY },
     grpcOptions: {
       callInvocationTransformer: renewOutdatedTokens,
-      // grpc-js would refuse answers of more than 4 MB.
+      // By default, grpc-js rejects responses over 4 MB.
       'grpc.max_receive_message_length': -1,
       'grpc.keepalive_time_ms': PING_INTERVAL_MS,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
-      // A member that comes back is found again at once, not after gRPC's two minutes at most.
+      // Reconnect quickly to a recovered member; gRPC's default backoff reaches two minutes.
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.min_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 1_000,
@@ -42,5 +42,5 @@ async function clientOptions(config: EtcdDriverConfig, clock: Clock): Promise<IO
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 
-/** No retries: what may be tried again is decided by the Caller. etcd3 asks a policy for nothing but execute(). */
+/** No retries: the Caller decides what to retry. etcd3 calls only execute() on a policy. */
 const NO_POLICY = { execute: async (call: () => unknown) => call() } as unknown as Policy;

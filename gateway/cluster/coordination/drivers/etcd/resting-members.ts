@@ -4,15 +4,15 @@ import type { Clock } from '../../../../../core/time/index.ts';
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 
-/** How long a member is left alone after its first failure; doubled with each more, to the last. */
+/** How long a member is skipped after a failure; doubles with each further failure, up to `last`. */
 const REST_MS = { first: 1_000, last: 30_000 } as const;
 
-/** gRPC's DEADLINE_EXCEEDED and UNAVAILABLE: it is away, cut off from the others, or stands still. */
+/** gRPC's DEADLINE_EXCEEDED and UNAVAILABLE: the member is down, partitioned or hung. */
 const IS_AWAY = /^(4|14) [A-Z_]+: /;
 
 /**
- * Members of an etcd cluster that have failed, and are passed over while there are others. etcd3 picks one by chance for each call, and
- * would go on calling those that are away. When all have failed none is passed over, so nothing is turned away once etcd is back.
+ * Skips recently failed etcd members. etcd3 picks a random member for each call and would keep calling those that are down. If
+ * all have failed, none is skipped, so calls succeed as soon as etcd is back.
  */
 export class RestingMembers {
   readonly #clock: Clock;
@@ -22,7 +22,7 @@ export class RestingMembers {
     this.#clock = clock;
   }
 
-  /** etcd3 asks a policy for nothing but execute(), and takes the next member when that fails without a call. */
+  /** etcd3 calls only execute() on a policy, and tries the next member if that fails without making the call. */
   policyOf(host: string): Policy {
     this.#members.set(host, { restMs: 0, untilMs: 0 });
     return { execute: (call: () => unknown) => this.#execute(host, call) } as unknown as Policy;

@@ -41,7 +41,7 @@ export function encodeOperation(operation: Operation, keys: KeySpace): IRequestO
   }
 }
 
-/** Answers come in the order of the operations, each of its kind. */
+/** Responses match the operations in order and kind. */
 export function decodeResult(operation: Operation, response: IResponseOp, keys: KeySpace): OperationResult {
   switch (operation.op) {
     case 'put': {
