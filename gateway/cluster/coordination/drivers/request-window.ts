@@ -2,21 +2,21 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 
 export interface RequestTimes {
-  /** For all of it, waiting included. */
+  /** Total timeout, including time in the queue. */
   timeoutMs: number;
   signal?: AbortSignal | undefined;
 }
 
 /**
- * Numbers the requests of one client, and keeps those under way close together: the agreed state remembers the last `sizeMax` of a
- * client, to carry out each once. Whoever would be further ahead of the oldest waits for it.
+ * Numbers one client's requests and keeps those in flight within a window, because the state machine deduplicates only a client's
+ * last `sizeMax`. A request beyond the window waits for the oldest to finish.
  */
 export class RequestWindow {
   readonly #sizeMax: number;
   readonly #clock: Clock;
-  /** From the oldest on. */
+  /** Oldest first. */
   readonly #underWay = new Set<number>();
-  /** From the first that came on; each is called with its number. */
+  /** Waiters in arrival order; each is called with its sequence number. */
   readonly #waiting = new Set<(sequence: number) => void>();
   #last = 0;
 
@@ -25,7 +25,10 @@ export class RequestWindow {
     this.#clock = clock;
   }
 
-  /** Asks with the next number and the time that is left. Rejects with COORDINATION_UNAVAILABLE when it did not get to that. */
+  /**
+   * Calls `ask` with the next sequence number and the remaining time. Rejects with COORDINATION_UNAVAILABLE if aborted or timed
+   * out in the queue.
+   */
   async run<T>({ timeoutMs, signal }: RequestTimes, ask: (sequence: number, leftMs: number) => Promise<T>): Promise<T> {
     const startMs = this.#clock.monotonicMs();
     const sequence = this.#hasRoom ? this.#take() : await this.#wait(timeoutMs, signal);
@@ -55,7 +58,7 @@ export class RequestWindow {
   async #wait(timeoutMs: number, signal: AbortSignal | undefined): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     const giveUp = (): void => {
-      // Lest it gets a number that nobody gives back.
+      // Dequeue now, or it could be given a sequence number that is never released.
       this.#waiting.delete(resolve);
       const reason = `The request was aborted before it was sent, while queued behind ${this.#underWay.size} others from the same client.`;
       reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));

@@ -4,27 +4,27 @@ import { isPassing, type RecipeDeps, retrying } from './retry.ts';
 import type { Session } from './session.ts';
 import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
 
-/** Who leads, as seen by anybody. */
+/** The current leader as observers see it. */
 export interface Leader {
-  /** What it campaigned with, or has proclaimed since. */
+  /** The value that the leader campaigned with or last proclaimed. */
   value: string;
   fencingToken: number;
 }
 
 export interface Leadership {
-  /** To be sent with everything that the leader does; strictly greater than that of every earlier leader. */
+  /** Send this with every operation of the leader. Strictly greater than the token of any earlier leader. */
   fencingToken: number;
-  /** Aborts when it leads no more, by loss or by resign(); its reason is a LatticeError, LOCK_LOST. */
+  /** Aborts with a LOCK_LOST error when leadership is lost or resigned. */
   lost: AbortSignal;
-  /** Looks at the clock. True is no permission: between the look and the deed the process may stand still. */
+  /** Checks the lease against the clock. True is no guarantee: the process may pause before it acts. */
   isHeld(): boolean;
-  /** Changes the value that others see. Rejects with FENCED when somebody else leads by now. */
+  /** Changes the value that observers see. Rejects with FENCED if leadership was lost. */
   proclaim(value: string, options?: CallOptions): Promise<void>;
-  /** Safe twice. */
+  /** Idempotent. */
   resign(): Promise<void>;
 }
 
-/** One leader at a time, the next in the order in which they came. */
+/** Elects one leader at a time, in order of arrival. */
 export class Election {
   readonly #prefix: string;
 
@@ -32,17 +32,17 @@ export class Election {
     this.#prefix = `elections/${encodeURIComponent(name)}/`;
   }
 
-  /** Waits until it leads. Rejects with LOCK_TIMEOUT when it took too long or was cancelled, with LEASE_NOT_FOUND when the session was lost. */
+  /** Resolves once elected. Rejects with LOCK_TIMEOUT on timeout or cancellation, or LEASE_NOT_FOUND if the session is lost. */
   async campaign(session: Session, value: string, options: TurnOptions = {}): Promise<Leadership> {
     return leadership(session, await takeTurn(session, this.#prefix, value, options));
   }
 
-  /** Who leads now; undefined when nobody does. */
+  /** The current leader, if any. */
   async leader(coordinator: Coordinator, options: CallOptions = {}): Promise<Leader | undefined> {
     return oldest((await coordinator.range({ prefix: this.#prefix }, options)).keyValues);
   }
 
-  /** Who leads, and then each change of it; undefined while nobody does. Ends when the signal aborts. */
+  /** Yields the current leader and every change, with undefined for no leader, until the signal aborts. */
   async *observe(
     coordinator: Coordinator,
     deps: RecipeDeps,
@@ -65,7 +65,7 @@ export class Election {
         }
       } catch (error) {
         if (signal.aborted) return;
-        // Compacted while the watch was away: who leads now is read above.
+        // After a compaction or a transient error, loop and reread the leader.
         if (codeOf(error) !== 'REVISION_COMPACTED' && !isPassing(error)) throw error;
       }
     }

@@ -2,17 +2,17 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 
 const WAITING_MAX_DEFAULT = 1_000;
 
-/** Where a resource keeps the highest token that it has seen: as durable as the resource itself. */
+/** Stores the highest token that a resource has seen. Must be as durable as the resource. */
 export interface TokenStore {
   /** 0 when there is none. */
   load(): Promise<number>;
-  /** Resolves when the token would be found again after a power cut. */
+  /** Resolves once the token is durable. */
   save(token: number): Promise<void>;
 }
 
 /**
- * Stands before a resource and refuses who comes with an older token than the resource has seen (M. Kleppmann, "How to do
- * distributed locking", 2016). One fence per resource: two that share a store would not see each other's tokens.
+ * Guards a resource by rejecting operations whose token is older than the highest seen (M. Kleppmann, "How to do distributed
+ * locking", 2016). Use one fence per resource: two that share a store would not see each other's tokens.
  */
 export class Fence {
   readonly #store: TokenStore;
@@ -29,7 +29,7 @@ export class Fence {
     this.#waitingMax = waitingMax;
   }
 
-  /** `waitingMax`: deeds that wait for the one under way; one more is COORDINATION_REJECTED. */
+  /** `waitingMax` limits the queued operations; further ones are rejected with COORDINATION_REJECTED. */
   static async open(
     store: TokenStore,
     { waitingMax = WAITING_MAX_DEFAULT }: { waitingMax?: number } = {},
@@ -41,14 +41,14 @@ export class Fence {
     return this.#highest;
   }
 
-  /** Deeds that were turned away since the start, for an older token or for want of room. */
+  /** Total operations rejected for a stale token or a full queue. */
   get refused(): number {
     return this.#refused;
   }
 
   /**
-   * Does the deed when no newer token was seen. One deed at a time, so that none of an older holder is under way when one of
-   * a newer begins. Rejects with FENCED, with what the store rejects with (then nothing was done), or with what the deed does.
+   * Runs the operation unless a newer token was seen. Operations run one at a time, so an old holder's never overlaps a new
+   * holder's. Rejects with FENCED, the token store's error (in which case nothing ran), or the operation's error.
    */
   async run<T>(token: number, deed: () => Promise<T>): Promise<T> {
     if (this.#waiting >= this.#waitingMax) {

@@ -3,14 +3,13 @@ import type { FencingToken } from '../../../../core/protocol/index.ts';
 import type { CallOptions, Compare, Coordinator, Operation, TransactionResult } from '../types.ts';
 
 /*
- * The fence of what lies in the coordinator itself. The greatest token of a scope is a key; whoever begins to lead claims it,
- * and everything that is written in the name of a token compares that key in the same transaction. So there is no moment
- * between the check and the deed in which an older holder could slip through.
+ * Fencing for data in the coordinator itself. A key holds each scope's highest token. A new leader claims it, and every fenced
+ * write compares it in the same transaction, so a stale holder cannot slip in between check and write.
  */
 
 type Group = Pick<Coordinator, 'transaction'>;
 
-/** Values are compared as text, so tokens are padded to the digits of the greatest whole number. */
+/** Values are compared as text, so tokens are zero-padded to a fixed width. */
 const DIGITS = String(Number.MAX_SAFE_INTEGER).length;
 
 const textOf = (token: number): string => String(token).padStart(DIGITS, '0');
@@ -19,12 +18,12 @@ function fenceKey(scope: string): string {
   return `lattice/fences/${encodeURIComponent(scope)}`;
 }
 
-/** Holds while the token was claimed and no greater one was: for the comparisons of whatever is written in its name. */
+/** The comparison for a fenced write: it holds while this token is the highest claimed. */
 export function isHolder({ scope, token }: FencingToken): Compare {
   return { key: fenceKey(scope), target: 'value', op: '=', value: textOf(token) };
 }
 
-/** Makes the token the one that counts; may be repeated. Rejects with FENCED when a greater one was claimed. */
+/** Makes this the current token. Idempotent. Rejects with FENCED if a greater one was claimed. */
 export async function claimFence(group: Group, fence: FencingToken, options: CallOptions = {}): Promise<void> {
   const key = fenceKey(fence.scope);
   const put: Operation = { op: 'put', key, value: textOf(fence.token) };
@@ -41,7 +40,7 @@ export async function claimFence(group: Group, fence: FencingToken, options: Cal
   }
 }
 
-/** Carries the operations out in the name of a token that was claimed. Rejects with FENCED, and then nothing was changed. */
+/** Applies the operations under a claimed token. Rejects with FENCED, changing nothing, if the token is stale. */
 export async function fencedTransaction(
   group: Group,
   fence: FencingToken,

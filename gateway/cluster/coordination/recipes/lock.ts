@@ -2,33 +2,30 @@ import type { Session } from './session.ts';
 import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
 
 export interface HeldLock {
-  /** To be sent with everything that is done under the lock; strictly greater than that of every earlier holder. */
+  /** Send this with every operation under the lock. Strictly greater than the token of any earlier holder. */
   fencingToken: number;
-  /** Aborts when the lock is held no more, by loss or by release(); its reason is a LatticeError, LOCK_LOST. */
+  /** Aborts with a LOCK_LOST error when the lock is lost or released. */
   lost: AbortSignal;
-  /** Looks at the clock. True is no permission: between the look and the deed the process may stand still. */
+  /** Checks the lease against the clock. True is no guarantee: the process may pause before it acts. */
   isHeld(): boolean;
-  /** Safe twice. */
+  /** Idempotent. */
   release(): Promise<void>;
 }
 
-/**
- * A lock that one holder has at a time, first come, first served. It excludes others only where the fencing token is
- * checked: see Fence.
- */
+/** A first-come, first-served distributed lock. Mutual exclusion is guaranteed only where the fencing token is checked: see Fence. */
 export class Lock {
   readonly #session: Session;
   readonly #prefix: string;
   readonly #owner: string;
 
-  /** `owner` is what people see in the store. One session may ask for a lock more than once: each is a place of its own. */
+  /** `owner` is a label shown in the KV store. A session may request the same lock several times; each request queues separately. */
   constructor(session: Session, name: string, { owner = '' }: { owner?: string } = {}) {
     this.#session = session;
     this.#prefix = lockPrefix(name);
     this.#owner = owner;
   }
 
-  /** Rejects with LOCK_TIMEOUT when it took too long or was cancelled, with LEASE_NOT_FOUND when the session was lost. */
+  /** Rejects with LOCK_TIMEOUT on timeout or cancellation, or LEASE_NOT_FOUND if the session is lost. */
   async acquire(options: TurnOptions = {}): Promise<HeldLock> {
     return heldLock(await takeTurn(this.#session, this.#prefix, this.#owner, options));
   }
@@ -39,7 +36,7 @@ function heldLock(turn: Turn): HeldLock {
   return { fencingToken, lost, isHeld: () => turn.isHeld(), release: () => turn.leave() };
 }
 
-/** The keys of those who hold or want the lock. A name may have slashes and is not mistaken for another's beginning. */
+/** Key prefix of the lock's holder and waiters. The name is URI-encoded, so that one with slashes cannot fall under another's prefix. */
 export function lockPrefix(name: string): string {
   return `locks/${encodeURIComponent(name)}/`;
 }

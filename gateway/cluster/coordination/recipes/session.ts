@@ -4,22 +4,22 @@ import type { CallOptions, Coordinator, Lease } from '../types.ts';
 import { RETRY_BACKOFF, type RecipeDeps, retrying } from './retry.ts';
 
 const TTL_MS_DEFAULT = 10_000;
-/** Renewals are sent this often within a time to live, so that two may fail. */
+/** Renewals per TTL, so that two may fail. */
 const RENEWALS_PER_TTL = 3;
-/** How much faster the store's clock may run than ours; far beyond what a quartz does (0.02 %). */
+/** Allowance for the coordinator's clock running faster than ours; far above a crystal's error (0.02 %). */
 const CLOCK_DRIFT_MAX = 0.01;
 
 export interface SessionOptions {
-  /** Milliseconds, 1,000 or more. Default 10,000: how long others wait when this process dies. */
+  /** At least 1,000; default 10,000. This is how long others wait if this process dies. */
   ttlMs?: number;
 }
 
 /**
- * A lease that is kept alive, and what hangs on it: ZooKeeper's session, etcd's concurrency.Session.
+ * A lease that is kept alive, like ZooKeeper's session or etcd's concurrency.Session.
  *
- * The session counts its time to live from the moment at which the last good renewal was sent, which is before the store
- * began to count. So it knows that it is lost before the store gives what it held to another. A process that stands still does
- * not know it: what it writes when it goes on has to be refused by its fencing token.
+ * The TTL is counted from when the last successful renewal was sent, which is earlier than the coordinator counts it. So the
+ * session notices its loss before its keys are released. A paused process cannot notice, so its later writes must be rejected by
+ * their fencing token.
  */
 export class Session {
   readonly coordinator: Coordinator;
@@ -36,7 +36,7 @@ export class Session {
     this.deps = deps;
     this.leaseId = lease.id;
     this.#renewed(sentMs, lease.ttlMs);
-    // A failure inside the loop ends the session, so there is none to hear of.
+    // The loop never rejects: a failure ends the session instead.
     void this.#keepAlive(lease.ttlMs, sentMs);
   }
 
@@ -49,28 +49,28 @@ export class Session {
     return new Session(coordinator, deps, await coordinator.grantLease(ttlMs, call), sentMs);
   }
 
-  /** Aborts when the session has ended, by loss or by close(); its reason is a LatticeError, LEASE_NOT_FOUND. */
+  /** Aborts with a LEASE_NOT_FOUND error when the session is lost or closed. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** Looks at the clock, and so is right when the process was stopped and no timer has fired yet. */
+  /** Checks the clock, so it is correct after a process pause even before the timer fires. */
   get isLost(): boolean {
     if (this.deps.clock.monotonicMs() >= this.#validUntilMs) this.#end('was not renewed within its TTL');
     return this.#lost.signal.aborted;
   }
 
-  /** A key that goes when the session does. */
+  /** Writes a key that is deleted when the session ends. */
   putEphemeral(key: string, value: string, options: CallOptions = {}): Promise<{ revision: number }> {
     return this.coordinator.put(key, value, { ...options, leaseId: this.leaseId });
   }
 
-  /** Deletes a key of this session, however long the store cannot be reached; it is gone with the session at the latest. */
+  /** Deletes one of this session's keys, retrying until it succeeds or the session ends. */
   async discard(key: string): Promise<void> {
     await this.untilLost(() => this.coordinator.delete({ key }, { signal: this.lost }));
   }
 
-  /** Repeats a call that may be repeated while the session lives; its errors are of no interest once it does not. */
+  /** Retries an idempotent call while the session is alive. Errors after its end are ignored. */
   async untilLost(call: () => Promise<unknown>): Promise<void> {
     if (this.isLost) return;
     await retrying(this.deps, this.lost, call).catch((error) => {
@@ -78,12 +78,12 @@ export class Session {
     });
   }
 
-  /** A name that no other place of this session has. */
+  /** A unique name for this session's next queue entry. */
   nextPlace(): string {
     return `${this.leaseId}-${++this.#places}`;
   }
 
-  /** Ends the lease, and what hangs on it. When the store cannot be reached, it ends by itself. Safe twice. */
+  /** Revokes the lease and so deletes its keys. If the coordinator is unreachable, the lease expires instead. Idempotent. */
   async close(): Promise<void> {
     if (this.#lost.signal.aborted) return;
     this.#end('was closed');
@@ -95,7 +95,7 @@ export class Session {
     const intervalMs = ttlMs / RENEWALS_PER_TTL;
     let sentMs = grantSentMs;
     for (let failures = 0; ; ) {
-      // From the sending on, as the time to live counts: the answer may have taken most of that.
+      // Count from the send time, like the TTL: the response may have taken most of it.
       const passedMs = failures === 0 ? clock.monotonicMs() - sentMs : 0;
       const waitMs =
         failures === 0 ? intervalMs * (0.9 + random.next() / 10) : backoffMs(failures - 1, random, RETRY_BACKOFF);

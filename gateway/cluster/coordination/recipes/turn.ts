@@ -4,33 +4,32 @@ import { isPassing, retrying } from './retry.ts';
 import type { Session } from './session.ts';
 
 /*
- * The queue that locks and elections are made of (ZooKeeper's recipe, etcd's concurrency package). Who wants a turn puts a key
- * of its session under a common prefix; the oldest by create revision has the turn, and each of the others waits for the one
- * before it alone, so that the end of a turn wakes one and not all. The create revision is the fencing token: it is given
- * once, and rises from turn to turn.
+ * The queue behind locks and elections (ZooKeeper's recipe, etcd's concurrency package). Each contender puts a session key under
+ * a common prefix, and the one with the lowest create revision has the turn. Each waiter watches only its predecessor, so a
+ * release wakes just one. The create revision is the fencing token: it is unique and increases with each turn.
  */
 
 export interface TurnOptions {
-  /** How long to wait for the turn, ms; then LOCK_TIMEOUT. Default: as long as it takes. */
+  /** Time to wait before LOCK_TIMEOUT. Default: no limit. */
   timeoutMs?: number;
   signal?: AbortSignal;
 }
 
 export interface Turn {
   key: string;
-  /** Rises strictly from turn to turn of one lock or election. */
+  /** Strictly increasing within one lock or election. */
   fencingToken: number;
-  /** Aborts when the turn has ended, by loss or by leave(); its reason is a LatticeError, LOCK_LOST. */
+  /** Aborts with a LOCK_LOST error when the turn is lost or left. */
   lost: AbortSignal;
-  /** Looks at the clock, and so is right when the process was stopped and no timer has fired yet. */
+  /** Checks the clock, so it is correct after a process pause even before the timer fires. */
   isHeld(): boolean;
-  /** Safe twice. Resolves when the next one can have the turn. */
+  /** Idempotent. Resolves once the next waiter can take the turn. */
   leave(): Promise<void>;
 }
 
 /**
- * Waits for the turn under the prefix. Rejects with LOCK_TIMEOUT when it took too long or the signal aborted, LEASE_NOT_FOUND
- * when the session was lost: then no place is left behind.
+ * Queues under the prefix and waits for the turn. Rejects with LOCK_TIMEOUT on timeout or abort, or LEASE_NOT_FOUND if the
+ * session is lost; either way its queue entry is removed.
  */
 export async function takeTurn(
   session: Session,
@@ -51,7 +50,7 @@ export async function takeTurn(
     if (session.isLost) throw session.lost.reason;
     return holdTurn(session, { key, createRevision });
   } catch (error) {
-    // Not waited for: the caller has given up, and the store may be away.
+    // Not awaited: the caller has given up, and the coordinator may be unreachable.
     void (isInDoubt ? withdraw(session, key) : session.discard(key)).catch(() => {});
     if (session.isLost) throw session.lost.reason;
     if (!ended.aborted) throw error;
@@ -62,7 +61,7 @@ export async function takeTurn(
   }
 }
 
-/** Puts the key, once, however often it has to be asked for. Resolves with its create revision. */
+/** Creates the key exactly once despite retries. Resolves with its create revision. */
 async function join(session: Session, key: string, value: string, signal: AbortSignal): Promise<number> {
   return retrying(session.deps, signal, async () => {
     const { succeeded, revision, results } = await session.coordinator.transaction(
@@ -83,7 +82,7 @@ async function join(session: Session, key: string, value: string, signal: AbortS
   });
 }
 
-/** Takes back a join whose outcome is not known: when it arrives late, it finds the mark and puts nothing. */
+/** Cancels a join whose outcome is unknown. If the join arrives late, it finds the marker key and writes nothing. */
 async function withdraw(session: Session, key: string): Promise<void> {
   await session.untilLost(() =>
     session.coordinator.transaction(
@@ -116,7 +115,7 @@ async function waitForTurn(session: Session, prefix: string, place: Place, signa
   }
 }
 
-/** Throws LEASE_NOT_FOUND when the place itself is gone. */
+/** Throws LEASE_NOT_FOUND if our own queue entry is gone. */
 function predecessorOf(place: Place, keyValues: readonly KeyValue[]): KeyValue | undefined {
   if (!keyValues.some((one) => isSameLife(one, place))) throw placeGone(place.key);
   let predecessor: KeyValue | undefined;
@@ -133,7 +132,7 @@ function holdTurn(session: Session, place: Place): Turn {
     ended.abort(new LatticeError('LOCK_LOST', `The lock ${place.key} ${why}.`, { cause }));
   const loseSession = (): void => lose('was lost when its session ended', session.lost.reason);
   session.lost.addEventListener('abort', loseSession, { once: true, signal: ended.signal });
-  // Somebody may delete the key, to end the turn of a holder that hangs.
+  // An operator may delete the key to evict a hung holder.
   whenGone(session, place, ended.signal).then(
     () => lose('was lost: its key was deleted'),
     (error) => lose('cannot be watched', error),
@@ -150,7 +149,7 @@ function holdTurn(session: Session, place: Place): Turn {
   };
 }
 
-/** Resolves when this life of the key has ended, or the signal has aborted. */
+/** Resolves when the key is deleted or recreated, or the signal aborts. */
 async function whenGone(session: Session, place: Place, signal: AbortSignal): Promise<void> {
   const range = { key: place.key };
   while (!signal.aborted) {
@@ -162,7 +161,7 @@ async function whenGone(session: Session, place: Place, signal: AbortSignal): Pr
       if (await sawDelete(session.coordinator, range, revision + 1, signal)) return;
     } catch (error) {
       if (signal.aborted) return;
-      // Compacted while the watch was away: what has become of the key is read above.
+      // After a compaction or a transient error, loop and reread the key.
       if (codeOf(error) !== 'REVISION_COMPACTED' && !isPassing(error)) throw error;
     }
   }

@@ -5,19 +5,19 @@ import type { StateLimits } from './limits.ts';
 interface Answer {
   index: number;
   bytes: number;
-  /** Undefined once it was dropped to keep the answers within their bound, or stands in `record` alone. */
+  /** Undefined once evicted by the size limit, or when kept only in `record`. */
   result: CommandResult | undefined;
-  /** From the first snapshot on: its part of the ClientRecord as JSON, so that the next one need not write it anew. Few are ever asked for. */
+  /** This answer's part of the ClientRecord as JSON, cached by the first snapshot for later ones. Few results are ever read back. */
   record: string | undefined;
 }
 
 interface Client {
   highest: number;
-  /** Of the applied requests whose sequence is above highest - requestsPerClientMax. */
+  /** Results of the applied requests whose sequence is above highest - requestsPerClientMax. */
   answers: Map<number, Answer>;
 }
 
-/** The state as it stands in a snapshot: clients from the longest silent to the last heard. */
+/** One client in a snapshot. Clients are listed least recently active first. */
 export type ClientRecord = [
   client: string,
   highest: number,
@@ -25,17 +25,16 @@ export type ClientRecord = [
 ];
 
 /**
- * Which requests were applied, so that one that is sent again, or stands in the log twice, is applied once. Requests of a
- * client may come in any order as long as they are no more than requestsPerClientMax apart. A client that was silent
- * while clientsMax others spoke is forgotten; what it repeats then is applied again.
+ * Deduplicates requests that are retried or appear twice in the log. A client's requests may arrive in any order within a window
+ * of requestsPerClientMax. Beyond clientsMax, the least recently active client is evicted, and its retries are applied again.
  */
 export class AppliedRequests {
-  /** From the longest silent to the last heard. */
+  /** Least recently active first. */
   readonly #clients = new Map<string, Client>();
-  /** Those that still have their result, the oldest first. */
+  /** The answers that still have their result, oldest first. */
   readonly #kept = new Set<Answer>();
   readonly #limits: StateLimits;
-  /** The one at the end of #clients, which need not be moved there. */
+  /** The last client in #clients, remembered to avoid reinserting it. */
   #lastHeard = '';
   #bytes = 0;
 
@@ -43,7 +42,7 @@ export class AppliedRequests {
     this.#limits = limits;
   }
 
-  /** What the request came to when it was applied; undefined when it was not. */
+  /** The result of an already applied request; undefined for a new one. */
   find({ client, sequence }: RequestId): CommandResult | undefined {
     const known = this.#clients.get(client);
     if (known === undefined) return undefined;
@@ -65,7 +64,7 @@ export class AppliedRequests {
     };
   }
 
-  /** Remembers a request that find() did not know. */
+  /** Records a request for which find() returned undefined. */
   add({ client, sequence }: RequestId, index: number, result: CommandResult): void {
     const known = this.#clients.get(client) ?? { highest: 0, answers: new Map() };
     this.#heard(client, known);
@@ -126,7 +125,7 @@ export class AppliedRequests {
     this.#bytes += answer.bytes;
   }
 
-  /** Moves the window of sequence numbers on, past the answers that fall out of it. */
+  /** Advances the sequence window and drops the answers that fall out of it. */
   #advance(client: Client, highest: number): void {
     const { requestsPerClientMax } = this.#limits;
     const through = highest - requestsPerClientMax;
@@ -158,7 +157,7 @@ function resultIn(record: string | undefined): CommandResult | undefined {
   return record === undefined ? undefined : JSON.parse(record)[2];
 }
 
-/** What an answer takes, roughly; the same on every member. */
+/** Approximate size of a result; deterministic across members. */
 function answerBytes(result: CommandResult): number {
   let bytes = 200;
   if (result.type !== 'transaction') return bytes;

@@ -6,8 +6,8 @@ import type { Lease, TransactionResult } from '../types.ts';
 import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from './limits.ts';
 
 /*
- * What stands in an entry of the replicated log: a request id and a command, as JSON in UTF-8. Lengths and counts are
- * judged by the state machine, with its limits; here is only the shape.
+ * The content of a replicated log entry: a request id and a command, as UTF-8 JSON. These schemas check only the shape; the state
+ * machine enforces sizes and counts.
  */
 
 const wholeSchema = z.int().min(0);
@@ -57,7 +57,7 @@ const commandSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('lease-revoke'),
     leaseId: z.string(),
-    /** Void unless it was renewed so often: a lease that the leader thinks has ended may have been renewed meanwhile. */
+    /** Revoke only if the renewal count equals this: a lease that the leader saw expire may have been renewed since. */
     ifRenewals: z.int().min(0).exactOptional(),
   }),
   z.object({ type: z.literal('compact'), revision: z.int().min(1) }),
@@ -65,7 +65,7 @@ const commandSchema = z.discriminatedUnion('type', [
 ]);
 
 const requestSchema = z.object({
-  /** The client counts its requests from 1 and keeps the number of one that it repeats. */
+  /** A client numbers its requests from 1 and reuses the number for a retry. */
   id: z.object({ client: z.string().min(1).max(64), sequence: z.int().min(1) }),
   command: commandSchema,
 });
@@ -74,7 +74,7 @@ export type Command = z.infer<typeof commandSchema>;
 export type Request = z.infer<typeof requestSchema>;
 export type RequestId = Request['id'];
 
-/** What a command came to. An error has changed nothing. */
+/** The result of a command. After an error, nothing has changed. */
 export type CommandResult =
   | ({ type: 'transaction' } & TransactionResult)
   | { type: 'lease-grant'; lease: Lease; revision: number }
@@ -84,7 +84,7 @@ export type CommandResult =
   | { type: 'noop'; revision: number }
   | { type: 'error'; code: ErrorCode; message: string };
 
-/** Whether a member would take it for a command: one that is none is answered to nobody, since it may be anybody's. */
+/** Validates a command before it is proposed. A malformed entry gets no response, because its request id cannot be decoded. */
 export function isCommand(command: unknown): boolean {
   return commandSchema.safeParse(command).success;
 }
@@ -93,7 +93,7 @@ export function encodeRequest(request: Request): Uint8Array {
   return Buffer.from(JSON.stringify(request));
 }
 
-/** The request, or undefined when the bytes are none. */
+/** Undefined for invalid input. */
 export function decodeRequest(bytes: Uint8Array): Request | undefined {
   return tryParseJson(bytes, requestSchema);
 }

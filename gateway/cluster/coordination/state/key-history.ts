@@ -1,15 +1,15 @@
 import type { KeyValue } from '../types.ts';
 
-/** What the bookkeeping of one change takes beside its key and value, roughly. */
+/** Approximate bookkeeping bytes per change, besides its key and value. */
 const CHANGE_OVERHEAD_BYTES = 200;
 
-/** The changes of one key that are kept, oldest first. One of version 0 is a tombstone: there the key was deleted. */
+/** The retained changes of one key, oldest first. A change with version 0 is a tombstone. */
 export interface KeyHistory {
   readonly key: string;
   readonly changes: KeyValue[];
 }
 
-/** What a change of this key to this value takes. */
+/** Approximate memory used by one change. */
 export function changeBytes(key: string, value: string): number {
   return Buffer.byteLength(key) + Buffer.byteLength(value) + CHANGE_OVERHEAD_BYTES;
 }

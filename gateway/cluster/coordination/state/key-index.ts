@@ -3,8 +3,8 @@ import { compareKeys } from './keys.ts';
 const CHUNK_ITEMS_MAX = 512;
 
 /**
- * Items found by their key, and walked in the order of the keys' UTF-8 bytes. The order is kept in chunks of at most 512
- * items, so that an insert moves a few hundred references and not a million.
+ * Items indexed by key and iterated in UTF-8 byte order. They are kept sorted in chunks of at most 512, so that an insert moves a
+ * few hundred references rather than a million.
  */
 export class KeyIndex<Item extends { readonly key: string }> {
   readonly #byKey = new Map<string, Item>();
@@ -36,7 +36,7 @@ export class KeyIndex<Item extends { readonly key: string }> {
     if (chunk.length === 0) this.#chunks.splice(at, 1);
   }
 
-  /** Every item whose key is not below `key`, in order. The index may not be changed meanwhile. */
+  /** Yields the items from `key` on, in order. The index must not be modified during iteration. */
   *from(key: string): Generator<Item> {
     const first = this.#chunkOf(key);
     for (let at = first; at < this.#chunks.length; at++) {
@@ -60,7 +60,7 @@ export class KeyIndex<Item extends { readonly key: string }> {
   }
 }
 
-/** Where the key is in a chunk, or would be. */
+/** The key's position or insertion point in a chunk. */
 function positionOf(chunk: readonly { readonly key: string }[], key: string): number {
   let low = 0;
   let high = chunk.length;
@@ -72,7 +72,7 @@ function positionOf(chunk: readonly { readonly key: string }[], key: string): nu
   return low;
 }
 
-/** Keys that come in order (a restore, numbered keys) leave full chunks behind them; others are cut in the middle. */
+/** Splits at the end for sequential inserts (a restore, numbered keys), which leaves full chunks; otherwise in the middle. */
 function splitAt<Item>(chunk: readonly Item[], added: Item): number {
   return chunk.at(-1) === added ? chunk.length - 1 : chunk.length >>> 1;
 }

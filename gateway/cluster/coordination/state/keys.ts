@@ -4,8 +4,8 @@ const SURROGATES_FROM = 0xd800;
 const SURROGATES_TO = 0xe000;
 
 /**
- * The order of two strings by their UTF-8 bytes: negative, 0 or positive. JavaScript's own order differs in one place: a
- * surrogate (a code point from U+10000 on) sorts before U+E000 to U+FFFF there, and behind them here.
+ * Compares strings by their UTF-8 bytes. JavaScript's own order differs in one case: it sorts surrogates (code points from
+ * U+10000) before U+E000 to U+FFFF, whereas UTF-8 sorts them after.
  */
 export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length);

@@ -2,12 +2,12 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Lease, WatchEvent } from '../types.ts';
 import { compareKeys } from './keys.ts';
 
-/** A lease, and how often it was renewed, so that a revocation can be void when a renewal stands in the log before it. */
+/** A lease with its renewal count, which lets a renewal cancel a revocation that follows it in the log. */
 export interface HeldLease extends Lease {
   renewals: number;
 }
 
-/** Which leases there are and which keys hang on them. When a lease ends is the leader's business (lessor.ts). */
+/** The leases and their attached keys. The leader decides when they expire (lessor.ts). */
 export class LeaseTable {
   readonly #leases = new Map<string, { ttlMs: number; renewals: number; keys: Set<string> }>();
   readonly #leasesMax: number;
@@ -49,12 +49,12 @@ export class LeaseTable {
     return { id, ttlMs: lease.ttlMs };
   }
 
-  /** Takes a lease over from a snapshot. */
+  /** Restores a lease from a snapshot. */
   restore({ id, ttlMs, renewals }: HeldLease): void {
     this.#leases.set(id, { ttlMs, renewals, keys: new Set() });
   }
 
-  /** Ends it; returns the keys that have to go with it, in the order of keys. Throws LEASE_NOT_FOUND. */
+  /** Removes the lease and returns the keys to delete with it, sorted. Throws LEASE_NOT_FOUND. */
   revoke(id: string): string[] {
     const lease = this.#leases.get(id);
     if (lease === undefined) throw notFound(id);
@@ -62,7 +62,7 @@ export class LeaseTable {
     return [...lease.keys].sort(compareKeys);
   }
 
-  /** A put moves its key to the lease that it names, or to none; a delete takes it off. */
+  /** Updates attachments: a put moves its key to the lease that it names, or to none, and a delete detaches it. */
   follow(events: readonly WatchEvent[]): void {
     for (const event of events) {
       const leaseBefore = event.previous?.leaseId;

@@ -1,6 +1,6 @@
 import type { Lease } from '../types.ts';
 
-/** A revocation that was handed out and has not come through the log by then is handed out again. */
+/** A revocation that is not applied within this time is proposed again. */
 const REVOKE_AGAIN_MS = 1_000;
 
 interface Term {
@@ -9,19 +9,19 @@ interface Term {
 }
 
 /**
- * Tells the leader which leases have ended. Grants and renewals go through the log, their times do not. So a new leader
- * gives every lease its whole time to live again, which may keep a dead holder's lease longer, and never ends one early.
+ * Tracks lease expiry on the leader. Grants and renewals are replicated but their times are not, so a new leader restarts every
+ * lease's TTL. That may extend a dead holder's lease, but never ends one early.
  *
- * Two things are left to the caller. A new leader takes over only once it has applied the first entry of its own term:
- * a revocation of its predecessor may stand before it. And a revocation names the renewals that it knows of (`ifRenewals`):
- * one that stands in the log before it, and is not applied yet, makes it void.
+ * The caller must ensure two things. A new leader takes over only after applying the first entry of its term, since its
+ * predecessor's revocation may precede that. And each revocation carries `ifRenewals`, so that an earlier, not yet applied
+ * renewal cancels it.
  *
  * All times are monotonic, in milliseconds.
  */
 export class Lessor {
   /** Undefined while this member does not lead. */
   #terms: Map<string, Term> | undefined;
-  /** No lease ends before it: most ticks have nothing to look through. */
+  /** Lower bound on all expiry times, which lets most ticks skip the scan. */
   #earliestEndMs = Number.POSITIVE_INFINITY;
 
   get leads(): boolean {
@@ -42,18 +42,18 @@ export class Lessor {
     this.#terms = undefined;
   }
 
-  /** The log has granted or renewed a lease: its time to live begins anew. */
+  /** Restarts the TTL after a grant or renewal is applied. */
   granted({ id, ttlMs }: Lease, nowMs: number): void {
     this.#terms?.set(id, { ttlMs, endsMs: nowMs + ttlMs });
     this.#earliestEndMs = Math.min(this.#earliestEndMs, nowMs + ttlMs);
   }
 
-  /** The log has revoked a lease. */
+  /** Call when a revocation is applied. */
   revoked(id: string): void {
     this.#terms?.delete(id);
   }
 
-  /** The leases that have ended: their revocation has to be proposed. One is told again while that has not been applied. */
+  /** Returns the expired leases whose revocation must be proposed. A lease is returned again until that is applied. */
   tick(nowMs: number): string[] {
     if (this.#terms === undefined || nowMs < this.#earliestEndMs) return [];
     const ended: string[] = [];

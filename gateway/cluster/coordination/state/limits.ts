@@ -1,22 +1,22 @@
 /**
- * What a store takes. Commands are judged by these while they are applied, so every member of a group has to have the
- * same: they are no configuration.
+ * Limits of the KV store. They are enforced while commands are applied, so they must be equal on all members and are not
+ * configurable.
  */
 export interface StateLimits {
   keyBytesMax: number;
   valueBytesMax: number;
-  /** Keys that are there; a put of one more is refused. */
+  /** Maximum live keys; a put of another is rejected. */
   keysMax: number;
-  /** Of the keys and their history, bookkeeping included; puts are refused beyond it, deletes and compaction go on. */
+  /** Size of keys, history and bookkeeping. Beyond it puts are rejected, while deletes and compaction still work. */
   storeBytesMax: number;
   leasesMax: number;
-  /** Per branch of a transaction, and of comparisons. As etcd's --max-txn-ops. */
+  /** Maximum comparisons, and operations per branch, in a transaction. Like etcd's --max-txn-ops. */
   operationsMax: number;
-  /** Clients whose applied requests are remembered; beyond it the one that has been silent longest is forgotten. */
+  /** Clients tracked for deduplication; the least recently active is evicted. */
   clientsMax: number;
-  /** Sequence numbers, counted back from a client's highest, of which it is known whether they were applied. */
+  /** Deduplication window: sequence numbers counted back from a client's highest. */
   requestsPerClientMax: number;
-  /** Of all answers that are kept for repeated requests; beyond it the oldest answer is dropped, not that it was applied. */
+  /** Total size of results cached for retries. Beyond it the oldest result is dropped, but its request is still deduplicated. */
   answerBytesMax: number;
 }
 

@@ -11,19 +11,18 @@ import { MvccStore } from './store.ts';
 import { applyTransaction, checkRange } from './transaction.ts';
 
 export interface ApplyResult {
-  /** Whose request it was; undefined when the bytes were no request. */
+  /** Undefined if the entry was not a valid request. */
   id?: RequestId;
   result: CommandResult;
-  /** It had been applied before: `result` is what it came to then, and nothing was changed. */
+  /** The request is a duplicate: `result` is the original result and nothing changed. */
   repeated: boolean;
-  /** The revision that it made, for the watches. */
+  /** The new revision's events, for watches. */
   batch?: WatchBatch;
 }
 
 /**
- * The store as every member of the group holds it: it takes the committed commands in the order of the log, and two
- * machines that took the same ones are equal to the byte. It knows neither time nor network: when a lease ends is told by
- * the lessor of the leader, through the log.
+ * The replicated KV store's state machine. It applies committed commands in log order, and the same commands give byte-identical
+ * state. It has no clock or network: the leader's Lessor expires leases through the log.
  */
 export class CoordinationMachine {
   readonly #limits: StateLimits;
@@ -52,10 +51,7 @@ export class CoordinationMachine {
     return this.#index;
   }
 
-  /**
-   * CRC-32 of what every entry so far came to: two members at the same appliedIndex have the same one, or one of them went
-   * wrong. Costs next to nothing, where digest() looks at everything.
-   */
+  /** Running CRC-32 of all entries' outcomes. Members at the same appliedIndex must have the same value. Far cheaper than digest(). */
   get outcomeHash(): number {
     return this.#outcomeHash;
   }
@@ -64,17 +60,17 @@ export class CoordinationMachine {
     return this.#store.keys;
   }
 
-  /** What keys and history take, in bytes, roughly. */
+  /** Approximate size of keys and history. */
   get bytes(): number {
     return this.#store.bytes;
   }
 
-  /** What of it only reads of the past and watches need. */
+  /** The part of `bytes` that only past reads and watches need. */
   get historyBytes(): number {
     return this.#store.historyBytes;
   }
 
-  /** The oldest revision to compact to so that at most so much of that is left. */
+  /** The oldest revision to compact to that leaves at most historyBytesMax of history. */
   revisionLeaving(historyBytesMax: number): number {
     return this.#store.revisionLeaving(historyBytesMax);
   }
@@ -88,8 +84,8 @@ export class CoordinationMachine {
   }
 
   /**
-   * Applies the entry at the index. Bytes that are no request come to an error, the same one on every member. Empty bytes
-   * are the entry that a leader begins its term with. Throws INTERNAL when the index is not above appliedIndex.
+   * Applies a log entry. Invalid bytes give the same error result on every member, and empty bytes are a new leader's no-op
+   * entry. Throws INTERNAL unless the index is above appliedIndex.
    */
   apply(entry: Uint8Array, index: number): ApplyResult {
     if (index <= this.#index) {
@@ -102,8 +98,8 @@ export class CoordinationMachine {
   }
 
   /**
-   * As of the revision, default the newest; in the order of keys, at most `limit`. Throws REVISION_COMPACTED,
-   * REVISION_IN_FUTURE or COORDINATION_REJECTED.
+   * Reads up to `limit` keys in order, as of `revision` (default: the newest). Throws REVISION_COMPACTED, REVISION_IN_FUTURE or
+   * COORDINATION_REJECTED.
    */
   query(
     range: KeyRange,
@@ -113,10 +109,7 @@ export class CoordinationMachine {
     return { ...this.#store.range(range, options), revision: this.revision };
   }
 
-  /**
-   * The events of a revision from compactedRevision to the newest, in the order in which they were made; the previous
-   * values of the oldest are gone. Empty for a revision that is not kept.
-   */
+  /** A revision's events in order; empty if it is not retained. The oldest retained revision lacks previous values. */
   eventsAt(revision: number): WatchEvent[] {
     return this.#store.eventsAt(revision);
   }
@@ -125,9 +118,9 @@ export class CoordinationMachine {
     return Buffer.concat([...this.snapshotPieces()]);
   }
 
-  /** The state as it is now, in pieces of some 64 KiB; entries may be applied while they are taken, one after the other. */
+  /** The current state in chunks of about 64 KiB. Entries may be applied between chunks without affecting the result. */
   snapshotPieces(): Iterable<Uint8Array> {
-    // Changes are never changed themselves: it is enough to hold on to them.
+    // Changes are immutable, so shallow copies suffice.
     return snapshotPieces(
       {
         index: this.#index,
@@ -144,7 +137,7 @@ export class CoordinationMachine {
     );
   }
 
-  /** Becomes what the snapshot was taken from. Throws RAFT_STORAGE_DAMAGED, and is as it was. */
+  /** Replaces the state with a snapshot. Throws RAFT_STORAGE_DAMAGED, leaving the state unchanged. */
   restore(snapshot: Uint8Array): void {
     const { settled, history, leases, clients, revision, compactedRevision, ...header } = readSnapshot(snapshot);
     this.#store = MvccStore.restore({ revision, compactedRevision, settled, history });
@@ -231,7 +224,7 @@ export class CoordinationMachine {
     return { type: 'transaction', succeeded, revision: this.#revisionAfter(), results };
   }
 
-  /** That of the store when what is being carried out is committed. */
+  /** The store's revision after the current command commits. */
   #revisionAfter(): number {
     return this.revision + Number(this.#store.changed);
   }

@@ -7,14 +7,14 @@ import type { ClientRecord } from './applied-requests.ts';
 import type { HeldLease } from './leases.ts';
 
 /*
- * A snapshot is lines of JSON, so that it is written and read a piece at a time and a person can look into it:
+ * A snapshot is JSON lines, so that it can be streamed and inspected by hand:
  *
- *   {"format":"lattice-coordination","version":1,...}   the revisions, and how many of each follow
- *   [key, value, createRevision, modRevision, version, leaseId]   keys that have not changed since the compacted revision
- *   [[key, ...], ...]   the changes of a revision, for each up to the newest
- *   [id, ttlMs, renewals]   leases, in the order in which they were granted
- *   [client, highest, [[sequence, index, result], ...]]   applied requests, the longest silent client first
- *   the CRC-32 of all of this, 8 hexadecimal digits
+ *   {"format":"lattice-coordination","version":1,...}   header with the revisions
+ *   [key, value, createRevision, modRevision, version, leaseId]   keys unchanged since the compacted revision
+ *   [[key, ...], ...]   the changes of each later revision
+ *   [id, ttlMs, renewals]   leases, in grant order
+ *   [client, highest, [[sequence, index, result], ...]]   applied requests, least recently active client first
+ *   CRC-32 of all the above, 8 hexadecimal digits
  *
  * The same state gives the same bytes on every member.
  */
@@ -40,7 +40,7 @@ export interface SnapshotContents {
   clients: Iterable<string>;
 }
 
-/** The snapshot in pieces of some 64 KiB. The contents may not change until the last one was taken. */
+/** Yields the snapshot in chunks of about 64 KiB. `contents` must not change until the last one is read. */
 export function* snapshotPieces(header: SnapshotHeader, contents: SnapshotContents): Generator<Uint8Array> {
   let crc = 0;
   for (const piece of pieces(header, contents)) {
@@ -78,7 +78,7 @@ export function unknownSnapshotFormat(snapshot: Buffer): string | undefined {
   return unknownKind(format, [FORMAT]) ?? unknownVersion(version, [VERSION]);
 }
 
-/** Throws RAFT_STORAGE_DAMAGED when it is not whole, or of a version that is not known. */
+/** Throws RAFT_STORAGE_DAMAGED if the snapshot is corrupt or has an unknown version. */
 export function readSnapshot(bytes: Uint8Array): SnapshotHeader & {
   settled: KeyValue[];
   history: KeyValue[][];
@@ -112,7 +112,7 @@ export function readSnapshot(bytes: Uint8Array): SnapshotHeader & {
   };
 }
 
-/** The lines up to the next null, or the end. Their shape is trusted: the checksum was right. */
+/** Reads lines up to the next null or the end. They are not validated, since the checksum matched. */
 function section<Line>(lineReader: Iterator<unknown>): Line[] {
   const found: Line[] = [];
   for (let next = lineReader.next(); !next.done && next.value !== null; next = lineReader.next()) {

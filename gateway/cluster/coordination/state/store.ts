@@ -8,18 +8,17 @@ import { rangeIncludes, rangeStart } from './keys.ts';
 const FIRST_REVISION = 1;
 
 /**
- * Keys with their history. A revision is what one transaction changed, and a key changes at most once in a revision; what
- * is changed is seen at once, and becomes a revision with `commit`.
+ * A multi-version KV store. A revision is one transaction's changes, with at most one change per key. Changes are visible
+ * immediately and become a revision on `commit`.
  *
- * History is kept twice: by key, for reads as of a revision, and by revision, for watches and for compaction, which looks
- * only at the keys that changed.
+ * History is indexed twice: by key, for past reads, and by revision, for watches and so that compaction visits only changed keys.
  */
 export class MvccStore {
   readonly #index = new KeyIndex<KeyHistory>();
-  /** The changes of each revision from #logFrom on, in the order in which they were made. */
+  /** The changes of each revision from #logFrom on, in order. */
   #log: KeyValue[][] = [];
   #logFrom = FIRST_REVISION + 1;
-  /** Of each revision in #log: what became history by it. */
+  /** For each revision in #log, the bytes that it turned into history. */
   #replacedBytes: number[] = [];
   #uncommittedBytes = 0;
   #uncommitted: KeyValue[] = [];
@@ -34,27 +33,27 @@ export class MvccStore {
     return this.#revision;
   }
 
-  /** Below it nothing can be read or watched. */
+  /** Earlier revisions cannot be read or watched. */
   get compactedRevision(): number {
     return this.#compactedRevision;
   }
 
-  /** Keys that are there now. */
+  /** Number of live keys. */
   get keys(): number {
     return this.#keys;
   }
 
-  /** Of everything that is kept, history included. */
+  /** Total size, including history. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Of what only reads of the past and watches need: values that were replaced, and tombstones. */
+  /** Size of replaced values and tombstones, which only past reads and watches need. */
   get historyBytes(): number {
     return this.#historyBytes;
   }
 
-  /** The oldest revision to which the store can be compacted so that at most so much history is left. */
+  /** The oldest revision to compact to that leaves at most historyBytesMax of history. */
   revisionLeaving(historyBytesMax: number): number {
     let left = this.#historyBytes;
     const at = this.#replacedBytes.findIndex((bytes) => {
@@ -64,7 +63,7 @@ export class MvccStore {
     return at === -1 ? this.#revision : this.#logFrom + at;
   }
 
-  /** Something was changed that is not committed. */
+  /** Whether there are uncommitted changes. */
   get changed(): boolean {
     return this.#uncommitted.length > 0;
   }
@@ -73,10 +72,7 @@ export class MvccStore {
     return unlessTombstone(this.#index.get(key)?.changes.at(-1));
   }
 
-  /**
-   * In the order of keys, at most `limit`; as of the revision, default the newest. Throws REVISION_COMPACTED or
-   * REVISION_IN_FUTURE.
-   */
+  /** Reads up to `limit` keys in order, as of `revision` (default: the newest). Throws REVISION_COMPACTED or REVISION_IN_FUTURE. */
   range(range: KeyRange, options: { revision?: number; limit?: number } = {}) {
     const { revision, limit = Number.POSITIVE_INFINITY } = options;
     if (revision !== undefined) this.#checkReadable(revision);
@@ -92,13 +88,13 @@ export class MvccStore {
     return { keyValues, hasMore: false };
   }
 
-  /** Returns what the key was before. */
+  /** Returns the previous value, if any. */
   put(key: string, value: string, leaseId: string): KeyValue | undefined {
     const history = this.#index.get(key);
     const previous = unlessTombstone(history?.changes.at(-1));
     const modRevision = this.#revision + 1;
     const keyValue: KeyValue = {
-      // The same text once, however often it changes.
+      // Reuse the stored key string to save memory.
       key: history?.key ?? key,
       value,
       createRevision: previous?.createRevision ?? modRevision,
@@ -111,7 +107,7 @@ export class MvccStore {
     return previous;
   }
 
-  /** Returns what was deleted, in the order of keys. */
+  /** Returns the deleted entries in key order. */
   delete(range: KeyRange): KeyValue[] {
     const deleted = this.range(range).keyValues;
     const revision = this.#revision + 1;
@@ -124,7 +120,7 @@ export class MvccStore {
     return deleted;
   }
 
-  /** Makes a revision of what was changed since the last one; undefined when nothing was. */
+  /** Turns the uncommitted changes into a revision; undefined if there are none. */
   commit(): WatchBatch | undefined {
     if (this.#uncommitted.length === 0) return undefined;
     const events = this.#uncommittedEvents;
@@ -137,7 +133,7 @@ export class MvccStore {
     return { revision: this.#revision, events };
   }
 
-  /** The events of a revision from compactedRevision to the newest; the previous values of the oldest are gone. */
+  /** The events of a retained revision. The oldest one lacks previous values. */
   eventsAt(revision: number): WatchEvent[] {
     const changes = this.#log[revision - this.#logFrom] ?? [];
     return changes.map((change): WatchEvent => {
@@ -149,7 +145,7 @@ export class MvccStore {
     });
   }
 
-  /** Forgets what only reads and watches below the revision need. Throws REVISION_COMPACTED or REVISION_IN_FUTURE. */
+  /** Drops history before the revision. Throws REVISION_COMPACTED or REVISION_IN_FUTURE. */
   compact(revision: number): void {
     this.#checkReadable(revision);
     if (revision === this.#compactedRevision) throw compacted(revision, this.#compactedRevision);
@@ -163,19 +159,19 @@ export class MvccStore {
     this.#logFrom = Math.max(this.#logFrom, revision);
   }
 
-  /** What is left of keys that have not changed since the compacted revision, in the order of keys. */
+  /** Yields, in key order, the values written before the oldest retained revision. */
   *settled(): Generator<KeyValue> {
     for (const { changes } of this.#index.from('')) {
       if (changes[0]!.modRevision < this.#logFrom) yield changes[0]!;
     }
   }
 
-  /** The changes of every revision that is kept, the oldest first. */
+  /** The changes of every retained revision, oldest first. */
   history(): readonly (readonly KeyValue[])[] {
     return this.#log;
   }
 
-  /** The store that settled() and history() were taken from. */
+  /** Rebuilds a store from the output of settled() and history(). */
   static restore(from: {
     revision: number;
     compactedRevision: number;
@@ -212,7 +208,7 @@ export class MvccStore {
     this.#uncommitted.push(change);
   }
 
-  /** Drops what nobody can read any more. A tombstone at the compacted revision itself stays: it can still be watched. */
+  /** Drops a key's unreadable history. A tombstone at the compacted revision stays, since it can still be watched. */
   #trim(key: string): void {
     const history = this.#index.get(key);
     if (history === undefined) return;

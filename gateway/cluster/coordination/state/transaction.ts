@@ -7,8 +7,8 @@ import type { StateLimits } from './limits.ts';
 import type { MvccStore } from './store.ts';
 
 /**
- * Carries a transaction out; the caller commits the store. Everything that can be wrong with it is found before the first
- * change: then it throws COORDINATION_REJECTED or LEASE_NOT_FOUND and has changed nothing.
+ * Applies a transaction; the caller commits the store. All validation precedes the first change, so nothing has changed if it
+ * throws COORDINATION_REJECTED or LEASE_NOT_FOUND.
  */
 export function applyTransaction(
   transaction: Transaction,
@@ -39,7 +39,7 @@ function carryOut(operation: Operation, store: MvccStore): OperationResult {
   }
 }
 
-/** A key that is not there compares as etcd's: numbers of 0, no lease, and no value that anything could hold of. */
+/** As in etcd, a missing key has version and revisions 0 and no lease, and fails every value comparison. */
 function holds(compare: Compare, store: MvccStore): boolean {
   const keyValue = store.get(compare.key);
   switch (compare.target) {
@@ -67,7 +67,7 @@ function ordered(difference: number, op: CompareOp): boolean {
   }
 }
 
-/** What can be told from the transaction alone, of both branches: as etcd, which refuses it whatever the comparisons say. */
+/** Stateless validation of both branches. Like etcd, it rejects an invalid branch even if that branch would not run. */
 function checkShape({ compare, success, failure }: Transaction, limits: StateLimits): void {
   const { operationsMax } = limits;
   if (Math.max(compare.length, success.length, failure.length) > operationsMax) {
@@ -122,7 +122,7 @@ function checkRoom(operations: readonly Operation[], store: MvccStore, limits: S
   }
 }
 
-/** Throws COORDINATION_REJECTED for a range that no key could be in, and for text that UTF-8 cannot carry. */
+/** Throws COORDINATION_REJECTED for an invalid or oversized key or bound, or text that UTF-8 cannot encode. */
 export function checkRange(range: KeyRange, limits: StateLimits): void {
   if ('key' in range) {
     checkKey(range.key, limits);

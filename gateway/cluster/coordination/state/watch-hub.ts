@@ -1,16 +1,16 @@
 import type { KeyRange, WatchBatch, WatchEvent } from '../types.ts';
 import { rangeIncludes } from './keys.ts';
 
-/** What is kept of the past; the state machine has it. */
+/** The retained history, provided by the state machine. */
 export interface WatchHistory {
   readonly revision: number;
   /** The oldest revision that can be watched from. */
   readonly compactedRevision: number;
-  /** In the order in which they were made. */
+  /** The revision's events in order. */
   eventsAt(revision: number): WatchEvent[];
 }
 
-/** `more` tells that there is more to take. `compacted`: what comes next is gone, and the watcher with it. */
+/** `more`: further batches are available. `compacted`: the next revision is gone, so the watcher was cancelled. */
 export type Taken =
   | { type: 'batches'; batches: WatchBatch[]; more: boolean }
   | { type: 'compacted'; compactedRevision: number };
@@ -18,20 +18,20 @@ export type Taken =
 interface Watcher {
   readonly id: string;
   readonly range: KeyRange;
-  /** The next revision that it has to see, while there is anything for it; else it waits for what comes. */
+  /** The next revision to deliver while `behind`; otherwise the watcher waits for a new one. */
   nextRevision: number;
   behind: boolean;
 }
 
 /**
- * Gives every watcher the revisions that change its range, whole, in order, each once. Nothing is queued for a watcher: it
- * is a place in the history, and takes from there as fast as it can. So a slow one costs nothing, and the bound is that of
- * the history: one that is overtaken by compaction is told so (etcd's "unsynced" watchers, for all).
+ * Delivers to each watcher the revisions that touch its range: complete, in order and exactly once. A watcher is a cursor into
+ * the history, with no queue, so a slow one costs nothing. If compaction overtakes it, it is notified (like etcd's "unsynced"
+ * watchers).
  */
 export class WatchHub {
   readonly #history: WatchHistory;
   readonly #watchers = new Map<string, Watcher>();
-  /** Those of a single key, by it: most watch one, and a change should not ask them all. */
+  /** Single-key watchers by key. Most watch one key, so a change need not scan them all. */
   readonly #byKey = new Map<string, Set<Watcher>>();
   readonly #ofRanges = new Set<Watcher>();
   #compactedCount = 0;
@@ -44,12 +44,15 @@ export class WatchHub {
     return this.#watchers.size;
   }
 
-  /** Watchers that compaction overtook, since the start. */
+  /** Total watchers overtaken by compaction. */
   get compactedCount(): number {
     return this.#compactedCount;
   }
 
-  /** Watches from the revision on, default from the next one. The id is the caller's, and is not in use. True: take at once. */
+  /**
+   * Adds a watcher from `fromRevision` (default: the next one). The id must be unused. Returns true if history is already
+   * available to take.
+   */
   watch(id: string, range: KeyRange, fromRevision = this.#history.revision + 1): boolean {
     const behind = fromRevision <= this.#history.revision;
     const watcher = { id, range, nextRevision: fromRevision, behind };
@@ -75,7 +78,7 @@ export class WatchHub {
     if (sameKey?.size === 0) this.#byKey.delete(watcher.range.key);
   }
 
-  /** A revision was made. Returns the watchers that now have something to take and had nothing before. */
+  /** Announces a new revision. Returns the idle watchers that now have events to take. */
   publish({ revision, events }: WatchBatch): string[] {
     const woken: string[] = [];
     const wake = (watcher: Watcher) => {
@@ -91,10 +94,7 @@ export class WatchHub {
     return woken;
   }
 
-  /**
-   * The history was replaced by a newer one (a snapshot came from the leader), whose revisions were not published. Returns
-   * the watchers that have to take.
-   */
+  /** Call when a leader's snapshot has replaced the history with unpublished revisions. Returns the watchers to wake. */
   replaced(previousRevision: number): string[] {
     const woken: string[] = [];
     for (const watcher of this.#watchers.values()) {
@@ -106,7 +106,7 @@ export class WatchHub {
     return woken;
   }
 
-  /** What comes next for the watcher: whole revisions until there are eventsMax events, or revisionsMax were looked at. */
+  /** The watcher's next complete revisions, until eventsMax events are collected or revisionsMax revisions are scanned. */
   take(id: string, { eventsMax = 1_000, revisionsMax = 10_000 } = {}): Taken {
     const watcher = this.#watchers.get(id);
     const batches: WatchBatch[] = [];

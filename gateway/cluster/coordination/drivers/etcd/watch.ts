@@ -19,10 +19,10 @@ const TOKEN_TIMEOUT_MS = 5_000;
 type WatchStream = IRequestStream<IWatchRequest> & AsyncIterable<IWatchResponse>;
 
 /**
- * A watch on a stream of its own, opened again at the next revision whenever it breaks. The watcher of etcd3 is not used: it
- * goes on from the revision of the newest header, and a header may be ahead of the events that were sent with it.
+ * Watches on a dedicated stream, and reopens it at the next revision whenever it breaks. etcd3's own watcher resumes from the
+ * newest header's revision, which may be ahead of the events delivered, so it is not used.
  *
- * Nothing is queued here: the stream is read when the consumer asks, and HTTP/2 holds back etcd, which keeps the history.
+ * Nothing is queued here: the stream is read on demand, HTTP/2 applies backpressure, and etcd keeps the history.
  */
 export async function* watchEtcd(
   client: Etcd3,
@@ -69,7 +69,7 @@ export async function* watchEtcd(
       if (signal.aborted) return;
       const fault = faultOf(error, 'watch', false);
       const text = messageOf(error);
-      // Some versions report an outdated token as a lack of permission, so that is believed only the second time.
+      // Some versions report an outdated token as "permission denied", so renew the token and retry once.
       const isDoubted: boolean = text.includes('permission denied') && !wasDenied;
       wasDenied ||= isDoubted;
       const isStale = isDoubted || text.includes(TOKEN_FORGOTTEN) || text.includes(TOKEN_OUTDATED);
@@ -83,10 +83,10 @@ export async function* watchEtcd(
   }
 }
 
-/** etcd3 asks for a new token when a plain call is turned away, and for a stream never. */
+/** etcd3 renews its token only when a unary call is rejected, never for a stream, so make such a call. */
 async function renewToken(client: Etcd3, range: EtcdRange, { clock }: CallerDeps): Promise<void> {
   const deadline = clock.wallMs() + TOKEN_TIMEOUT_MS;
-  // What goes wrong here the watch meets too when it is opened again.
+  // Any error here recurs when the watch is reopened.
   await client.kv.range({ ...range, limit: 1, keys_only: true }, { deadline }).catch(() => {});
 }
 
@@ -98,7 +98,7 @@ function throwIfCanceled(response: IWatchResponse): void {
   throw new Error(`etcd ended the watch: ${response.cancel_reason}`);
 }
 
-/** A response has whole revisions, in order, and may have several. */
+/** A response contains one or more complete revisions, in order. */
 function batchesOf(response: IWatchResponse, keys: KeySpace): WatchBatch[] {
   const batches = new Map<number, WatchEvent[]>();
   for (const raw of response.events) {

@@ -10,15 +10,15 @@ import { answerFault, type Fault, transportFault } from './faults.ts';
 import { COORDINATION_PATH, ENTRY_HEADER, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from './wire.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** A gateway that has not answered for so long is left for the next, ms. */
+/** Time to wait for one gateway before trying the next. */
 const ATTEMPT_MS = 2_000;
-/** Waits between two rounds of the gateways, ms: the first, doubled to the last; half of each is random. */
+/** Delay between passes over the gateways: doubles from firstMs to lastMs, and half of each delay is random jitter. */
 export const RETRY_BACKOFF = { firstMs: 20, lastMs: 500 } as const;
-/** Below what the state remembers of a client. */
+/** Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
 const REQUESTS_MAX = 48;
 
 export interface HttpTarget {
-  /** Addresses of the gateways' HTTP APIs, http://host:port; the first is asked first, and another once that is silent. */
+  /** The gateways' HTTP API URLs (http://host:port), in failover order. */
   gateways: readonly string[];
   username: string;
   password: string;
@@ -31,20 +31,20 @@ export interface CallerDeps {
 
 export interface HttpRequest {
   method: 'GET' | 'POST' | 'DELETE';
-  /** Below /v1/coordination. */
+  /** Relative to /v1/coordination. */
   path: string;
   query?: Record<string, string | number | undefined>;
   body?: unknown;
-  /** Of the site's ledger, which tells of it. */
+  /** Sequence of the audit log entry that records this request. */
   entry?: number;
   /**
-   * What asking again does: nothing (`read`); nothing, because the change has a name (`change`); or another change (`once`), which is
-   * therefore only asked for again when it was certainly not made.
+   * Retry safety. A `read` is harmless and a `change` is deduplicated by request id. `once` is not idempotent, so it is retried
+   * only if it certainly was not applied.
    */
   kind: 'read' | 'change' | 'once';
 }
 
-/** Asks several gateways as if they were one, within the deadline of a call. */
+/** Sends requests to a site's gateways with failover, within each call's deadline. */
 export class GatewaysCaller {
   readonly #target: HttpTarget;
   readonly deps: CallerDeps;
@@ -63,12 +63,12 @@ export class GatewaysCaller {
     return this.#closed.signal;
   }
 
-  /** Gives up what is under way. */
+  /** Aborts the calls in flight. */
   close(): void {
     this.#closed.abort();
   }
 
-  /** Rejects as the port says. */
+  /** Rejects with the errors documented on Coordinator. */
   async call<T>(
     request: HttpRequest,
     schema: z.ZodType<T>,
@@ -86,7 +86,7 @@ export class GatewaysCaller {
     });
   }
 
-  /** The answer of the gateway that is asked first, for reading it as it comes. Rejects as the port says. */
+  /** Opens a streaming response from the preferred gateway. Rejects with the errors documented on Coordinator. */
   async open(path: string, query: HttpRequest['query'], signal: AbortSignal): Promise<Response> {
     const base = this.#base();
     try {
@@ -105,7 +105,7 @@ export class GatewaysCaller {
     }
   }
 
-  /** The next gateway is asked first from now on. */
+  /** Makes the next gateway the preferred one. */
   leave(): void {
     this.#preferred = (this.#preferred + 1) % this.#target.gateways.length;
   }
@@ -125,7 +125,7 @@ export class GatewaysCaller {
       const base = this.#base();
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
       const late = new AbortController();
-      // Nobody else is asked for what must not be done twice.
+      // A non-idempotent request cannot fail over, so it gets all the remaining time.
       const waitedMs = request.kind === 'once' ? leftMs : Math.min(leftMs, ATTEMPT_MS);
       const timer = clock.setTimer(waitedMs, () =>
         late.abort(new Error(`no response within ${Math.round(waitedMs)} ms`)),
@@ -170,7 +170,7 @@ export class GatewaysCaller {
     return this.#target.gateways[this.#preferred] as string;
   }
 
-  /** Of calls under way to one gateway that fails, the first moves on. */
+  /** Fails over only once when several concurrent calls to the same gateway fail. */
   #leave(base: string): void {
     if (this.#base() === base) this.leave();
   }

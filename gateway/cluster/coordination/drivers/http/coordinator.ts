@@ -17,7 +17,7 @@ import { closedError, type GatewaysCaller } from './caller.ts';
 import { watchHttp } from './watch.ts';
 import { leaseSchema, rangeAnswerSchema, rangeQuery, statusAnswerSchema, transactionAnswerSchema } from './wire.ts';
 
-/** The port over the HTTP API of a site's gateways: for commands and programs that are no gateway. */
+/** A Coordinator over the gateways' HTTP API, for the CLI and other clients. */
 export class HttpCoordinator extends TransactionWrites implements Coordinator {
   readonly #caller: GatewaysCaller;
 
@@ -97,7 +97,7 @@ export class HttpCoordinator extends TransactionWrites implements Coordinator {
   }
 }
 
-/** What an address cannot carry: half of a surrogate pair would arrive as another character. */
+/** Rejects unpaired surrogates, which URL encoding would replace with another character. */
 function checkText(...texts: string[]): void {
   if (texts.every((text) => text.isWellFormed())) return;
   throw new LatticeError('COORDINATION_REJECTED', 'A key contains an unpaired surrogate.');

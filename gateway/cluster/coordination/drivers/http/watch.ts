@@ -5,12 +5,12 @@ import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';
 import { errorOf } from './faults.ts';
 import { HEARTBEAT_MS, rangeQuery, type WatchLine, watchLineSchema } from './wire.ts';
 
-/** A gateway that has said nothing for so long is left for the next. */
+/** Fail over when a gateway has been silent this long. */
 const SILENCE_MS = 3 * HEARTBEAT_MS;
 
 /**
- * A watch on one gateway, and on the next at the next revision whenever it breaks. Nothing is queued here: the answer is read when
- * the consumer asks, and TCP holds back the gateway, which keeps the history.
+ * Watches on one gateway, and resumes at the next revision on another whenever the stream breaks. Nothing is queued here: the
+ * response is read on demand, TCP applies backpressure, and the gateway keeps the history.
  */
 export async function* watchHttp(
   caller: GatewaysCaller,
@@ -48,7 +48,7 @@ export async function* watchHttp(
   }
 }
 
-/** Every code but these two speaks of the request itself. What is no error of ours came from the connection. */
+/** Whether the error is transient. Other codes mean a bad request; errors that are not LatticeErrors come from the connection. */
 function mayPass(error: unknown): boolean {
   if (!(error instanceof LatticeError)) return true;
   return error.code === 'COORDINATION_UNAVAILABLE' || error.code === 'COORDINATION_TIMEOUT';
@@ -68,7 +68,7 @@ async function* watchLines(
     const decoder = new TextDecoder();
     let rest = '';
     for await (const chunk of body ?? []) {
-      // While the consumer works on a line nobody listens, so nobody is silent.
+      // Pause the silence timer while the consumer is busy and nothing is being read.
       timer.cancel();
       rest += decoder.decode(chunk, { stream: true });
       const lines = rest.split('\n');

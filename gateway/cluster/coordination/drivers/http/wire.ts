@@ -2,20 +2,21 @@ import { z } from 'zod';
 import { agreementStatusSchema } from '../../../../../core/protocol/index.ts';
 import type { KeyRange, KeyValue, WatchEvent } from '../../types.ts';
 
-/*
- * What the routes of a gateway and this driver say to each other. Answers are JSON; what may be long is NDJSON, a value a line.
- */
+/* The wire format between this driver and the gateway's routes. Responses are JSON, or NDJSON if they may be long. */
 
 export const COORDINATION_PATH = '/v1/coordination';
-/** `client/sequence`: the name of a change, under which it is carried out once; see CallOptions.requestId. */
+/** `client/sequence`: the idempotency key of a change; see CallOptions.requestId. */
 export const REQUEST_HEADER = 'lattice-request';
-/** `true` when the change may have been carried out already. */
+/** `true` on a retry of a change that may already have been applied. */
 export const REPEATED_HEADER = 'lattice-request-repeated';
-/** The number of the ledger's entry that tells of this act, in the name of whoever asks; without it the gateway enters it in its own. */
+/**
+ * Sequence of the audit log entry that the caller wrote for this operation. Without it, the gateway logs the operation under its
+ * own name.
+ */
 export const ENTRY_HEADER = 'lattice-entry';
-/** How long the gateway may take for its answer, ms. */
+/** The time that the gateway may take to respond. */
 export const TIMEOUT_HEADER = 'lattice-timeout-ms';
-/** A watch that has nothing to tell says so as often as this. */
+/** Heartbeat interval of an idle watch. */
 export const HEARTBEAT_MS = 5_000;
 
 const whole = z.int().min(0);
@@ -54,7 +55,7 @@ export type StatusAnswer = z.infer<typeof statusAnswerSchema>;
 
 export const membersAnswerSchema = z.object({ members: agreementStatusSchema.shape.members });
 
-/** What is wrong: a code of core/errors, what it means, and what happened in this case. */
+/** An error body: a code from core/errors, its meaning, and the details of this case. */
 export const errorSchema = z.object({ code: z.string(), what: z.string().optional(), detail: z.string().optional() });
 
 const eventSchema: z.ZodType<WatchEvent> = z.discriminatedUnion('type', [
@@ -63,7 +64,7 @@ const eventSchema: z.ZodType<WatchEvent> = z.discriminatedUnion('type', [
 ]);
 
 export const watchLineSchema = z.discriminatedUnion('type', [
-  /** The first line: what is told begins with this revision. */
+  /** The first line: events start at this revision. */
   z.object({ type: z.literal('watching'), fromRevision: whole }),
   z.object({ type: z.literal('batch'), revision: whole, events: z.array(eventSchema) }),
   z.object({ type: z.literal('heartbeat') }),
@@ -72,7 +73,7 @@ export const watchLineSchema = z.discriminatedUnion('type', [
 ]);
 export type WatchLine = z.infer<typeof watchLineSchema>;
 
-/** A range as the query of an address. */
+/** A range as URL query parameters. */
 export function rangeQuery(range: KeyRange): Record<string, string> {
   return { ...range };
 }

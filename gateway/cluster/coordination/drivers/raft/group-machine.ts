@@ -9,11 +9,11 @@ import {
 } from '../../state/index.ts';
 import type { KeyRange } from '../../types.ts';
 
-/** What is kept for watches and reads of the past; the leader compacts when there are twice as many revisions, or twice as many bytes. */
+/** History kept for watches and past reads. The leader compacts when either the revisions or the bytes reach twice this. */
 const HISTORY_REVISIONS = 10_000;
 const HISTORY_BYTES = 8 * 1024 * 1024;
 
-/** A read of the state, as it goes through a replica. */
+/** A read request as passed to the replica. */
 export interface RangeQuery {
   range: KeyRange;
   revision?: number | undefined;
@@ -21,19 +21,19 @@ export interface RangeQuery {
 }
 
 export interface GroupMachineOptions {
-  /** Tells the requests of this life of this member from all others; at most 60 characters. */
+  /** Client id for the leader's own requests, unique per member incarnation; at most 60 characters. */
   client: string;
 }
 
 /**
- * The coordination state as a Raft group keeps it, with what its leader does beside: it ends leases that were not renewed, and
- * forgets old history. It tells the time for nothing else, and what it decides goes through the log.
+ * Adapts the coordination state machine to a Raft group and adds the leader's duties: expiring leases and compacting history.
+ * Only these use the clock, and their decisions go through the log.
  */
 export class GroupMachine implements StateMachine, LeaderDuties {
   readonly state = new CoordinationMachine();
   readonly #client: string;
   readonly #lessor = new Lessor();
-  /** Leases that were granted or renewed since the leader looked last. */
+  /** Leases granted or renewed since the leader's last check. */
   readonly #renewed = new Set<string>();
   #sequence = 0;
 
@@ -80,7 +80,7 @@ export class GroupMachine implements StateMachine, LeaderDuties {
     this.#renewed.clear();
     const commands = this.#lessor.tick(nowMs).flatMap((leaseId): Command[] => {
       const lease = this.state.lease(leaseId);
-      // A renewal that stands in the log before it, and was not applied here yet, makes it void.
+      // `ifRenewals` cancels the revocation if a not yet applied renewal precedes it in the log.
       return lease === undefined ? [] : [{ type: 'lease-revoke', leaseId, ifRenewals: lease.renewals }];
     });
     const compactTo = this.#compactionDue();
@@ -109,7 +109,7 @@ export class GroupMachine implements StateMachine, LeaderDuties {
   }
 }
 
-/** The id as the replica knows it. */
+/** The request id as the string that the replica uses. */
 export function requestKey({ client, sequence }: RequestId): string {
   return `${client}#${sequence}`;
 }

@@ -28,7 +28,7 @@ import { type GroupMachine, requestKey } from './group-machine.ts';
 import { Watches } from './watches.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** Below what the state remembers of a client, for those of the leader's own. */
+/** Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
 const REQUESTS_MAX = 48;
 
 type ResultOf<T extends CommandResult['type']> = Extract<CommandResult, { type: T }>;
@@ -40,7 +40,7 @@ export interface RaftCoordinatorDeps {
   random: Random;
 }
 
-/** The driver on the site's own Raft group: what is asked here is agreed on by the gateways. */
+/** A Coordinator on the site's built-in Raft group. */
 export class RaftCoordinator extends TransactionWrites implements Coordinator {
   readonly #group: GroupNode;
   readonly #machine: GroupMachine;
@@ -48,7 +48,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
   readonly #window: RequestWindow;
   readonly #watches: Watches;
   readonly #client: string;
-  /** Changes that others have named, by their name; as many as the group has under way at most. */
+  /** In-flight changes with a caller-supplied request id, by that id. Bounded by the group's request limit. */
   readonly #underWay = new Map<string, Promise<unknown>>();
   readonly #closed = new AbortController();
   #seenRevision: number;
@@ -64,7 +64,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     this.#seenRevision = machine.state.revision;
     group.on('changed', (_index, change) => {
       const batch = change as WatchBatch;
-      // Not that of the state, which may be further already.
+      // Not the state's revision, which may already be ahead.
       this.#seenRevision = batch.revision;
       this.#watches.changed(batch);
     });
@@ -116,7 +116,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     { fromRevision, signal }: { fromRevision?: number; signal: AbortSignal },
   ): AsyncGenerator<WatchBatch> {
     if (signal.aborted) return;
-    // "After the call" is after everything that was acknowledged anywhere before it, which this member may not know yet.
+    // Start after every write acknowledged anywhere before this call. This member may lag, so use a linearizable read.
     const from = fromRevision ?? (await this.range({ key: ' ' })).revision + 1;
     yield* this.#watches.watch(range, from, signal);
   }
@@ -138,7 +138,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     };
   }
 
-  /** Ends the watches and the calls under way. The group belongs to whoever started it. */
+  /** Ends the watches and calls in flight. The caller still owns the group. */
   async close(): Promise<void> {
     this.#closed.abort();
     this.#watches.close();
@@ -166,7 +166,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     });
   }
 
-  /** A change that is asked for again while it is under way here gets the answer of the first. */
+  /** A duplicate of an in-flight change shares its result. */
   async #proposeFor(id: RequestId, command: Command, timeoutMs: number): Promise<unknown> {
     const key = requestKey(id);
     const underWay = this.#underWay.get(key);
@@ -180,7 +180,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     }
   }
 
-  /** Carries a call out, unless the caller has given up already or this is closed; one under way ends for the caller by either. */
+  /** Runs the call unless the signal is aborted or this is closed. Either also rejects a call in flight. */
   async #unlessAborted<T>(what: string, signal: AbortSignal | undefined, call: () => Promise<T>): Promise<T> {
     const ended = signal === undefined ? this.#closed.signal : AbortSignal.any([signal, this.#closed.signal]);
     if (ended.aborted) {

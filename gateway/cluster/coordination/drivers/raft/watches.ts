@@ -2,7 +2,7 @@ import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { WatchHub } from '../../state/index.ts';
 import type { KeyRange, WatchBatch } from '../../types.ts';
 
-/** Watchers of one member that wait to be woken. */
+/** One member's watches, woken when the state changes. */
 export class Watches {
   readonly #hub: WatchHub;
   readonly #wakers = new Map<string, () => void>();
@@ -17,7 +17,7 @@ export class Watches {
     for (const id of this.#hub.publish(batch)) this.#wakers.get(id)?.();
   }
 
-  /** The state was replaced by a newer one. */
+  /** Call when a snapshot has replaced the state. */
   replaced(previousRevision: number): void {
     for (const id of this.#hub.replaced(previousRevision)) this.#wakers.get(id)?.();
   }
