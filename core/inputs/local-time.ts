@@ -1,17 +1,25 @@
+import { parseTimestamp, READING_LIMITS } from '../protocol/index.ts';
+
 const ZONELESS = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?$/;
-const ZONE_STEP_MS = 30 * 60_000;
-const ZONE_OFFSET_MS_MAX = 14 * 3_600_000;
+const HOUR_MS = 3_600_000;
+/** The offsets in use that are not whole hours. */
+const ODD_OFFSETS_H = [-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75];
 const LATENCY_MS_MAX = 10_000;
 
 /**
  * Tasmota and rtl_433 publish at once, in a zone that is often not the site's: UTC+1 all year, or a container's UTC. A local time
- * that is the receive time in some zone is read in that zone. Any other value is returned as it is.
+ * that is the receive time in some zone is read in that zone. If it is a few minutes off in a zone other than the site's, the clock
+ * is wrong and the receive time applies. Any other value is returned as it is.
  */
 export function resolveLocalTime(time: unknown, receivedMs: number): unknown {
   if (typeof time !== 'string' || !ZONELESS.test(time)) return time;
   // biome-ignore lint/style/noRestrictedGlobals: parses a timestamp, and reads no clock
   const localMs = Date.parse(`${time.replace(' ', 'T')}Z`);
-  const offsetMs = Math.round((localMs - receivedMs) / ZONE_STEP_MS) * ZONE_STEP_MS;
-  const utcMs = localMs - offsetMs;
-  return Math.abs(offsetMs) <= ZONE_OFFSET_MS_MAX && Math.abs(utcMs - receivedMs) <= LATENCY_MS_MAX ? utcMs : time;
+  const offsetH = Math.round(((localMs - receivedMs) / HOUR_MS) * 4) / 4;
+  const isZone = Number.isInteger(offsetH) ? offsetH >= -12 && offsetH <= 14 : ODD_OFFSETS_H.includes(offsetH);
+  const utcMs = localMs - offsetH * HOUR_MS;
+  const errorMs = Math.abs(utcMs - receivedMs);
+  if (!isZone || errorMs > READING_LIMITS.futureMsMax) return time;
+  if (errorMs <= LATENCY_MS_MAX) return utcMs;
+  return (siteZone: string) => (parseTimestamp(time, siteZone, receivedMs) === utcMs ? utcMs : receivedMs);
 }

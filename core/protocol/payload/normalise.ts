@@ -145,7 +145,9 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
 /** Returns whether the value is a usable timestamp. An uptime or an unset clock is no issue: `tq` marks it. */
 function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
   if (raw === undefined || raw === null) return false;
-  const tsMs = parseTimestamp(raw, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
+  // A decoder whose choice depends on the site's zone gives a function of it.
+  const time: unknown = typeof raw === 'function' ? raw(timeZone) : raw;
+  const tsMs = parseTimestamp(time, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
   let problem: string;
   if (tsMs === undefined) problem = 'is neither Unix time nor ISO 8601';
   else if (tsMs < UNSET_CLOCK_END_MS) return false;

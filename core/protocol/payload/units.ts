@@ -15,7 +15,7 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
   [['W w', 1], ['mW', 1e-3], ['kW', 1e3], ['MW', 1e6]],
   [['kW.h kWh', 1], ['W.h Wh', 1e-3], ['MWh', 1e3], ['W.min Wmin', 1 / 6e4], ['J Ws', 1 / 3.6e6]],
   [['Hz 1/s', 1], ['kHz', 1e3], ['MHz', 1e6], ['/min 1/min rpm RPM', 1 / 60]],
-  [['s sec', 1], ['ms', 1e-3], ['min', 60], ['h', 3_600], ['d', 86_400]],
+  [['s sec seconds', 1], ['ms', 1e-3], ['min minutes', 60], ['h hours Hours', 3_600], ['d', 86_400]],
   [['dB[mW] dBm dB', 1], ['dBW', 1, 30]],
   [['m/s', 1], ['km/h', 1 / 3.6], ['mph mi/h', 0.44704], ['kn', 1852 / 3_600]],
   [['m', 1], ['mm', 1e-3], ['cm', 0.01], ['km', 1e3], ['in', 0.0254], ['ft', 0.3048]],
