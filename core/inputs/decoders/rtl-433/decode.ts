@@ -1,4 +1,5 @@
-import { parsePayload, parseValue } from '../../../protocol/index.ts';
+import { LatticeError } from '../../../errors/index.ts';
+import { isObject, parsePayload, parseValue } from '../../../protocol/index.ts';
 import { asText, type JsonObject, joinLevels, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, leavesOf, quantities, reportOf } from '../../fields.ts';
 import { resolveLocalTime } from '../../local-time.ts';
@@ -37,23 +38,36 @@ const IDENTITY = ['type', 'model', 'subtype', 'channel', 'id'];
 const OMITTED = new Set([...IDENTITY, 'time', 'mic', 'protocol', 'mod']);
 /** By default, each event is followed by one message for each of its fields. */
 const REPEAT_WINDOW_MS = 5_000;
+/** The messages of several receivers may be interleaved. */
+const EVENTS_MAX = 16;
 
+type Heard = [receivedMs: number, levels: string[], values: JsonObject];
+
+/** `events=` and `devices=` take any pattern, so the payload shows which of them a message is from. */
 export function decodeRtl433({ path, payload, receivedMs, recent }: RoutedMessage): Report[] {
-  if (path.startsWith('events')) {
-    const event = parseObject(payload);
-    const reports = rtl433Reports(event, receivedMs);
-    const leaves = leavesOf(event).map(({ source, value }) => [source, parseValue(value)]);
-    for (const { device } of reports) recent.set(device, [receivedMs, Object.fromEntries(leaves)]);
-    return reports;
+  const value = /^(?:[^/]+\/)?events(?:\/|$)/.test(path) ? parseObject(payload) : parsePayload(payload);
+  const events = (recent.get<Heard[]>('events') ?? []).filter(([ms]) => Math.abs(receivedMs - ms) < REPEAT_WINDOW_MS);
+  if (isObject(value)) {
+    const leaves = leavesOf(value).map((leaf) => [leaf.source, parseValue(leaf.value)]);
+    recent.set('events', [
+      ...events.slice(1 - EVENTS_MAX),
+      [receivedMs, identityOf(value), Object.fromEntries(leaves)],
+    ]);
+    return rtl433Reports(value, receivedMs);
   }
-  const levels = path.split('/').slice(1);
+  const levels = path.replace(/^(?:[^/]+\/)?devices\//, '').split('/');
   const source = levels.pop() as string;
   if (OMITTED.has(source)) return [];
-  const device = joinLevels(levels);
-  const value = parsePayload(payload);
-  const [eventMs, event] = recent.get<[number, JsonObject]>(device) ?? [0, {}];
-  if (Math.abs(receivedMs - eventMs) < REPEAT_WINDOW_MS && isSame(event[source], parseValue(value))) return [];
-  return reportOf({ device }, [mapField({ source, value })]);
+  const isRepeat = ([, identity, event]: Heard): boolean =>
+    isSame(event[source], parseValue(value)) && (levels.length === 0 || identity.includes(levels.at(-1) as string));
+  if (events.some(isRepeat)) return [];
+  if (levels.length === 0) throw new LatticeError('READING_SCHEMA', 'The topic names no sensor: add [/model][/id].');
+  return reportOf({ device: joinLevels(levels) }, [mapField({ source, value })]);
+}
+
+/** rtl_433 replaces these characters in topics. */
+function identityOf(event: JsonObject): string[] {
+  return IDENTITY.flatMap((key) => asText(event[key])?.replace(/[^-.A-Za-z\d]/g, '_') ?? []);
 }
 
 /** The two outputs round differently. */
@@ -65,13 +79,11 @@ function isSame(one: unknown, other: unknown): boolean {
 export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
   const model = asText(event['model']);
   if (model === undefined) return [];
-  // rtl_433 replaces these characters in topics.
-  const levels = IDENTITY.flatMap((key) => asText(event[key])?.replace(/[^-.A-Za-z\d]/g, '_') ?? []);
   const fields = leavesOf(event).filter(({ source }) => !OMITTED.has(source));
   const time = resolveLocalTime(event['time'], receivedMs);
   // For a doorbell or a motion sensor, the transmission itself is the reading.
   const readings = fields.length === 0 ? [{ source: 'event', value: 1 }] : fields.map(mapField);
-  return reportOf({ device: joinLevels(levels), time, meta: { model } }, readings);
+  return reportOf({ device: joinLevels(identityOf(event)), time, meta: { model } }, readings);
 }
 
 function mapField(field: Field): Field {
