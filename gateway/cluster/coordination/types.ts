@@ -1,19 +1,19 @@
 /*
- * The port through which the mesh agrees: a small linearizable store with leases, transactions and watches. Our own Raft
- * group, etcd and the fake of the tests stand behind it, held to one contract suite. The words are etcd's.
+ * The coordination interface: a small linearizable KV store with leases, transactions and watches, in etcd's terms. Built-in
+ * Raft, etcd and the test fake implement it and share one contract test suite.
  */
 
 /** A key with its value, as of some revision. */
 export interface KeyValue {
   key: string;
   value: string;
-  /** Revision of the store at which the key was created; it names one life of the key. */
+  /** The revision at which the key was created. It changes if the key is deleted and recreated. */
   createRevision: number;
   /** Revision of the last change. */
   modRevision: number;
   /** 1 at creation, one more with each change. */
   version: number;
-  /** The lease that the key goes with; '' when it stays. */
+  /** The attached lease, or '' for none. */
   leaseId: string;
 }
 
@@ -21,9 +21,8 @@ export interface KeyValue {
 export type KeyRange = { key: string } | { prefix: string } | { from: string; to: string };
 
 /**
- * What a transaction looks at: a field of a key against a value. A key that is not there has version, createRevision and
- * modRevision 0 and leaseId ''; a comparison of its value never holds, not even with ''. Values are ordered by their UTF-8
- * bytes; ids of leases have no order.
+ * A transaction's condition on one field of a key. A missing key has version, createRevision and modRevision 0 and leaseId ''; a
+ * comparison of its value always fails, even with ''. Values are ordered by their UTF-8 bytes; lease ids are unordered.
  */
 export type Compare =
   | { key: string; target: 'version' | 'createRevision' | 'modRevision'; op: CompareOp; value: number }
@@ -43,8 +42,8 @@ export type OperationResult =
   | { op: 'get'; keyValues: KeyValue[]; hasMore: boolean };
 
 /**
- * All comparisons hold: `success` is carried out, else `failure`; in order, at one revision, as a whole or not at all. A key is
- * changed at most once in a branch: two puts of one key, or a put into a range that is deleted, are COORDINATION_REJECTED.
+ * Runs `success` if all comparisons hold, otherwise `failure`: in order, atomically, at one revision. A branch may change a key
+ * only once; two puts of one key, or a put into a deleted range, are COORDINATION_REJECTED.
  */
 export interface Transaction {
   compare: Compare[];
@@ -54,14 +53,14 @@ export interface Transaction {
 
 export interface TransactionResult {
   succeeded: boolean;
-  /** Of the store, after the transaction. */
+  /** The store's revision after the transaction. */
   revision: number;
   results: OperationResult[];
 }
 
 export interface Lease {
   id: string;
-  /** As granted: at least what was asked for (etcd takes whole seconds, and no less than 1.5 of its election time-outs). */
+  /** The granted TTL, at least the requested one (etcd uses whole seconds, and at least 1.5 election timeouts). */
   ttlMs: number;
 }
 
@@ -69,26 +68,26 @@ export type WatchEvent =
   | { type: 'put'; keyValue: KeyValue; previous?: KeyValue }
   | { type: 'delete'; key: string; revision: number; previous?: KeyValue };
 
-/** The changes of one revision, whole, in order. */
+/** All changes of one revision, in order. */
 export interface WatchBatch {
   revision: number;
   events: WatchEvent[];
 }
 
 /**
- * `linearizable` sees every write that had been acknowledged anywhere when the read began. `lease` is as good while no clock
- * runs wrong by more than the drift that is allowed for, and costs no round-trip. `serializable` is what this member knows, maybe old.
+ * `linearizable` sees every write acknowledged before the read began. `lease` does too, without a round trip, as long as clock
+ * drift stays within the allowance. `serializable` reads this member's local state, which may be stale.
  */
 export type Consistency = 'linearizable' | 'lease' | 'serializable';
 
 export interface CallOptions {
-  /** Milliseconds until the call is given up with COORDINATION_TIMEOUT: then it may or may not have taken effect. Default 5,000. */
+  /** Time until the call fails with COORDINATION_TIMEOUT, in which case it may or may not have taken effect. Default 5,000. */
   timeoutMs?: number;
-  /** Gives the call up as the time-out does; a call that has not been sent yet ends with COORDINATION_UNAVAILABLE. */
+  /** Aborts the call like a timeout. A call that was not sent yet fails with COORDINATION_UNAVAILABLE. */
   signal?: AbortSignal;
   /**
-   * Names a change that is passed on for another, so that it is carried out once however often, and at whichever gateway, it is asked
-   * for. The client counts from 1, and has no more than 48 under way. Our own group alone knows it: other stores pass over it.
+   * Idempotency key of a forwarded change, which is then applied once however often, and at whichever gateway, it is retried. A
+   * client counts from 1 and has at most 48 in flight. Only built-in Raft supports it; other drivers ignore it.
    */
   requestId?: { client: string; sequence: number };
 }
@@ -98,52 +97,51 @@ export interface ReadOptions extends CallOptions {
   consistency?: Consistency;
   /** As of this revision; default the newest. Rejects with REVISION_COMPACTED or REVISION_IN_FUTURE. */
   revision?: number;
-  /** At most so many keys. */
+  /** Maximum number of keys. */
   limit?: number;
 }
 
 export interface CoordinatorStatus {
   driver: string;
-  /** Name of the leader as this member knows it; undefined while there is none. */
+  /** The leader's name, as far as this member knows it. */
   leader?: string;
   term: number;
   revision: number;
-  /** Left out by a store that does not tell (etcd). */
+  /** Absent for etcd, which does not report it. */
   compactedRevision?: number;
   members: { name: string; role: 'voter' | 'learner' }[];
 }
 
 /**
- * Calls reject with a LatticeError: COORDINATION_UNAVAILABLE (no majority can be reached; nothing was changed),
- * COORDINATION_TIMEOUT (it may have been changed), LEASE_NOT_FOUND, REVISION_COMPACTED, REVISION_IN_FUTURE,
- * COORDINATION_REJECTED (too large, malformed: asking again will not help).
+ * Calls reject with a LatticeError: COORDINATION_UNAVAILABLE (no majority is reachable; nothing changed), COORDINATION_TIMEOUT
+ * (the change may have been applied), LEASE_NOT_FOUND, REVISION_COMPACTED, REVISION_IN_FUTURE, or COORDINATION_REJECTED (too
+ * large or malformed; retrying will not help).
  */
 export interface Coordinator {
   get(key: string, options?: ReadOptions): Promise<KeyValue | undefined>;
-  /** In the order of keys. */
+  /** Returns keys in order. */
   range(range: KeyRange, options?: ReadOptions): Promise<{ keyValues: KeyValue[]; revision: number; hasMore: boolean }>;
   put(key: string, value: string, options?: CallOptions & { leaseId?: string }): Promise<{ revision: number }>;
   delete(range: KeyRange, options?: CallOptions): Promise<{ revision: number; deleted: number }>;
   transaction(transaction: Transaction, options?: CallOptions): Promise<TransactionResult>;
 
-  /** A lease that ends ttlMs (1,000 or more) after its last renewal, and its keys with it. */
+  /** Grants a lease that expires, deleting its keys, ttlMs (1,000 or more) after its last renewal. */
   grantLease(ttlMs: number, options?: CallOptions): Promise<Lease>;
-  /** Renews; resolves with the time to live. Rejects with LEASE_NOT_FOUND when it has ended. */
+  /** Renews a lease. Rejects with LEASE_NOT_FOUND if it has expired or was revoked. */
   keepAlive(leaseId: string, options?: CallOptions): Promise<Lease>;
-  /** Ends it, and deletes its keys, at one revision. */
+  /** Ends the lease and deletes its keys in one revision. */
   revokeLease(leaseId: string, options?: CallOptions): Promise<void>;
 
   /**
-   * Changes from a revision on, in order, each revision once, over changes of leader and connection. Without fromRevision it
-   * begins at some moment after the iteration has: to miss nothing, read first and watch from the revision of the answer plus
-   * one. Ends when the signal aborts; throws REVISION_COMPACTED when what it should begin with is gone, and
-   * COORDINATION_UNAVAILABLE when the coordinator is closed.
+   * Streams changes in order, each revision once, across leader changes and reconnects. Without fromRevision it starts at some
+   * point after iteration begins; to miss nothing, read first and watch from that read's revision plus one. Ends when the signal
+   * aborts. Throws REVISION_COMPACTED if the start revision is gone, and COORDINATION_UNAVAILABLE when the coordinator is closed.
    */
   watch(range: KeyRange, options: { fromRevision?: number; signal: AbortSignal }): AsyncIterable<WatchBatch>;
 
   /**
-   * Forgets the history below the revision: reads and watches from there reject with REVISION_COMPACTED, as does a second
-   * compaction at or below it; a revision that has not been reached, with REVISION_IN_FUTURE.
+   * Drops the history below the revision. Earlier reads and watches then reject with REVISION_COMPACTED, as does another
+   * compaction at or below it. Rejects with REVISION_IN_FUTURE for a revision not yet reached.
    */
   compact(revision: number, options?: CallOptions): Promise<void>;
   status(): Promise<CoordinatorStatus>;

@@ -8,17 +8,17 @@ export interface CheckpointerOptions {
   store: StateStore;
   log: Logger;
   counters: Pick<SharedStateCounters, 'persistFailures' | 'checkpoints'>;
-  /** What is on the disk. */
+  /** The version that is on disk. */
   durable: () => VersionVector;
-  /** Resolves when all that is known by now is on the disk. */
+  /** Resolves once all current writes are on disk. */
   flushed: () => Promise<void>;
 }
 
-/** Keeps a state on its disk: what is new in the log, and a checkpoint in place of the log when that is long. */
+/** Persists a state: appends deltas to the log, and replaces a long log with a checkpoint. */
 export class Checkpointer {
   readonly #options: CheckpointerOptions;
   #isDiskFailing = false;
-  /** The replica has a new name, which the log does not tell. */
+  /** The replica was renamed. Only a checkpoint records the name. */
   #hasNewName = false;
 
   constructor(options: CheckpointerOptions) {
@@ -29,7 +29,7 @@ export class Checkpointer {
     this.#hasNewName = true;
   }
 
-  /** Whether the disk has taken it. */
+  /** Appends the delta and returns whether that succeeded. */
   async keep(delta: Delta): Promise<boolean> {
     const { store, log, counters } = this.#options;
     try {
@@ -51,7 +51,7 @@ export class Checkpointer {
 
   checkpointWhenDue(): void {
     const { store } = this.#options;
-    // One that is under way may have begun in the old name.
+    // A checkpoint in progress may have the old name, so keep #hasNewName set until it ends.
     if (store.isCheckpointing || !(this.#hasNewName || store.isLogLong)) return;
     this.#hasNewName = false;
     void this.checkpoint();

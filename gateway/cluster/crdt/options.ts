@@ -4,9 +4,9 @@ import type { Clock, HlcClock } from '../../../core/time/index.ts';
 import type { ReplicaId } from './core/index.ts';
 import type { SyncMessage, SyncRefusal } from './sync/index.ts';
 
-/** How the messages of replicas reach each other. */
+/** Carries sync messages between replicas. */
 export interface SyncLink {
-  /** Never waits; what it cannot send is lost, and asked for again. */
+  /** Never blocks. Unsendable messages are dropped, and the peer requests them again. */
   send(to: string, message: SyncMessage): void;
 }
 
@@ -22,14 +22,14 @@ export interface SharedStateOptions {
   link: SyncLink;
   /** Part of the state on disk is lost; other replicas may have it. */
   onDamage?: () => Promise<void>;
-  /** Lets writers that defer their writes make them before a backup. */
+  /** Lets writers flush deferred writes before a backup. */
   beforeExport?: () => void;
-  /** Between two writes to the disk, and so between two pushes, in ms. */
+  /** Interval between disk writes, and therefore between pushes. */
   flushIntervalMs: number;
   pullIntervalMs: number;
-  /** Documents beyond which nothing new is taken here. */
+  /** Local writes are rejected if they would create more documents than this. */
   docsMax: number;
-  /** Names of the gateways of the site that are agreed on, and of the other sites; by these a new replica is let in. */
+  /** Whether a new replica is accepted, because it belongs to a member gateway or a known remote site. */
   isAgreed: (replica: ReplicaId) => boolean;
 }
 

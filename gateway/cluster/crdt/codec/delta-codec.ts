@@ -11,15 +11,15 @@ import { readValue, UNKNOWN_VALUE_KIND, unzigzag, writeValue, zigzag } from './v
 import { readReplica, readVector, writeVector } from './vector-codec.ts';
 
 /*
- * A delta in bytes: its vectors, the names, and then each field of all entries in a column of its own. Entries stand in the order of
- * (replica, counter), so counters and stamps are small differences, and documents are numbered as they first appear. The same delta has the
- * same bytes with everybody, and so has the same state, which is a delta from nothing.
+ * Binary encoding of a delta: its vectors, the names, and then one column per entry field. Entries are sorted by (replica,
+ * counter), so counters and timestamps encode as small differences, and documents are numbered by first appearance. The encoding
+ * is deterministic, also for a whole state, which is a delta from the empty vector.
  */
 
 const VERSION = 1;
 const ENTRIES_MAX = 4_000_000;
 
-/** Docs, leaves and replicas by name, numbered as they appear. */
+/** Numbers document, leaf and replica names by first appearance. */
 class Numbering {
   readonly names: string[] = [];
   readonly #numbers = new Map<string, number>();
@@ -46,7 +46,7 @@ export function unknownDeltaFormat(bytes: Buffer): string | undefined {
   return unknownVersion(bytes[0], [VERSION]);
 }
 
-/** Rejects what is malformed, or says what a replica could not say, with STATE_DELTA_INVALID. */
+/** Throws STATE_DELTA_INVALID for a malformed or inconsistent delta. */
 export function decodeDelta(bytes: Buffer): Delta {
   const reader = new ByteReader(bytes, fault);
   if (reader.byte() !== VERSION) throw fault('Unsupported format version.');
@@ -199,7 +199,7 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
 
 const NONE: readonly Dot[] = [];
 
-/** Of the few entries that have the field: by how far each lies behind the last, and the field. */
+/** Writes a field that few entries have, as pairs of the gap since the previous such entry and the value. */
 function writeSparse(
   writer: ByteWriter,
   entries: readonly DeltaEntry[],

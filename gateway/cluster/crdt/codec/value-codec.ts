@@ -1,7 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import type { StateValue } from '../core/path.ts';
 
-/** Bytes of one value. */
 export const VALUE_BYTES_MAX = 64 * 1024;
 
 const TAGS = {
@@ -21,7 +20,7 @@ const TAGS = {
 const DECIMALS_MAX = 4;
 const WHOLE_MAX = 2 ** 50;
 
-/** Writes a value and returns its tag, which stands elsewhere: tags of many values together are compressed to nearly nothing. */
+/** Writes a value and returns its tag. Tags are stored in their own column, which compresses to almost nothing. */
 export function writeValue(writer: ByteWriter, value: StateValue | undefined): number {
   switch (typeof value) {
     case 'undefined':
@@ -44,7 +43,7 @@ export function writeValue(writer: ByteWriter, value: StateValue | undefined): n
   }
 }
 
-/** How the fault for an unknown tag begins. */
+/** Prefix of the error message for an unknown tag. */
 export const UNKNOWN_VALUE_KIND = 'A value of the kind';
 
 export function readValue(reader: ByteReader, tag: number, fault: (detail: string) => Error): StateValue | undefined {
@@ -64,7 +63,7 @@ export function readValue(reader: ByteReader, tag: number, fault: (detail: strin
     case TAGS.text:
       return reader.text(VALUE_BYTES_MAX);
     case TAGS.bytes:
-      // The message that it stands in is not to be kept for it.
+      // Copy, so that the value does not keep the whole message in memory.
       return Uint8Array.from(reader.sized(VALUE_BYTES_MAX));
     case TAGS.json:
       return readJson(reader, fault);
@@ -76,7 +75,7 @@ export function readValue(reader: ByteReader, tag: number, fault: (detail: strin
   }
 }
 
-/** Whether values of numbers that are not finite, or of functions, may stand in the state: they may not. */
+/** False for non-finite numbers and oversized values. */
 export function isStorable(value: StateValue): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (typeof value === 'string') return Buffer.byteLength(value) <= VALUE_BYTES_MAX;
@@ -94,7 +93,7 @@ export function unzigzag(value: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
 }
 
-/** What sensors say has few decimals, and takes two or three bytes so in place of eight. */
+/** Sensor values have few decimals, so a scaled varint takes two or three bytes instead of eight. */
 function writeNumber(writer: ByteWriter, value: number): number {
   if (Number.isInteger(value) && Math.abs(value) < WHOLE_MAX && !Object.is(value, -0)) {
     writer.varint(zigzag(value));

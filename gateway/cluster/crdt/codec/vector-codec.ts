@@ -3,7 +3,7 @@ import { byReplica, type ReplicaId, type VersionVector } from '../core/version-v
 
 export const REPLICAS_MAX = 4_096;
 const REPLICA_BYTES_MAX = 192;
-/** `site/gateway~life`. */
+/** `site/gateway~incarnation`. */
 const REPLICA = /^[A-Za-z0-9._-]{1,64}\/[A-Za-z0-9._-]{1,64}~[A-Za-z0-9]{1,32}$/;
 
 export function isReplicaId(text: string): boolean {
@@ -17,7 +17,7 @@ export function writeVector(writer: ByteWriter, vector: VersionVector): void {
   });
 }
 
-/** In order, each replica once. */
+/** Requires sorted, unique replica ids. */
 export function readVector(reader: ByteReader, fault: (detail: string) => Error): Map<ReplicaId, number> {
   const vector = new Map<ReplicaId, number>();
   const count = reader.varint(REPLICAS_MAX);

@@ -7,16 +7,14 @@ import { bucketOfDoc } from './live-digest.ts';
 import { keepsSiblings } from './path.ts';
 import { covers, type VersionVector } from './version-vector.ts';
 
-/*
- * What replicas bring each other by the buckets of the digest, where version vectors do not tell what one lacks.
- */
+/* The entries of one digest bucket. Replicas exchange buckets when version vectors cannot show what is missing. */
 
 export interface Bucket {
   bucket: number;
   entries: readonly DeltaEntry[];
 }
 
-/** What a sender, who knows `to`, has: in some buckets all, and in the others what is new since `from`. */
+/** A repair from a sender at version `to`: the full content of some buckets, and for the others the entries since `from`. */
 export interface BucketsDelta {
   from: VersionVector;
   to: VersionVector;
@@ -25,7 +23,7 @@ export interface BucketsDelta {
   news: readonly DeltaEntry[];
 }
 
-/** All that stands in these buckets, removals included. */
+/** All entries in these buckets, including tombstones. */
 export function bucketsOf(entries: Entries, wanted: ReadonlySet<number>): Bucket[] {
   const found = new Map<number, DeltaEntry[]>([...wanted].map((bucket) => [bucket, []]));
   for (const doc of entries.documents.all()) {
@@ -36,7 +34,7 @@ export function bucketsOf(entries: Entries, wanted: ReadonlySet<number>): Bucket
   return [...found].map(([bucket, standing]) => ({ bucket, entries: standing }));
 }
 
-/** Of the entries here in the sender's buckets those go that it has known and has no more. */
+/** Joins the sender's buckets. Local entries in them that the sender has seen but no longer has are dropped. */
 export function joinBuckets(entries: Entries, { to, buckets, news }: BucketsDelta): void {
   const theirs = new Set(buckets.flatMap((bucket) => bucket.entries.map(dotName)));
   inBuckets(entries, buckets, (doc, leaf) =>
@@ -45,7 +43,7 @@ export function joinBuckets(entries: Entries, { to, buckets, news }: BucketsDelt
   for (const entry of inOrder([...buckets, { entries: news }])) joinEntry(entries, entry, to);
 }
 
-/** Puts in what a sender has in some buckets and is not here, although it is known here. Nothing is dropped. */
+/** Inserts the sender's entries that our vector covers but that are missing here. Drops nothing. */
 export function mendBuckets(entries: Entries, buckets: readonly Bucket[]): void {
   const own = new Set<string>();
   inBuckets(entries, buckets, (doc, leaf) => {
@@ -67,7 +65,7 @@ function inBuckets(entries: Entries, buckets: readonly Bucket[], visit: (doc: Do
   }
 }
 
-/** The writes of each replica in their order. */
+/** Sorts by counter, so that each replica's writes are in order. */
 function inOrder(buckets: readonly Pick<Bucket, 'entries'>[]): DeltaEntry[] {
   return buckets.flatMap(({ entries }) => entries).sort((one, other) => one.counter - other.counter);
 }

@@ -3,30 +3,30 @@ import type { Floor } from './floor.ts';
 import { keepsSiblings, type Place, type StateValue } from './path.ts';
 import type { Dot, VersionVector } from './version-vector.ts';
 
-/** One write, as it travels. */
+/** One write in a delta. */
 export interface DeltaEntry extends Place, Dot {
   stampMs: number;
-  /** Above the stamp in the order of writes; mostly 0. */
+  /** Takes precedence over stampMs when ordering writes; usually 0. */
   epoch: number;
-  /** Undefined is a removal. */
+  /** Undefined marks a tombstone. */
   value: StateValue | undefined;
-  /** The other writes that stand at this leaf with the sender. Whoever has more of what the sender knew may drop it. */
+  /** The sender's concurrent values at this leaf. The receiver may drop any other value that the sender has seen. */
   beside: readonly Dot[];
 }
 
 /**
- * What a replica knew at `to` and did not know, or had not told, at `from`: whoever knows `from` may join it and knows `to` then. Almeida,
- * Shoker, Baquero 2018, "Delta state replicated data types", algorithm 2, with the causal condition of its section 7.
+ * The changes between versions `from` and `to`. A replica that covers `from` may join it and then covers `to`. Almeida, Shoker,
+ * Baquero 2018, "Delta state replicated data types", algorithm 2, with the causal condition of its section 7.
  */
 export interface Delta {
   from: VersionVector;
   to: VersionVector;
   /**
-   * The sender has dropped removals up to here, so that they are not among the entries. Who knows some of this and not all might keep what they
-   * have removed. Nothing when `from` covers it.
+   * The sender has pruned tombstones up to here, so they are not among the entries. A receiver that covers only part of the floor
+   * might keep removed values. Empty when `from` covers it.
    */
   floor: Floor;
-  /** In the order of (replica, counter). */
+  /** Sorted by (replica, counter). */
   entries: readonly DeltaEntry[];
 }
 
@@ -34,7 +34,7 @@ const NONE: readonly Dot[] = [];
 
 export function deltaEntry(entry: Entry): DeltaEntry {
   const { doc, leaf, history, counter, stampMs, epoch, value } = entry;
-  // One object and no spread: there may be a hundred thousand of them at once.
+  // A plain literal without spread, for speed: there may be a hundred thousand at once.
   return {
     collection: doc.collection,
     key: doc.key,
@@ -55,7 +55,7 @@ function besides(entry: Entry): readonly Dot[] {
   for (let at = first; at !== undefined; at = at.sibling) {
     if (at !== entry) dots.push({ replica: at.replica, counter: at.counter });
   }
-  // The chain stands in the order of arrival, which is not the same with everybody.
+  // Sort, because the chain is in arrival order, which differs between replicas.
   return dots.sort(byDot);
 }
 

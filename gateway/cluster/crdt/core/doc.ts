@@ -1,14 +1,14 @@
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { Entry } from './entry.ts';
 
-/** Up to so many leaves are found faster by looking at each. */
+/** Up to this many leaves, a linear search is faster than a Map. */
 const LIST_MAX = 16;
 
-/** A document: its leaves by name, each the first of the entries that stand side by side. */
+/** A document: its leaves by name, each pointing to the first of its concurrent entries. */
 export class Doc {
   readonly collection: string;
   readonly key: string;
-  /** Of its place; entries are hashed with every change. */
+  /** Hash of collection and key, cached because every change needs it. */
   readonly hash: number;
   #list: Entry[] | undefined = [];
   #map: Map<string, Entry> | undefined;

@@ -1,12 +1,12 @@
 import { Doc } from './doc.ts';
 
-/** Names beyond these are kept with each entry. */
+/** Further names are not interned. */
 const SHARED_NAMES_MAX = 65_536;
 
 /** The documents of a state, by collection and key. */
 export class Documents {
   readonly #collections = new Map<string, Map<string, Doc>>();
-  /** One string for each name of a leaf or a collection, which a million entries share. */
+  /** Interned leaf and collection names, shared by up to a million entries. */
   readonly #names = new Map<string, string>();
   #size = 0;
 

@@ -6,10 +6,10 @@ import { LiveDigest } from './live-digest.ts';
 import { keepsSiblings, type Place } from './path.ts';
 import type { ReplicaId, VersionVector } from './version-vector.ts';
 
-/** Told of each place whose entries have changed, by a write here or by a join. */
+/** Called for each place changed by a local write or a join. */
 export type ChangeListener = (place: Place) => void;
 
-/** The entries of a state by place, by the replica that wrote them, as sums of a hash tree, and the removals among them: always all of these agree. */
+/** A state's entries, with indexes that are kept consistent: by place, by writing replica, the hash tree, and the set of tombstones. */
 export class Entries {
   readonly digest = new LiveDigest();
   readonly documents = new Documents();
@@ -17,7 +17,7 @@ export class Entries {
   readonly listeners = new Set<ChangeListener>();
   readonly #histories = new Map<ReplicaId, History>();
   size = 0;
-  /** The greatest stamp of a last-writer leaf, so far; the others are ordered by none. */
+  /** The greatest timestamp seen at a last-writer leaf. Other leaves are not ordered by timestamp. */
   newestMs = 0;
 
   history(replica: ReplicaId): History {
@@ -29,7 +29,7 @@ export class Entries {
     return history;
   }
 
-  /** How many writes of each replica are known. A copy. */
+  /** A copy of the version vector. */
   vector(): Map<ReplicaId, number> {
     const vector = new Map<ReplicaId, number>();
     for (const { replica, counter } of this.#histories.values()) if (counter > 0) vector.set(replica, counter);
@@ -45,7 +45,7 @@ export class Entries {
     return true;
   }
 
-  /** All writes up to there are known from now on. */
+  /** Advances the version vector to cover `to`. */
   advance(to: VersionVector): void {
     for (const [replica, counter] of to) {
       const history = this.history(replica);
@@ -53,7 +53,7 @@ export class Entries {
     }
   }
 
-  /** In place of an entry, or beside those that stand at its leaf. */
+  /** Inserts an entry in place of `replaced`, or else as a sibling at its leaf. */
   insert(incoming: DeltaEntry, replaced: Entry | undefined): void {
     const { collection, key, counter, value } = incoming;
     if (replaced !== undefined) this.#forget(replaced);
@@ -67,7 +67,7 @@ export class Entries {
     this.#tell(incoming);
   }
 
-  /** In place of all that stands at its leaf. */
+  /** Replaces all entries at the entry's leaf. */
   overwrite(entry: Entry): void {
     const { doc, leaf } = entry;
     for (let at = doc.leaf(leaf); at !== undefined; at = at.sibling) this.#forget(at);
@@ -76,7 +76,7 @@ export class Entries {
     this.#tell({ collection: doc.collection, key: doc.key, leaf });
   }
 
-  /** Drops entries of a leaf, the leaf when none is left, and the document when it has no leaf any more. */
+  /** Drops matching entries from a leaf, and then the leaf and the document if they are empty. */
   dropFrom(doc: Doc, leaf: string, isDropped: (entry: Entry) => boolean): void {
     let first: Entry | undefined;
     let last: Entry | undefined;
@@ -97,7 +97,7 @@ export class Entries {
     if (doc.size === 0) this.documents.remove(doc);
   }
 
-  /** Nothing stands and nothing is known. */
+  /** Drops all entries and resets the version vector. */
   clear(): void {
     for (const doc of [...this.documents.all()]) {
       for (const { leaf } of [...doc.leaves()]) this.dropFrom(doc, leaf, () => true);

@@ -4,24 +4,23 @@ import type { StateValue } from './path.ts';
 import type { ReplicaId } from './version-vector.ts';
 
 /**
- * A value with the dot of the write that made it. Undefined stands for a removal, which is kept until everybody knows of it.
- * Entries of one leaf form a chain, those of one replica a list in the order of its writes; both are kept in the entries themselves, since
- * there may be a million of them.
+ * A value with the dot of its write. An undefined value is a tombstone, kept until every replica has seen it. Entries are linked
+ * by leaf and, in write order, by replica. The links are intrusive, since there may be a million entries.
  */
 export class Entry {
   readonly doc: Doc;
-  /** With its kind in front. */
+  /** Includes the kind prefix. */
   readonly leaf: string;
   readonly history: History;
   readonly counter: number;
-  /** By the hybrid logical clock. */
+  /** From the hybrid logical clock. */
   readonly stampMs: number;
-  /** Above the stamp in the order of writes: 0, but for what overwrote a stamp beyond belief. */
+  /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
   readonly epoch: number;
   readonly value: StateValue | undefined;
   /** The next concurrent value of this leaf. */
   sibling: Entry | undefined;
-  /** The neighbours among the entries of this replica that are still there. */
+  /** Links in the writing replica's list of current entries. */
   older: Entry | undefined;
   newer: Entry | undefined;
 
@@ -50,14 +49,14 @@ export class Entry {
 }
 
 /**
- * The writes of one replica whose values still stand, in order. What is newer than a given write is found at the end, in as many steps as
- * there are such values: overwritten ones are gone, so this does not grow with the time that a peer was away.
+ * One replica's current entries, in write order. Finding those after a given write takes one step per entry. Overwritten ones are
+ * gone, so the cost does not grow with the time that a peer was offline.
  */
 export class History {
   readonly replica: ReplicaId;
-  /** Of its name. */
+  /** Hash of the replica id. */
   readonly hash: number;
-  /** Number of its newest write that is known, whether its value still stands or not. */
+  /** Counter of the replica's newest known write, even if that was overwritten. */
   counter = 0;
   newest: Entry | undefined;
 
@@ -66,7 +65,7 @@ export class History {
     this.hash = fnv1a(replica);
   }
 
-  /** Mostly at the end; an older one finds its place. */
+  /** Inserts in counter order, usually at the end. */
   add(entry: Entry): void {
     let before = this.newest;
     while (before !== undefined && before.counter > entry.counter) before = before.older;
@@ -87,7 +86,7 @@ export class History {
     entry.newer = undefined;
   }
 
-  /** Those after that write, the oldest first. */
+  /** The entries after `counter`, oldest first. */
   since(counter: number): Entry[] {
     const entries: Entry[] = [];
     for (let at = this.newest; at !== undefined && at.counter > counter; at = at.older) entries.push(at);

@@ -1,15 +1,14 @@
 import { joinVectors, type VersionVector } from './version-vector.ts';
 
-/** The place of a write in the order of those at a last-writer leaf, before its replica decides. */
+/** Orders the writes at a last-writer leaf; the replica id breaks ties. */
 export interface Rank {
   epoch: number;
   stampMs: number;
 }
 
 /**
- * What a replica has dropped of removals. `vector` also covers all that these have removed, since who knows of a removal knows what it was made
- * after. The rank is the greatest among them: a write at a leaf where nothing stands has to be above it, since others may not have dropped the
- * removal yet.
+ * Summarises the tombstones that a replica has pruned. By causality, `vector` also covers the values that they removed. The rank
+ * is the greatest among them: a write to an empty leaf must exceed it, since other replicas may still have the tombstone.
  */
 export interface Floor extends Rank {
   vector: VersionVector;

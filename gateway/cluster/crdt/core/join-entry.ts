@@ -6,13 +6,13 @@ import { keepsSiblings } from './path.ts';
 import { covers, type Dot, type VersionVector } from './version-vector.ts';
 
 /**
- * Joins one write of a sender who knows `to` (Almeida et al. 2018, figure 3): of the entries at its leaf those stay that the sender has too or
- * has never known. At a last-writer leaf the greatest of these stays.
+ * Joins one write from a sender at version `to` (Almeida et al. 2018, figure 3). Entries at its leaf survive if the sender has
+ * them too or has never seen them. At a last-writer leaf, only the greatest survives.
  */
 export function joinEntry(entries: Entries, incoming: DeltaEntry, to: VersionVector): void {
   const history = entries.history(incoming.replica);
   const { collection, key, counter, beside } = incoming;
-  // Known already: it stands here, or was overwritten by what is here.
+  // Already seen: the write is either present or was overwritten.
   if (counter <= history.counter) return;
   const doc = entries.documents.get(collection, key);
   const first = doc?.leaf(incoming.leaf);

@@ -5,13 +5,13 @@ import type { Entry } from './entry.ts';
 /** Groups of buckets, and buckets in a group. */
 export const DIGEST_FANOUT = BucketSums.FANOUT;
 export const DIGEST_BUCKETS = DIGEST_FANOUT * DIGEST_FANOUT;
-/** Of a sum: two lanes of 32 bits. */
+/** A sum has two 32-bit lanes. */
 export const SUM_BYTES = 8;
 
 /**
- * A hash tree of two levels over the live entries, by which replicas find where they differ: documents fall into 64 x 64 buckets, a bucket
- * has the sum of its entries' hashes. A sum takes an entry back as easily as it takes it in, in any order. Removals are left out: of two
- * replicas that know the same, one may have dropped them already.
+ * A two-level hash tree over the live entries, which lets replicas find where they differ. Documents fall into 64 x 64 buckets,
+ * each holding the sum of its entries' hashes, so entries can be added and removed in any order. Tombstones are excluded, since
+ * one of two equal replicas may have pruned them already.
  */
 export class LiveDigest extends BucketSums {
   add(entry: Entry): void {

@@ -1,14 +1,14 @@
 /*
- * Where a value lies: a collection (`device`), in it a document (`north/thermo-1`), in it a leaf. The first character of a leaf's name
- * says which type it is of, so that no two replicas can take one leaf for two types:
+ * A value's location: a collection (`device`), a document in it (`north/thermo-1`), and a leaf in that. The first character of a
+ * leaf's name gives its CRDT type, so replicas cannot disagree on the type:
  *
- *   =  last-writer register    one value, that with the greatest (stamp, replica)
- *   ~  multi-value register    every value that no other has seen
- *   +  element of a set        there, unless everybody's adding of it was seen by its removal
- *   #  cell of a counter       written by one replica, which its name ends with
- *   %  cell of statistics      likewise
+ *   =  last-writer register    the value with the greatest (timestamp, replica)
+ *   ~  multi-value register    all concurrent values
+ *   +  set element             present unless a removal has observed every add
+ *   #  counter cell            written by one replica, whose id ends the name
+ *   %  statistics cell         likewise
  *
- * What follows is the path within the document, for maps within maps: segments parted by U+001F.
+ * The rest of the name is the path within the document, for nested maps, with segments separated by U+001F.
  */
 
 export const LEAF_KINDS = ['=', '~', '+', '#', '%'] as const;
@@ -16,7 +16,7 @@ export type LeafKind = (typeof LEAF_KINDS)[number];
 
 export const SEPARATOR = '\u001f';
 
-/** Bytes of UTF-8 of a collection's, a document's or a leaf's name. */
+/** Maximum UTF-8 size of a collection, document or leaf name. */
 export const NAME_BYTES_MAX = 512;
 
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
@@ -25,7 +25,7 @@ export type StateValue = Json | Uint8Array;
 export interface Place {
   collection: string;
   key: string;
-  /** With its kind in front. */
+  /** Includes the kind prefix. */
   leaf: string;
 }
 
@@ -43,7 +43,7 @@ export function pathOf(leaf: string): string[] {
   return leaf.slice(1).split(SEPARATOR);
 }
 
-/** Whether concurrent values stand side by side; of the other leaves there is one value at a time. */
+/** Whether the leaf keeps concurrent values. A last-writer leaf has only one. */
 export function keepsSiblings(leaf: string): boolean {
   return leaf.charCodeAt(0) !== LAST_WRITER;
 }

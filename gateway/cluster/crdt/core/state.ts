@@ -10,32 +10,32 @@ import { keepsSiblings, type Place, type StateValue } from './path.ts';
 import { areDisjoint, covers, dominates, meetVectors, type ReplicaId, type VersionVector } from './version-vector.ts';
 
 /*
- * The state of one replica: entries by place, and by the replica that wrote them.
+ * One replica's CRDT state: entries indexed by place and by writing replica.
  *
- * Causality is kept for the whole state and not for each value (Gonçalves, Almeida, Baquero, Fonte 2017, "DottedDB: anti-entropy without
- * Merkle trees, deletes without tombstones"): one version vector says which writes are known, and an entry carries nothing but its dot. A
- * write whose dot is known and whose entry is not there has been overwritten. So what a peer lacks is exactly the entries whose dots it does
- * not know, however often they were overwritten since, and there is no log of deltas that could be too short.
+ * Causality is tracked for the whole state, not per value (Gonçalves, Almeida, Baquero, Fonte 2017, "DottedDB: anti-entropy
+ * without Merkle trees, deletes without tombstones"). One version vector records the known writes, and an entry carries only its
+ * dot. A known dot without an entry was overwritten. So a peer lacks exactly the entries whose dots it does not know, and no
+ * delta log is needed.
  *
- * A join decides leaf by leaf (Almeida et al. 2018, figure 3): of the entries here, those stay that the sender has too or has never known;
- * of the sender's, those come in that are new here. At a last-writer leaf the greatest (epoch, stamp, replica) of these stays. A write is
- * greater than what it overwrites, so the two rules never contradict each other: its stamp is above theirs, or, where theirs lies beyond
- * belief, left by a clock that was wrong, its epoch is.
+ * A join works leaf by leaf (Almeida et al. 2018, figure 3). Local entries survive if the sender has them too or has never seen
+ * them, and the sender's unseen entries are added. At a last-writer leaf, only the greatest (epoch, timestamp, replica) survives.
+ * The two rules never conflict, because a write outranks what it overwrites: by timestamp or, if a wrong clock left one too far
+ * in the future, by epoch.
  */
 
-/** The least difference between two stamps of a hybrid logical clock. */
+/** Resolution of the hybrid logical clock. */
 const STAMP_TICK_MS = 1 / 1_024;
 
 export interface StateOptions {
   replica: ReplicaId;
-  /** A stamp of the node's hybrid logical clock, above all that it has given out or received. */
+  /** Returns a hybrid logical clock timestamp above all that the node has issued or received. */
   stampMs: () => number;
-  /** The greatest stamp that others would believe now. Default: any. */
+  /** The greatest timestamp that peers would accept now. Default: no limit. */
   believedMsMax?: () => number;
 }
 
 export class State {
-  /** Intervals suffice for a peer that knows all of this, and for one that knows nothing of it. */
+  /** Deltas suffice for a peer that covers all of the floor or none of it. */
   #floor = NO_FLOOR;
   readonly #stampMs: () => number;
   readonly #believedMsMax: () => number;
@@ -61,7 +61,7 @@ export class State {
     return { docs: documents.size, entries: size, removals: removals.size };
   }
 
-  /** What is known here. A copy. */
+  /** A copy of the version vector. */
   vector(): Map<ReplicaId, number> {
     return this.#entries.vector();
   }
@@ -71,7 +71,7 @@ export class State {
     return this.#entries.counterOf(replica);
   }
 
-  /** The greatest stamp of a last-writer leaf, so far; the others are ordered by none. */
+  /** The greatest timestamp seen at a last-writer leaf. Other leaves are not ordered by timestamp. */
   get newestMs(): number {
     return this.#entries.newestMs;
   }
@@ -81,8 +81,8 @@ export class State {
   }
 
   /**
-   * Writes on in another name, since it has forgotten writes after the given one that others know: what it has written since is written
-   * anew, and what it forgot can come back.
+   * Switches to a new replica id after this replica lost writes beyond `counter` that peers know. Its writes since then are
+   * reissued under the new id, so that the lost ones can be received again.
    */
   rename(replica: ReplicaId, counter: number): void {
     const forgetful = this.#own;
@@ -101,7 +101,7 @@ export class State {
     return this.#entries.documents.get(collection, key);
   }
 
-  /** In no order that means anything. Entries may change meanwhile. */
+  /** In arbitrary order. Entries may change during iteration. */
   docs(collection: string): Iterable<Doc> {
     return this.#entries.documents.of(collection);
   }
@@ -115,7 +115,7 @@ export class State {
     return this.doc(collection, key)?.leaf(leaf);
   }
 
-  /** Writes a value in place of all that stands there; undefined removes. Nothing happens when there is nothing to remove. */
+  /** Replaces all values at the place; undefined removes them. Removing from an empty place does nothing. */
   write(place: Place, value: StateValue | undefined): Entry | undefined {
     const { collection, key } = place;
     const known = this.doc(collection, key);
@@ -129,8 +129,8 @@ export class State {
   }
 
   /**
-   * What is known here and not at `from`. With `only`, the writes of these replicas; whoever takes it has to know the others' as they are
-   * known here.
+   * The delta since version `from`. With `only`, it has just those replicas' writes, and the receiver must already cover our
+   * version of the others.
    */
   since(from: VersionVector, only?: ReadonlySet<ReplicaId>): Delta {
     const to = this.vector();
@@ -138,7 +138,7 @@ export class State {
     const entries: DeltaEntry[] = [];
     for (const replica of [...to.keys()].sort()) {
       const counter = to.get(replica) as number;
-      // What the peer knows beyond this does not matter here.
+      // Cap at our own counter: the peer may be ahead of us.
       const begin = only === undefined || only.has(replica) ? Math.min(from.get(replica) ?? 0, counter) : counter;
       if (begin > 0) known.set(replica, begin);
       if (begin === counter) continue;
@@ -148,21 +148,21 @@ export class State {
     return { from: known, to, floor, entries };
   }
 
-  /** Whether intervals suffice for a peer that knows this: it has heard of every removal that was dropped here, or has nothing that they remove. */
+  /** Whether deltas suffice for a peer at this version: it has seen every tombstone pruned here, or has nothing that they removed. */
   canTell(vector: VersionVector): boolean {
     return dominates(vector, this.#floor.vector) || areDisjoint(vector, this.#floor.vector);
   }
 
-  /**
-   * Whether the delta may be joined: nothing is missing between what is known here and where it begins, and neither side has dropped removals
-   * of which the other would have to know.
-   */
+  /** Whether the delta can be joined: we cover its `from`, and neither side has pruned tombstones that the other still needs. */
   canJoin({ from, to, floor }: Omit<Delta, 'entries'>): boolean {
     if (!this.#entries.knows(from) || !dominates(to, this.#floor.vector)) return false;
     return this.#entries.knows(floor.vector) || areDisjoint(this.vector(), floor.vector);
   }
 
-  /** Takes back a delta of the own log, where one from nothing is all that stood then. False when one before it is missing. */
+  /**
+   * Replays a delta from our own log; one from the empty vector replaces the whole state. Returns false if an earlier delta is
+   * missing.
+   */
   replay(delta: Delta): boolean {
     if (!this.#entries.knows(delta.from)) return false;
     if (delta.from.size === 0) {
@@ -180,8 +180,8 @@ export class State {
   }
 
   /**
-   * The same, a step at a time. Between two steps some of it stands and its causes may not: nobody should read, and nothing may be written
-   * or told on until it has ended.
+   * Joins incrementally. Between steps the state may be causally incomplete, so it should not be read and must not be written or
+   * replicated.
    */
   *joinInSteps({ to, floor, entries }: Omit<Delta, 'from'>, entriesPerStep: number): Generator<void> {
     let nth = 0;
@@ -193,10 +193,10 @@ export class State {
   }
 
   /**
-   * Removals up to that floor may be missing here from now on. What was written here without knowing of them, and is not greater than all of
-   * them, is written anew: somebody who still has the removal may have held it against the write, and there is nothing left to tell of that.
-   * Where values stand side by side a removal takes what it has seen and nothing else. `settled`: own writes up to there stand as they do with
-   * the sender.
+   * Advances the version vector and the floor. If we missed pruned tombstones, our last-writer entries that do not outrank them
+   * are rewritten, because a peer that still has a tombstone may have let it win, and we can no longer detect that. Multi-value
+   * leaves need no rewrite, since a removal there affects only what it observed. Our writes up to `settled` already match the
+   * sender's.
    */
   #advance(to: VersionVector, floor: Floor, settled = 0): void {
     const hasMissed = !this.#entries.knows(floor.vector);
@@ -209,32 +209,32 @@ export class State {
     for (const { doc, leaf, value } of doubtful) this.#overwrite(doc, leaf, value, this.#floor);
   }
 
-  /** All that stands in these buckets of the digest, removals included. */
+  /** All entries in these digest buckets, including tombstones. */
   buckets(wanted: ReadonlySet<number>): Bucket[] {
     return bucketsOf(this.#entries, wanted);
   }
 
-  /** What has come to stand outside of these buckets since `from`; undefined when a removal among it was dropped already. */
+  /** The entries since `from` outside these buckets; undefined if a tombstone among them was already pruned. */
   newsOutside(wanted: ReadonlySet<number>, from: VersionVector): DeltaEntry[] | undefined {
     const { floor, entries } = this.since(from);
     if (floor !== NO_FLOOR) return undefined;
     return entries.filter(({ collection, key }) => !wanted.has(bucketOfDoc(this.doc(collection, key) as Doc)));
   }
 
-  /** Joins what a sender has whose sums were the same as here in all other buckets, when it knew `from`. */
+  /** Joins a sender's buckets. All its other buckets matched ours at its version `from`. */
   joinBuckets(delta: BucketsDelta): void {
     joinBuckets(this.#entries, delta);
-    // Removals are not in the sums, so buckets that were the same may lack some here.
+    // The sums exclude tombstones, so we may lack some in the buckets that matched.
     const floor = joinFloors(delta.floor, { ...NO_FLOOR, vector: delta.from });
     this.#advance(delta.to, floor, delta.to.get(this.replica));
   }
 
-  /** Puts in what another has in these buckets, who knows the same and has not the same. */
+  /** Inserts missing entries from a peer that has the same version but different content. */
   mendBuckets(buckets: readonly Bucket[]): void {
     mendBuckets(this.#entries, buckets);
   }
 
-  /** Drops the removals that everybody knows of, since all know that much: nobody has anything left that they remove. */
+  /** Drops the tombstones covered by `stable`, which every replica has seen. Returns their number. */
   prune(stable: VersionVector): number {
     let pruned = 0;
     let floor: Floor = { ...NO_FLOOR, vector: stable };
@@ -249,7 +249,7 @@ export class State {
     return pruned;
   }
 
-  /** Puts entries of an own checkpoint into an empty state, as they stood. */
+  /** Loads our own checkpoint into an empty state. */
   restore({ vector, floor, entries }: { vector: VersionVector; floor: Floor; entries: readonly DeltaEntry[] }): void {
     const inOrder = [...entries].sort((one, other) => one.counter - other.counter);
     for (const entry of inOrder) this.#entries.insert(entry, undefined);
@@ -258,8 +258,8 @@ export class State {
   }
 
   /**
-   * Writes the values at last-writer leaves anew whose stamps lie above that one: a clock was wrong when they were written, and whose clock
-   * is right would not take them. Returns how many.
+   * Rewrites last-writer values with timestamps above stampMs. They come from a wrong clock, and peers would reject them. Returns
+   * their number.
    */
   restampAbove(stampMs: number): number {
     if (this.#entries.newestMs <= stampMs) return 0;
@@ -272,7 +272,7 @@ export class State {
     return wrong.length;
   }
 
-  /** In place of that entry alone: what others have written beside it stays. */
+  /** Reissues just this entry, keeping its concurrent siblings. */
   #writeAnew(entry: Entry): void {
     const { doc, leaf, value } = entry;
     if (!keepsSiblings(leaf)) {
@@ -283,7 +283,7 @@ export class State {
     this.#entries.dropFrom(doc, leaf, (at) => at === entry);
   }
 
-  /** `least`: of a removal that may have stood there; what stands now is above it already. */
+  /** `least` is the rank of a tombstone that may have been pruned here. An existing entry already outranks it. */
   #overwrite(
     doc: Doc,
     leaf: string,
@@ -295,7 +295,7 @@ export class State {
     return entry;
   }
 
-  /** Greater than all that it overwrites. */
+  /** Creates a local entry that outranks everything it overwrites. */
   #ownEntry(doc: Doc, leaf: string, value: StateValue | undefined, least: Rank): Entry {
     let stampMs = this.#stampMs();
     let epoch = 0;

@@ -1,26 +1,26 @@
-/** A replica of the state: `site/gateway~life`. A gateway that lost its disk, or was removed and added again, is a new one. */
+/** `site/gateway~incarnation`. A gateway that lost its disk, or was removed and re-added, becomes a new replica. */
 export type ReplicaId = string;
 
-/** Which write: the nth of a replica, counted from 1. */
+/** Identifies a write as the nth of a replica, counted from 1. */
 export interface Dot {
   replica: ReplicaId;
   counter: number;
 }
 
-/** For each replica the number of its newest write that is known; all before it are known too. Who is not named stands at 0. */
+/** For each replica, the counter of its newest known write; all earlier ones are known too. Missing replicas are at 0. */
 export type VersionVector = ReadonlyMap<ReplicaId, number>;
 
 export function covers(vector: VersionVector, dot: Dot): boolean {
   return dot.counter <= (vector.get(dot.replica) ?? 0);
 }
 
-/** Whether everything that `other` knows is known to `vector`. */
+/** Whether `vector` covers every write that `other` covers. */
 export function dominates(vector: VersionVector, other: VersionVector): boolean {
   for (const [replica, counter] of other) if (counter > (vector.get(replica) ?? 0)) return false;
   return true;
 }
 
-/** Whether there is no write that both know. */
+/** Whether the vectors have no write in common. */
 export function areDisjoint(one: VersionVector, other: VersionVector): boolean {
   for (const [replica, counter] of one) if (counter > 0 && (other.get(replica) ?? 0) > 0) return false;
   return true;
@@ -30,7 +30,7 @@ export function sameVector(one: VersionVector, other: VersionVector): boolean {
   return dominates(one, other) && dominates(other, one);
 }
 
-/** What either knows. */
+/** Pointwise maximum. */
 export function joinVectors(one: VersionVector, other: VersionVector): Map<ReplicaId, number> {
   const joined = new Map(one);
   for (const [replica, counter] of other) {
@@ -39,7 +39,7 @@ export function joinVectors(one: VersionVector, other: VersionVector): Map<Repli
   return joined;
 }
 
-/** What all know; nothing when there is none. */
+/** Pointwise minimum; empty for no vectors. */
 export function meetVectors(vectors: readonly VersionVector[]): Map<ReplicaId, number> {
   const [first, ...rest] = vectors;
   const met = new Map<ReplicaId, number>();

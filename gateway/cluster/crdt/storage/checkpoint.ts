@@ -28,33 +28,33 @@ import {
 } from '../core/index.ts';
 
 /*
- * A checkpoint: a header, and the entries in chunks, each with its length and CRC, and an end. It is written in slices while the state
- * changes. `vector` is what the log held when it was begun; entries that are newer are left out, since the log holds them, and what was
- * overwritten meanwhile is missing here and is in the log as well. So reading it and the log behind it comes to the state again.
+ * A checkpoint file has a header, chunks of entries and a trailer, each framed with its length and CRC. It is written in slices
+ * while the state changes. `vector` is the log's version at the start. Newer entries are omitted, and entries overwritten
+ * meanwhile are missing, but the log has both changes, so checkpoint plus log reproduce the state.
  */
 
 const MAGIC = 0x4c_53_43_31;
 const FRAME_HEADER_BYTES = 8;
 const FRAME_BYTES_MAX = 16 * 1024 * 1024;
-/** Leaves of documents that are looked at before others have their turn: some ms. */
+/** Entries per slice before yielding to the event loop: a few ms of work. */
 const SLICE_ENTRIES = 1_000;
 
 export interface CheckpointHeader {
   replica: ReplicaId;
-  /** What the state is without the log. */
+  /** The checkpoint's version, without the log. */
   vector: VersionVector;
-  /** The first record of the log that is not in it. */
+  /** The first log record that the checkpoint does not include. */
   logPosition: number;
 }
 
 export interface Checkpoint extends CheckpointHeader {
-  /** What was removed and dropped. */
+  /** The pruned tombstones. */
   floor: Floor;
   entries: DeltaEntry[];
   bytes: number;
 }
 
-/** Writes it beside the old one, and puts it in its place when it is whole and on the disk. Resolves with its bytes. */
+/** Replaces the checkpoint file atomically and durably. Resolves with its size. */
 export async function writeCheckpoint(
   path: string,
   state: State,
@@ -69,14 +69,14 @@ export async function writeCheckpoint(
         bytes += frame.length;
         yield frame;
       }
-      // What was overwritten while this was written has to be in the log by now.
+      // Writes that overwrote entries during the checkpoint must be in the log first.
       await beforeEnd();
     })(),
   );
   return bytes;
 }
 
-/** Undefined when there is none. Rejects with STATE_DAMAGED when it is not whole. */
+/** Undefined if there is none. Rejects with STATE_DAMAGED if it is corrupt. */
 export async function readCheckpoint(path: string): Promise<Checkpoint | undefined> {
   try {
     const contents = await readProtectedFile(path);
@@ -133,7 +133,7 @@ export async function* frames(
       for (const first of doc.leaves()) {
         for (const entry of siblingsOf(first)) {
           if (entry.counter > (header.vector.get(entry.replica) ?? 0)) continue;
-          // Nothing is joined with these: they stand side by side as they did.
+          // `beside` is not needed: these entries are restored as they are, not joined.
           slice.push({ ...deltaEntry(entry), beside: [] });
         }
       }
@@ -143,7 +143,7 @@ export async function* frames(
     }
   }
   if (slice.length > 0) yield chunk();
-  // What was dropped while this was written is not in it.
+  // The floor goes in the trailer, to cover tombstones pruned during the write.
   writer.reset();
   writer.varint(chunks);
   writeFloor(writer, state.floor);

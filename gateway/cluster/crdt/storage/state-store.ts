@@ -9,34 +9,34 @@ import { SYNC_BYTES_MAX } from '../wire.ts';
 import { readCheckpoint, unknownCheckpointFormat, writeCheckpoint } from './checkpoint.ts';
 
 const MIB = 1024 * 1024;
-/** A difference from another gateway is one record, and so is all that stands after a repair. */
+/** A delta from a peer is one record, and so is the whole state after a repair. */
 const RECORD_BYTES_MAX = SYNC_BYTES_MAX;
 const LOG_BYTES_MAX = 4 * RECORD_BYTES_MAX;
 const SEGMENT_BYTES = 8 * MIB;
-/** The log is replaced by a checkpoint once it is as large as this, and as large as the last checkpoint. */
+/** A checkpoint replaces the log once the log exceeds both this and the last checkpoint's size. */
 const CHECKPOINT_BYTES_MIN = 4 * MIB;
 const READ_BYTES = 8 * MIB;
 
 export interface StateStoreOptions extends Omit<StateOptions, 'replica'> {
   directory: string;
-  /** A name for a new replica. */
+  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
-  /** Lets others have their turn. */
+  /** Yields to the event loop. */
   turn: () => Promise<void>;
   log: Logger;
   /** Awaited before damaged files are replaced. */
   onDamage?: (() => Promise<void>) | undefined;
 }
 
-/** The state of a gateway on its disk: a checkpoint, and what has changed since as deltas in a log. */
+/** A gateway's CRDT state on disk: a checkpoint plus a log of later deltas. */
 export class StateStore {
   readonly state: State;
   readonly #options: StateStoreOptions;
   readonly #log: SegmentedLog;
-  /** Behind the last record that is in the log for sure. */
+  /** The position after the last record known to be in the log. */
   #nextPosition: number;
   #checkpointBytes: number;
-  /** In the log since the last checkpoint was begun; after a start what is left of it. */
+  /** Bytes logged since the last checkpoint began; after startup, the log's size. */
   #bytesSince: number;
   #checkpointing: Promise<void> | undefined;
 
@@ -54,8 +54,8 @@ export class StateStore {
   }
 
   /**
-   * Reads what is there. Whatever of it is damaged is told, and comes again from the other gateways: then this one goes on as a new replica,
-   * since it may have forgotten what it wrote.
+   * Loads the state. Damage is reported and later repaired from peers. The gateway then continues as a new replica, since it may
+   * have lost its own writes.
    */
   static async open(options: StateStoreOptions, deps: LogDeps): Promise<StateStore> {
     await makePrivateDirectory(options.directory);
@@ -93,20 +93,21 @@ export class StateStore {
     if (isDamaged) await options.onDamage?.();
     if (isDamaged) state.rename(options.newReplica(), state.counterOf(state.replica));
     const store = new StateStore(options, log, { state, checkpointBytes: checkpoint?.bytes ?? 0 });
-    // The name of the replica is in the checkpoint alone; and a log that is full would take nothing that one could follow on.
+    // Only the checkpoint stores the replica id. Also checkpoint a large log now: once full, it could not take the flush that a
+    // later checkpoint needs.
     if (isDamaged || checkpoint === undefined || log.bytes > LOG_BYTES_MAX / 2)
       await store.checkpoint(state.vector(), async () => {});
     return store;
   }
 
-  /** Resolves when it is on the disk. Rejects with DISK_FULL, DISK_FAILED or LOG_FULL. */
+  /** Resolves once the delta is durable. Rejects with DISK_FULL, DISK_FAILED or LOG_FULL. */
   async append(delta: Delta): Promise<void> {
     const bytes = encodeDelta(delta);
     this.#nextPosition = (await this.#log.append(bytes)) + 1;
     this.#bytesSince += bytes.length;
   }
 
-  /** Whether so much has changed since the last checkpoint that another should replace the log. */
+  /** Whether the log has grown enough for a new checkpoint. */
   get isLogLong(): boolean {
     return this.#bytesSince > Math.max(CHECKPOINT_BYTES_MIN, this.#checkpointBytes);
   }
@@ -116,8 +117,8 @@ export class StateStore {
   }
 
   /**
-   * Writes a checkpoint of what the log holds by now, which is all that `vector` knows, and drops the log before it. `flushed` waits until all
-   * that was written meanwhile is in the log: what was overwritten is nowhere else. One at a time.
+   * Writes a checkpoint at `vector`, the log's current version, and trims the log before it. `flushed` must wait until concurrent
+   * writes are logged, since the entries they overwrote are missing from the checkpoint. Concurrent calls share one run.
    */
   checkpoint(vector: VersionVector, flushed: () => Promise<void>): Promise<void> {
     this.#checkpointing ??= this.#write(vector, flushed).finally(() => {

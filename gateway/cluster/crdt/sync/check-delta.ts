@@ -1,7 +1,7 @@
 import { type Delta, keepsSiblings, type ReplicaId, type State } from '../core/index.ts';
 import type { SyncRefusal } from './messages.ts';
 
-/** Where each replica introduces itself with its first write, under its name. Whoever hears of it later knows it by that. */
+/** The collection in which each replica registers its id with its first write, so that peers accept it later. */
 export const INTRODUCTIONS = 'replica';
 
 export interface DeltaChecks {
@@ -10,7 +10,7 @@ export interface DeltaChecks {
   isAgreed: (replica: ReplicaId) => boolean;
 }
 
-/** Why nothing of a delta is taken; undefined when it may be joined. */
+/** The reason to reject a whole delta, or undefined to accept it. */
 export function checkDelta(
   { from, to, entries }: Pick<Delta, 'from' | 'to' | 'entries'>,
   checks: DeltaChecks,
@@ -20,7 +20,7 @@ export function checkDelta(
   let stampMs = 0;
   for (const entry of entries) {
     if (entry.collection === INTRODUCTIONS) introduced.add(entry.key);
-    // Where values stand side by side no stamp decides.
+    // Timestamps matter only at last-writer leaves.
     if (entry.stampMs > stampMs && !keepsSiblings(entry.leaf)) stampMs = entry.stampMs;
   }
   for (const [replica, counter] of to) {

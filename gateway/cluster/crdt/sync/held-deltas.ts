@@ -6,7 +6,7 @@ export interface Held {
   atMs: number;
 }
 
-/** Deltas that came before what they hang on. Beyond the bound the oldest goes; it is asked for again as all that is late. */
+/** Buffers deltas that arrived before their causal dependencies. When full, it drops the oldest, which is requested again later. */
 export class HeldDeltas {
   readonly #heldMax: number;
   #held: Held[] = [];
@@ -27,13 +27,13 @@ export class HeldDeltas {
     this.dropped++;
   }
 
-  /** Takes out the first that may be joined by now. */
+  /** Removes and returns the first delta that can now be joined. */
   takeReady(canJoin: (delta: Delta) => boolean): Held | undefined {
     const nth = this.#held.findIndex(({ delta }) => canJoin(delta));
     return nth < 0 ? undefined : this.#held.splice(nth, 1)[0];
   }
 
-  /** Gives up those that have waited since before; returns who sent them. */
+  /** Drops the deltas received by beforeMs and returns their senders. */
   giveUp(beforeMs: number): Set<string> {
     const late = this.#held.filter(({ atMs }) => atMs <= beforeMs);
     this.#held = this.#held.filter(({ atMs }) => atMs > beforeMs);

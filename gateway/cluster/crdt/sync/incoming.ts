@@ -14,7 +14,7 @@ interface Joining {
   to: VersionVector;
 }
 
-/** Deltas that are being joined, one at a time and in steps, and those that wait for that or for what they hang on. */
+/** Joins incoming deltas one at a time, incrementally, and buffers those that must wait for that or for their dependencies. */
 export class Incoming {
   readonly counters = { joined: 0, entriesJoined: 0, held: 0 };
   readonly #options: IncomingOptions;
@@ -26,7 +26,7 @@ export class Incoming {
     this.#held = new HeldDeltas(options.heldMax);
   }
 
-  /** While it is, some of what stands lacks its causes. */
+  /** While true, the state may be causally incomplete. */
   get isJoining(): boolean {
     return this.#joining !== undefined;
   }
@@ -35,7 +35,7 @@ export class Incoming {
     return this.#held.size;
   }
 
-  /** Returns whether continue() has to be called again, when others had their turn. */
+  /** Joins or buffers a delta. Returns true if continue() must be called after yielding to the event loop. */
   take(held: Held): boolean {
     if (this.isJoining || !this.#options.state.canJoin(held.delta)) {
       this.#held.add(held);
@@ -56,14 +56,14 @@ export class Incoming {
     return this.retryHeld();
   }
 
-  /** Joins those that have waited for what is known by now; returns as take(). */
+  /** Joins buffered deltas whose dependencies have arrived. Returns the same as take(). */
   retryHeld(): boolean {
     if (this.isJoining) return false;
     const held = this.#held.takeReady((delta) => this.#options.state.canJoin(delta));
     return held !== undefined && this.#join(held);
   }
 
-  /** Gives up those that have waited since before; returns who sent them. */
+  /** Drops the deltas buffered by beforeMs and returns their senders. */
   giveUp(beforeMs: number): Set<string> {
     return this.isJoining ? new Set() : this.#held.giveUp(beforeMs);
   }

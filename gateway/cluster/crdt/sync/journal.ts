@@ -3,14 +3,14 @@ import type { Sending } from './outgoing.ts';
 
 const NOTHING: VersionVector = new Map();
 
-/** What of the state is on the disk, what is on its way there, and what is sent once that has arrived. */
+/** Tracks the durable version, the flush in progress, and the messages that wait for that flush. */
 export class Journal {
   readonly #state: State;
-  /** What the log holds; nothing after a repair, since what that took away is in no delta: then all that stands is written anew. */
+  /** The version in the log. Reset after a repair, whose deletions no delta can express, so that the whole state is rewritten. */
   #logged: VersionVector;
   #durable: VersionVector;
   #flushing: VersionVector | undefined;
-  /** Since the flush under way was begun, a repair has changed what it writes. */
+  /** A repair has changed the state since the current flush began. */
   #isOvertaken = false;
   #outbox: Sending[] = [];
 
@@ -20,7 +20,6 @@ export class Journal {
     this.#durable = durable;
   }
 
-  /** What is known here and on the disk. */
   get durable(): VersionVector {
     return this.#durable;
   }
@@ -29,7 +28,7 @@ export class Journal {
     return this.#flushing !== undefined;
   }
 
-  /** Takes out what is not on the disk yet; undefined when all is. */
+  /** Starts a flush and returns the delta to write; undefined if there is none. */
   begin(): Delta | undefined {
     const delta = this.#state.since(this.#logged);
     this.#flushing = delta.to;
@@ -37,12 +36,12 @@ export class Journal {
     return sameVector(this.#logged, delta.to) ? undefined : delta;
   }
 
-  /** To be sent once the flush under way is on the disk. */
+  /** Queues messages until the current flush is durable. */
   send(sendings: readonly Sending[]): void {
     this.#outbox.push(...sendings);
   }
 
-  /** The flush is on the disk. Returns what may be sent. */
+  /** Completes the flush and returns the messages to send. */
   end(): Sending[] {
     if (this.#flushing === undefined) return [];
     this.#logged = this.#isOvertaken ? NOTHING : this.#flushing;
@@ -58,13 +57,13 @@ export class Journal {
     this.#outbox = [];
   }
 
-  /** What stands is written anew with the next flush, whole. */
+  /** Makes the next flush write the whole state. */
   beginAnew(): void {
     this.#logged = NOTHING;
     this.#isOvertaken = true;
   }
 
-  /** The replica has another name: nothing of what was on its way to the disk or to others counts in the old one. */
+  /** Call after a rename. Pending writes and messages under the old id no longer count. */
   renamed(): void {
     this.beginAnew();
     const known = this.#state.vector();

@@ -42,7 +42,7 @@ export function encodeMessage(message: SyncMessage): Buffer {
   return Buffer.from(writer.written());
 }
 
-/** Rejects with STATE_DELTA_INVALID. */
+/** Throws STATE_DELTA_INVALID. */
 export function decodeMessage(bytes: Buffer): SyncMessage {
   const reader = new ByteReader(bytes, fault);
   if (reader.byte() !== VERSION) throw fault('Unsupported format version.');

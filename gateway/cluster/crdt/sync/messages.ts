@@ -1,34 +1,37 @@
 import type { Bucket, Delta, DeltaEntry, Floor, ReplicaId, VersionVector } from '../core/index.ts';
 
 /**
- * That a member knows `vector`, on its disk; or that all members of a site know `vector`, and its speaker `at`. It counts with who knows `at`:
- * then nothing is on its way any more that somebody wrote without knowing of `vector`.
+ * Reports that a member has `vector` on disk, or that all members of a site have it, while the reporter is at version `at`. It
+ * counts only once the receiver covers `at`, because then no write concurrent with `vector` is still in flight.
  */
 export interface Report {
-  /** A gateway of the own site, or `site/` and the name of another site. */
+  /** The name of a gateway in our site, or `site/` followed by a remote site's name. */
   of: string;
   vector: VersionVector;
   at: VersionVector;
 }
 
 export type SyncMessage =
-  /** What the sender has on its disk. With wantsReply, what it lacks is asked for. */
+  /** The sender's durable version. With wantsReply, it requests the writes that it lacks. */
   | {
       type: 'digest';
       replica: ReplicaId;
       vector: VersionVector;
       wantsReply: boolean;
-      /** Sums of the groups, when it has nothing that is not on its disk: whoever knows the same has to have the same. */
+      /**
+       * The digest's group sums, sent only when the sender has no unflushed writes. Replicas at the same version must have equal
+       * sums.
+       */
       groups?: Buffer;
       reports: readonly Report[];
     }
   | { type: 'delta'; delta: Delta }
-  /** Intervals do not suffice: these are the sums of the groups at `vector`. */
+  /** Starts a repair when deltas do not suffice: the group sums at `vector`. */
   | (RepairStep & { type: 'groups'; groups: Buffer })
   | (RepairStep & { type: 'wantGroups'; groups: readonly number[] })
   | (RepairStep & { type: 'sums'; groups: readonly { group: number; sums: Buffer }[] })
   | (RepairStep & { type: 'wantBuckets'; buckets: readonly number[] })
-  /** All that stands in these buckets by now (`at`), and what is new since `vector` in the others: the receiver then knows `at`. */
+  /** These buckets' content at version `at`, plus the entries since `vector` in the other buckets. The receiver then covers `at`. */
   | (RepairStep & {
       type: 'buckets';
       at: VersionVector;
@@ -39,8 +42,8 @@ export type SyncMessage =
 
 export interface RepairStep {
   /**
-   * `missed`: the receiver may have things of which the sender forgot that they were removed. `diverged`: both know the same and have not the
-   * same; then nothing is dropped, and what one lacks is put in.
+   * `missed`: the receiver may hold values whose tombstones the sender has pruned. `diverged`: both have the same version but
+   * different content; missing entries are then added and nothing is dropped.
    */
   cause: 'missed' | 'diverged';
   vector: VersionVector;
@@ -48,17 +51,15 @@ export interface RepairStep {
 
 export type RepairMessage = Extract<SyncMessage, RepairStep>;
 
-/** Why a message was left out whole. */
+/** Reasons for rejecting a whole message. */
 export const SYNC_REFUSALS = [
-  /** Of no replica that is agreed on or was introduced. */
+  /** From a replica that is neither a known member nor registered. */
   'unknownReplica',
-  /** A stamp too far ahead of the clock here. */
+  /** A timestamp too far ahead of the local clock. */
   'futureStamp',
-  /** Malformed, or of what its sender cannot know. */
+  /** Malformed, or claims writes that its sender cannot know. */
   'invalid',
-  /** Larger than is taken. */
   'tooLarge',
-  /** From nobody that is a peer. */
   'unknownPeer',
 ] as const;
 export type SyncRefusal = (typeof SYNC_REFUSALS)[number];

@@ -4,13 +4,13 @@ import type { Repair } from './repair.ts';
 import { isSite } from './site-name.ts';
 
 export interface PeerState {
-  /** What it knows, as far as we have heard or told. */
+  /** The peer's version, from what it reported and what we have sent. */
   told: VersionVector;
-  /** Whether it has said what it knows. Nothing is pushed to it before: it might know more than this replica. */
+  /** Whether the peer has reported its version. Nothing is pushed before then, since it might know more than this replica. */
   hasSpoken: boolean;
-  /** It has asked for what it lacks. */
+  /** The peer has requested the writes that it lacks. */
   isOwed: boolean;
-  /** When it was asked last for what is lacking here. */
+  /** When we last requested missing writes from the peer. */
   askedMs: number;
 }
 
@@ -25,11 +25,11 @@ export interface OutgoingOptions {
   state: State;
   repair: Repair;
   peers: ReadonlyMap<string, PeerState>;
-  /** Intervals do not suffice for a peer. */
+  /** Called when deltas do not suffice for a peer. */
   onRepair: () => void;
 }
 
-/** What goes to the peers with a flush: taken out of the state in that moment, and sent once the flush is on the disk. */
+/** Builds a flush's messages to peers. They are taken from the state when the flush begins and sent once it is durable. */
 export class Outgoing {
   readonly #options: OutgoingOptions;
 
@@ -37,7 +37,7 @@ export class Outgoing {
     this.#options = options;
   }
 
-  /** The own new writes; and those of other sites, where it is this gateway that hears from them. */
+  /** Pushes our new writes, and those of remote sites for which this gateway is the relay. */
   pushes(to: VersionVector): Sending[] {
     const { state, peers } = this.#options;
     const pushes: Sending[] = [];

@@ -2,24 +2,24 @@ import type { ReplicaId, State, VersionVector } from '../core/index.ts';
 
 export interface OwnWritesOptions {
   state: State;
-  /** How long it listens at most, in ms. */
+  /** Maximum time to wait for peers after startup. */
   silenceMsMax: number;
-  /** A name for a new life of this replica. */
+  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
 }
 
 /**
- * What others may know of this replica's own writes. A replica whose disk went back in time gives its new writes the numbers of some that it has
- * forgotten. Whoever knows these says so; who does not must not hear of the new ones before. So at first it listens, and tells nothing of its
- * own.
+ * Guards against reusing write counters. A replica whose disk was rolled back would number new writes like ones it has lost.
+ * Peers that know the lost writes reveal this, but the other peers must not receive the new ones first. So after startup the
+ * replica only listens and withholds its own writes.
  */
 export class OwnWrites {
   readonly #options: OwnWritesOptions;
   #startedMs: number | undefined;
   #isListening = true;
-  /** How many there were when it was started. */
+  /** Our write counter at startup. */
   #bootCounter: number;
-  /** How many it has ever told others. Who knows of more knows what was forgotten. */
+  /** The highest counter ever sent to peers. A peer that knows a higher one proves that writes were lost. */
   #toldCounter: number;
 
   constructor(options: OwnWritesOptions) {
@@ -44,14 +44,14 @@ export class OwnWrites {
     this.#toldCounter = state.counterOf(state.replica);
   }
 
-  /** A vector without the writes of which nobody may know yet. */
+  /** The vector without our writes that must still be withheld. */
   tellable(vector: VersionVector): VersionVector {
     const { replica } = this.#options.state;
     if (!this.#isListening || (vector.get(replica) ?? 0) <= this.#toldCounter) return vector;
     return new Map(vector).set(replica, this.#toldCounter);
   }
 
-  /** When others know more of its writes than it has told, it goes on in another name. Returns both, or undefined. */
+  /** Switches to a new replica id if a peer knows more of our writes than we have sent. Returns both ids, or undefined. */
   renameIfForgetful(known: VersionVector): { from: ReplicaId; to: ReplicaId } | undefined {
     const { state, newReplica } = this.#options;
     const from = state.replica;

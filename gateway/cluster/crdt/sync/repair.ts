@@ -3,15 +3,15 @@ import type { RepairMessage } from './messages.ts';
 import type { Sending } from './outgoing.ts';
 
 /**
- * Finds where two replicas differ by the sums of their hash trees, and brings over what stands there: for a replica that was away for so long
- * that removals which it has not heard of were dropped, and for two that know the same and are not the same. One side offers its sums; the
- * other asks for what it needs, and keeps what it needs to remember in the messages.
+ * Anti-entropy by hash tree: finds the buckets in which two replicas differ and transfers them. Needed when a replica was offline
+ * so long that tombstones it missed were pruned, or when replicas at the same version differ. One side offers its sums, and the
+ * other requests what it needs, carrying the exchange's state in the messages.
  */
 export class Repair {
   readonly #state: State;
-  /** Answers with contents wait for a flush, as all contents do. */
+  /** Bucket requests, which wait for a flush like all messages with content. */
   readonly #wanted = new Map<string, Extract<RepairMessage, { type: 'wantBuckets' }>>();
-  /** By peer, what it knew when it offered its sums, and what was known here when they were looked at. */
+  /** By peer: its version when it offered its sums, and ours when we compared them. */
   readonly #compared = new Map<string, { offered: VersionVector; known: VersionVector }>();
 
   constructor(state: State) {
@@ -49,8 +49,8 @@ export class Repair {
   }
 
   /**
-   * Whether what was the same when the sums were compared still is. What has come from a third since, and the sender had known and given up by
-   * then, would stand for ever: the removal is not told again.
+   * Whether the buckets that matched still do. An entry received from a third replica since then, which the sender had already
+   * removed, would otherwise stay forever, because the removal is not sent again.
    */
   isStillTrue(from: string, { vector, buckets }: Extract<RepairMessage, { type: 'buckets' }>): boolean {
     const compared = this.#compared.get(from);
@@ -63,7 +63,7 @@ export class Repair {
     const answers = [...this.#wanted].map(([to, { cause, vector, buckets }]): Sending => {
       const wanted = new Set(buckets);
       const news = this.#state.newsOutside(wanted, vector);
-      // It has taken so long that the sums say nothing any more.
+      // The compared sums are outdated, so start again.
       if (news === undefined) return { type: 'send', to, message: this.offer(cause) };
       const [at, contents] = [this.#state.vector(), this.#state.buckets(wanted)];
       return {
@@ -77,7 +77,7 @@ export class Repair {
   }
 }
 
-/** Places at which two lists of sums differ. */
+/** Indexes at which two lists of sums differ. */
 function differing(one: Buffer, other: Buffer): number[] {
   const places: number[] = [];
   for (let at = 0; at < one.length; at += SUM_BYTES) {

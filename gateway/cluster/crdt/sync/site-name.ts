@@ -1,9 +1,9 @@
-/** The name of whoever speaks for another site. */
+/** The peer name that represents a remote site. */
 export function siteName(site: string): string {
   return `site/${site}`;
 }
 
-/** Whether it is the name of one who speaks for another site. */
+/** Whether the peer name represents a remote site. */
 export function isSite(peer: string): boolean {
   return peer.startsWith('site/');
 }
