@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../../core/data-files/options.ts';
 
+const collect = (text: string, earlier: string[] = []): string[] => [...earlier, text];
+
 /** The flags for `FileOptions`, and `--device`. */
 export function fileOptions(command: Command): Command {
   return command
@@ -23,16 +25,18 @@ export function fileOptions(command: Command): Command {
     )
     .addOption(new Option('--decimal <mark>', 'decimal mark, for CSV numbers such as 1,013').choices(DECIMAL_MARKS))
     .option('--separator <character>', 'CSV field separator (default: detected)')
-    .option(
-      '--missing <text>',
-      'CSV placeholder for a missing value, such as -999; repeatable',
-      (text, earlier: string[] = []) => [...earlier, text],
-    )
+    .option('--missing <text>', 'CSV placeholder for a missing value, such as -999; repeatable', collect)
+    .option('--rename <column=name>', 'store a column under this name; repeatable', collect)
+    .option('--unit <column=unit>', "a column's unit in the file, such as Temp=F; repeatable", collect)
+    .option('--drop <column>', 'ignore a column; repeatable', collect)
+    .option('--keep-names', 'keep CSV headings such as Temperature_Fahrenheit as field names, unconverted')
+    .option('--one-series', 'read CSV rows as one series, although a column or repeated timestamps suggest several')
+    .option('--metric-column <name>', 'column that names the metric of each row (default: detected)')
     .option('--device <name>', 'device of all CSV rows (default: the device column, else the file name)')
     .addOption(
       new Option(
         '--device-column <name>',
-        'CSV column that names the device (default: device, sensor_id, station or similar)',
+        'column that names the device; several are separated by commas (default: detected)',
       ).conflicts('device'),
     );
 }

@@ -22,5 +22,15 @@ export interface FileOptions {
   timeZone?: string | undefined;
   timeColumn?: string | undefined;
   deviceColumn?: string | undefined;
+  metricColumn?: string | undefined;
   missing?: readonly string[] | undefined;
+  /** Each `COLUMN=NAME`. */
+  rename?: readonly string[] | undefined;
+  /** Each `COLUMN=UNIT`. */
+  unit?: readonly string[] | undefined;
+  drop?: readonly string[] | undefined;
+  /** Only a heading that is a metric's own name is recognized as a quantity. */
+  keepNames?: boolean | undefined;
+  /** The rows are one series, although a column or repeated timestamps suggest several. */
+  oneSeries?: boolean | undefined;
 }

@@ -16,6 +16,8 @@ export class FileReport {
   readonly name: string;
   /** Rows, lines and cells whose data was not used. */
   skipped = 0;
+  /** The field that each column is stored in. `unit` is the column's unit in the file. */
+  readonly mapping: { from: string; to: string; unit?: string }[] = [];
   readonly #optionStyle: 'flag' | 'key';
   readonly #groups = new Map<string, Group>();
 

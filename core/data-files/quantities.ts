@@ -1,0 +1,118 @@
+import { converterOf, isUnit } from '../protocol/index.ts';
+
+/** A heading's quantity in the metric table. */
+export interface Quantity {
+  /** Such as `temperature`, or `indoor.temperature` if the heading says more. */
+  metric: string;
+  /** Empty if the heading states none. */
+  unit: string;
+  /** A logger's channel, serial number or label, which distinguishes two sensors of one quantity. */
+  sensor: string;
+}
+
+/** English, German, French, Spanish and Dutch, without accents. The first that matches, and fits the unit, wins. */
+// biome-ignore format: one quantity per line
+const QUANTITIES = Object.entries({
+  dew_point: 'dew(?: ?(?:point|pt))?(?: temp\\w*)?|dpt|taupunkt|point de rosee|punto de rocio|dauwpunt',
+  temperature: '(?:luft)?temp(?:erat(?:ure?|ura|uur))?|air ?t[cf]?',
+  moisture: 'moisture|bodenfeucht\\w*',
+  humidity: 'hum(?:i|id|idity|idite|edad)?|r ?h|hr|r f|(?:luft)?feucht(?:e|igkeit)|(?:lucht)?vochtigheid',
+  co2: 'co ?2|carbon dioxide|kohlendioxid|dioxyde de carbone|dioxido de carbono',
+  pm25: 'pm ?2 ?5', pm10: 'pm ?10(?: 0)?', pm1: 'pm ?1(?: 0)?', tvoc: 't?voc', uv_index: 'uv ?index|uvi',
+  pressure: '(?:(?:baro\\w*|atm\\w*) )?(?:press?(?:ure)?|pres?sion(?: atm\\w*)?)|baro(?:meter)?|bp|(?:luft)?druck|luchtdruk',
+  wind_gust: '(?:wind ?)?(?:gusts?(?: speed)?|boen?)|rafales?|rachas?',
+  wind_direction: 'wind ?dir(?:ection)?|windrichtung|direction du vent|direccion del viento',
+  wind_speed: 'wind(?: ?speed|geschwindigkeit)?|ws|(?:vitesse du )?vent|(?:velocidad del )?viento',
+  rain_rate: 'rain(?: ?rate)?|regenrate',
+  rain: 'rain(?:fall)?|precip\\w*|regen|niederschlag|pluie|lluvia',
+  illuminance: 'illuminance|light|intensity|helligkeit|beleuchtungsstarke|luminosite|iluminancia',
+  voltage: 'voltage|spannung|tension|voltaje',
+  current: 'curr(?:ent)?|strom|courant|corriente',
+  power: 'power|leistung|puissance|potencia',
+  energy: 'energy|energie|energia',
+  frequency: 'frequency|frequenz|frequence|frecuencia',
+  battery: 'batt(?:ery|erie)?(?: level)?|bateria',
+  signal_strength: 'rssi|signal strength',
+}).map(([name, words]) => ({ name, pattern: new RegExp(`(?<= )(?:${words})(?= )`) }));
+/** Any other word needs a unit to be sure of: `Light` may be a switch, and `Pressure` in any unit. */
+const PLAIN = /^(?:dew_point|temperature|humidity|co2|pm\d+|uv_index)$/;
+const FILLER = /^(?:air|ambient|rel(?:ative|ativa)?|value|avg|average|mean|smp|celsius|fahrenheit|de|del|du|la|l)$/;
+/** An offset must not be applied to a difference of temperatures. */
+const DIFFERENCE = / (?:delta|diff\w*|std\w*|dev|deviation|range|spread|offset|change|rise|days?|[hcg]dd) /;
+const LOGGER_NOTE = /^Ch: ?(\d+) ?- ?|\(LGR S\/N:.*?(?:(?:SEN S\/N|LBL): ([^,]*))?\)$/;
+const TRAILING_UNIT =
+  /^(.+?)(?:(?:,| in| en| \/)?[ _]+|(?=[°%℃℉])|(?<=[a-z])(?=[CF]$)|(?<=^temp)(?=[cf]$))((?:[Dd]eg ?)?[^ _]+)$/;
+// biome-ignore format: a table
+const SPELLINGS = Object.entries({
+  '°C': '(?:[°º˚*?]|deg(?:rees?)?|grad)[ _]?c(?:elsius)?|celsius', '°F': '(?:[°º˚*?]|deg(?:rees?)?)[ _]?f(?:ahrenheit)?|fahrenheit',
+  '%RH': '% ?(?:r\\.?[hf]\\.?|hr)|rh ?%', '%': 'pct|percent', V: 'volts?', A: 'amps?|amperes?', W: 'watts?', deg: 'deg(?:rees?)?|grad',
+  hPa: 'hpa|mbar|millibars?', kPa: 'kpa', inHg: 'in ?hg', mmHg: 'mm ?hg', kW: 'kw', kWh: 'kwh', Wh: 'wh', ppm: 'ppm', lx: 'lux',
+  'm/s': 'met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'inch(?:es)?',
+  'mm/h': 'mm/hr', 'in/h': 'in/hr', 'ug/m3': '[uμ]g/m\\^?3',
+}).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})$`, 'i') }));
+const HEADING_LENGTH_MAX = 200;
+
+/** A unit as the unit table spells it: `Deg C` is `°C`. Other text is unchanged. */
+export function standardUnit(text: string): string {
+  if (isUnit(text)) return text;
+  return SPELLINGS.find(({ pattern }) => pattern.test(text.normalize('NFKC')))?.unit ?? text;
+}
+
+/**
+ * Recognizes a heading such as `Indoor Temperature(℉)`. `stated` is a unit from elsewhere, such as a row of units.
+ * Undefined if the quantity is unknown, or its unit does not fit.
+ */
+export function recognize(heading: string, stated = ''): Quantity | undefined {
+  if (heading.length > HEADING_LENGTH_MAX) return undefined;
+  const [, channel, label = ''] = LOGGER_NOTE.exec(heading) ?? [];
+  const sensor = channel === undefined ? wordsOf(label).join('_') : `ch${channel}`;
+  const text = heading.replace(LOGGER_NOTE, '').trim();
+  const [bracket = '', inside = ''] = /[([] ?([^()[\]]+?) ?[)\]](?!.*[)\]])/.exec(text) ?? [];
+  const [, start = '', end = ''] = TRAILING_UNIT.exec(text) ?? [];
+  // A bare K is as often a type of thermocouple.
+  const readings = [
+    [text.replace(bracket, ' '), inside],
+    [start, end === 'K' ? '' : end],
+  ] as const;
+  for (const [rest, written] of [...readings.filter(([, unit]) => isUnit(standardUnit(unit))), [text, ''] as const]) {
+    const unit = standardUnit(stated || written);
+    const metric = metricNamed(` ${wordsOf(rest).join(' ')} `, unit);
+    if (metric !== undefined) return { metric, unit, sensor };
+  }
+  return undefined;
+}
+
+/** As `recognize`, but undefined also for a name such as `temp` or `cellar_temp_c`, which devices send as it is. */
+export function quantityOf(heading: string, stated = ''): Quantity | undefined {
+  const quantity = recognize(heading, stated);
+  if (quantity === undefined || !/^[a-z][a-z\d_.]*(?: ?\(.*\))?$/.test(heading)) return quantity;
+  const { metric, unit } = quantity;
+  return unit === '' || (metric.includes('.') && converterOf(metric, unit)?.(1) === 1) ? undefined : quantity;
+}
+
+function metricNamed(words: string, unit: string): string | undefined {
+  if (DIFFERENCE.test(words) && converterOf('temperature', unit) !== undefined) return undefined;
+  const named = QUANTITIES.find(
+    ({ name, pattern }) => pattern.test(words) && (unit === '' ? PLAIN.test(name) : converterOf(name, unit)),
+  );
+  const rest = words.replace(named?.pattern ?? '', '').split(' ');
+  // Relative pressure is corrected to sea level.
+  const path = rest.filter((word) => word && (!FILLER.test(word) || (named?.name === 'pressure' && /^rel/.test(word))));
+  if (named !== undefined && path.length === 0) return named.name;
+  const isFahrenheit = /^(?:°F|ºF|℉|degF|[Ff]ahrenheit)$/.test(unit);
+  const isTemperature = isFahrenheit || (path.length === 0 && /^(?:°C|℃)$/.test(unit));
+  const name = named?.name ?? (isTemperature ? 'temperature' : undefined);
+  if (name === undefined || unit === '') return undefined;
+  return path.length === 0 ? name : `${path.join('_')}.${name}`;
+}
+
+function wordsOf(text: string): string[] {
+  const spaced = text
+    .normalize('NFKD')
+    .replace(/(?<=[a-z])\p{M}/giu, '')
+    .replace(/(?<=\p{Ll})(?=\p{Lu})/gu, ' ')
+    .toLowerCase()
+    // German compounds, as in Außentemperatur.
+    .replace(/(?<=\p{L})(?<!luft|boden)(?=(?:luft)?(?:temperatur|feucht))/gu, ' ');
+  return spaced.normalize().match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
+}
