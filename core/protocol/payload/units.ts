@@ -17,7 +17,7 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
   [['Hz 1/s', 1], ['kHz', 1e3], ['MHz', 1e6], ['/min 1/min rpm RPM', 1 / 60]],
   [['s sec seconds', 1], ['ms', 1e-3], ['min minutes', 60], ['h hours Hours', 3_600], ['d', 86_400]],
   [['dB[mW] dBm dB', 1], ['dBW', 1, 30]],
-  [['m/s', 1], ['km/h', 1 / 3.6], ['mph mi/h', 0.44704], ['kn', 1852 / 3_600]],
+  [['m/s', 1], ['km/h', 1 / 3.6], ['mph mi/h', 0.44704], ['kn', 1852 / 3_600], ['ft/s', 0.3048], ['yd/s', 0.9144]],
   [['m', 1], ['mm', 1e-3], ['cm', 0.01], ['km', 1e3], ['in', 0.0254], ['ft', 0.3048]],
   [['ug/m3 µg/m³ μg/m³ µg/m3', 1], ['mg/m3 mg/m³', 1e3], ['kg/m3', 1e9]],
   [['mm/h', 1], ['in/h', 25.4]],
