@@ -4,9 +4,9 @@ import { readVector, writeVector } from './codec/index.ts';
 import type { VersionVector } from './core/index.ts';
 
 /**
- * What a client has seen, as a text that it hands back with its next request, to whichever gateway: that one answers once it has seen as
- * much. So a client reads its own writes, and never reads older things after newer ones (Terry et al. 1994, "Session guarantees for weakly
- * consistent replicated data").
+ * Encodes the version that a client has seen as a token for its next request. Any gateway then responds only after catching up to
+ * it, which gives read-your-writes and monotonic reads (Terry et al. 1994, "Session guarantees for weakly consistent replicated
+ * data").
  */
 export function encodeVersion(vector: VersionVector): string {
   const writer = new ByteWriter();

@@ -2,14 +2,17 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { decodeMessage, encodeMessage, type SyncMessage } from './sync/index.ts';
 
-/** The largest message that is taken, before and after it is inflated. */
+/** Maximum message size, both compressed and inflated. */
 export const SYNC_BYTES_MAX = 256 * 1024 * 1024;
-/** Below, deflating costs more than it saves. */
+/** Smaller messages are not worth compressing. */
 const DEFLATE_BYTES_MIN = 512;
 const PLAIN = 0;
 const DEFLATED = 1;
 
-/** A message as it is sent; one of more bytes than `inlineBytesMax` as it is, to be deflated beside other work and marked by packLarge(). */
+/**
+ * Encodes and compresses a message. One larger than `inlineBytesMax` is returned uncompressed, for the caller to deflate
+ * asynchronously and pass to packLarge().
+ */
 export function packMessage(message: SyncMessage, inlineBytesMax: number): Buffer | { large: Buffer } {
   const bytes = encodeMessage(message);
   if (bytes.length > inlineBytesMax) return { large: bytes };

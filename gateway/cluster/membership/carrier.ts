@@ -19,7 +19,7 @@ import {
 } from './wire/index.ts';
 
 const CHANNEL = 'membership';
-/** Whoever looks for others does not know their names. */
+/** Recipient of discovery packets, whose sender does not know the names yet. */
 const ANYBODY = '';
 
 export interface CarrierOptions {
@@ -29,7 +29,7 @@ export interface CarrierOptions {
   clock: Clock;
   connections: Connections;
   onMessage: (from: string, path: Path, message: SwimMessage) => void;
-  /** From whoever holds the key of the site, agreed on or not. */
+  /** Called for a discovery packet from any holder of the site key, member or not. */
   onHere: (from: string, here: { address: string; isAsking: boolean }, source: SocketAddress) => void;
   onRefused: (refusal: Refusal) => void;
   onUnresolved: (peer: string, host: string, reason: string) => void;
@@ -40,15 +40,15 @@ export interface CarrierCounters {
   packetsReceived: number;
   bytesSent: number;
   bytesReceived: number;
-  /** Messages for which there was no way. */
+  /** Messages dropped because no path was available. */
   unsent: number;
-  /** Over connections, since the address for datagrams was not known or the core wanted it so. */
+  /** Messages sent over TCP, because the UDP address was unknown or the SWIM core chose TCP. */
   framesSent: number;
 }
 
 /**
- * Brings messages: sealed datagrams, and frames on the connections between gateways. Where a gateway takes datagrams it tells each other
- * one over the connection to it, so no port has to be planned; until it is known, messages go over the connection.
+ * Carries membership messages as authenticated datagrams or as frames on the gateway connections. Gateways announce their UDP
+ * ports over those connections, so ports need no configuration. Until a peer's port is known, its messages use the connection.
  */
 export class Carrier {
   readonly refusals: Refusals;
@@ -65,15 +65,15 @@ export class Carrier {
   readonly #replays = new Replays();
   readonly #addresses: PeerAddresses;
   #socket: DatagramSocket | undefined;
-  /** Who is agreed on. */
+  /** The other cluster members. */
   #names: ReadonlySet<string> = new Set();
-  /** Until then a member cannot be told from a stranger: nothing of either is heard, and neither is refused. */
+  /** Until the members are known, all messages are dropped without being counted as rejected. */
   #knowsMembers = false;
   #hosts = new Map<string, string>();
   #fixed = new Map<string, PeerAddress>();
-  /** As they were told over connections. */
+  /** UDP ports announced over the connections. */
   readonly #ports = new Map<string, number>();
-  /** Where authentic packets came from last, of those whose address nobody knows otherwise. */
+  /** Source of the last authenticated packet, for peers with no other known address. */
   readonly #sources = new Map<string, SocketAddress>();
   #stops: (() => void)[] = [];
 
@@ -92,13 +92,13 @@ export class Carrier {
     });
   }
 
-  /** The socket is open from now on. */
+  /** The socket must already be open. */
   start(socket: DatagramSocket): void {
     const { connections } = this.#options;
     this.#socket = socket;
     this.#stops = [
       connections.onFrame(CHANNEL, (peer, bytes) => this.#onFrame(peer, bytes)),
-      // A connection may carry frames one way only: each side tells its port on its own.
+      // A connection may carry frames in only one direction, so each side announces its port.
       connections.onPeerUp((peer) => this.#tellPort(peer, true)),
     ];
     for (const name of this.#names) this.#tellPort(name, true);
@@ -108,7 +108,7 @@ export class Carrier {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** `fixed` are addresses that the configuration knows. Nobody else is heard. */
+  /** Sets the only peers whose messages are accepted. `fixed` holds the configured addresses. */
   setPeers(hosts: ReadonlyMap<string, string | undefined>, fixed: readonly PeerAddress[]): void {
     const names = new Set(hosts.keys());
     this.#knowsMembers = true;
@@ -129,17 +129,16 @@ export class Carrier {
       this.counters.framesSent += 1;
       return;
     }
-    // What is held in all may go either way; a ping over the connection is of use only there.
+    // A full-state sync may fall back to UDP, but a TCP ping is useful only over TCP.
     if (path === 'tcp' && message.type === 'sync' && this.#sendPacket(to, content)) return;
     this.counters.unsent += 1;
   }
 
-  /** To whoever takes datagrams there. */
+  /** Sends a discovery packet to the address. */
   sendHere(to: SocketAddress, here: { address: string; isAsking: boolean }): void {
     this.#sendSealed(ANYBODY, encodeContent({ kind: 'here', ...here }), to);
   }
 
-  /** A datagram has come in. */
   receive(bytes: Buffer, source: SocketAddress): void {
     const address = `${source.address}:${source.port}`;
     this.counters.packetsReceived += 1;

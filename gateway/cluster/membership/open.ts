@@ -6,7 +6,7 @@ import type { MembershipConfig } from './config.ts';
 import { Membership } from './service.ts';
 import type { Connections } from './types.ts';
 
-/** What the gateways agree by, as far as this needs it. */
+/** The part of the consensus layer that membership needs. */
 export interface Agreed {
   readonly transport: Connections;
   /** Where the others reach this gateway. */
@@ -27,7 +27,7 @@ export interface OpenMembershipOptions {
 
 const LOOK_EVERY_MS = 1_000;
 
-/** Begins to watch the gateways that are agreed on. `stop` lets the others know. */
+/** Starts failure detection for the cluster's members. `stop` notifies the peers. */
 export async function openMembership(options: OpenMembershipOptions): Promise<Membership> {
   const { agreement, clock, random, ...rest } = options;
   const membership = new Membership({
@@ -43,7 +43,7 @@ export async function openMembership(options: OpenMembershipOptions): Promise<Me
   return membership;
 }
 
-/** Tells who is agreed on at once, and where each is as soon as that is known: addresses are looked up every second. */
+/** Reports the members immediately, and their hosts once known. Addresses are polled every second. */
 function follow(agreement: Agreed, clock: Clock, tell: Parameters<Follow>[0]): () => void {
   let names: string[] = [];
   let hosts = new Map<string, string>();

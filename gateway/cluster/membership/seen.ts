@@ -1,6 +1,6 @@
 import type { AgreementStatus, MembershipStatus } from '../../../core/protocol/index.ts';
 
-/** How the gateways agree, with who of them seems to be there, and who was found beside them. */
+/** Adds each member's liveness and the discovered gateways to the consensus status. */
 export function withMembership(agreement: AgreementStatus, membership: MembershipStatus | undefined): AgreementStatus {
   if (membership === undefined) return agreement;
   const states = new Map(membership.members.map(({ name, state }) => [name, state]));

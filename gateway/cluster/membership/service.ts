@@ -15,19 +15,19 @@ export interface MembershipOptions {
   config: MembershipConfig;
   own: { site: string; name: string };
   siteKey: string;
-  /** Where datagrams are taken unless the configuration says otherwise. */
+  /** Default UDP bind address, unless the configuration sets one. */
   host: string;
-  /** Where this gateway can be connected to, host:port, for those who look for gateways. */
+  /** This gateway's host:port, announced for discovery. */
   address?: string | undefined;
   connections: Connections;
-  /** Told who is agreed on, from the start on until it is stopped by what it returns; setMembers does the same by hand. */
+  /** Subscribes to the member list at start and returns an unsubscribe function. The alternative is to call setMembers. */
   follow?: (tell: (members: readonly AgreedMember[]) => void) => () => void;
   clock: Clock;
   random: Random;
   log: Logger;
 }
 
-/** Who of the agreed gateways seems to be there: runs the machine of core/ on a socket and the connections between gateways. */
+/** Failure detection for the member gateways: runs the SWIM state machine over a UDP socket and the gateway connections. */
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #swim: Swim;
@@ -84,7 +84,7 @@ export class Membership {
     });
   }
 
-  /** Once. Rejects with PORT_TAKEN, PORT_UNUSABLE and others. */
+  /** Call once. Rejects with PORT_TAKEN, PORT_UNUSABLE and others. */
   async start(): Promise<void> {
     if (this.#state !== 'new') return;
     this.#state = 'started';
@@ -99,7 +99,7 @@ export class Membership {
     if (follow !== undefined) this.#stops.push(follow((members) => this.setMembers(members)));
   }
 
-  /** Tells the others that this gateway goes. Safe twice. */
+  /** Notifies the peers that this gateway is leaving. Idempotent. */
   async stop(): Promise<void> {
     if (this.#state === 'started') this.#do({ type: 'leave' });
     this.#state = 'stopped';
@@ -109,19 +109,19 @@ export class Membership {
     await Promise.all([this.#discovery.stop(), this.#socket.stop()]);
   }
 
-  /** Who is agreed on, this gateway among them as long as it is. */
+  /** Sets the cluster members, including this gateway unless it was removed. */
   setMembers(members: readonly AgreedMember[]): void {
     const { own, config } = this.#options;
     const others = members.filter(({ name }) => name !== own.name);
     this.#isAgreed = others.length < members.length;
     const heard = this.#isAgreed ? others : [];
-    // While this gateway starts the group tells of nobody.
+    // The list is empty while this gateway is still starting.
     if (members.length > 0) this.#carrier.setPeers(new Map(heard.map(({ name, host }) => [name, host])), config.peers);
     this.#do({ type: 'members', names: members.map(({ name }) => name) });
     this.#noteDead();
   }
 
-  /** All agreed gateways, this one among them. */
+  /** All member gateways, including this one. */
   members(): MembershipStatus['members'] {
     const { own, clock } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -145,7 +145,7 @@ export class Membership {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Where datagrams are taken, once started. */
+  /** The UDP port, once started. */
   get port(): number | undefined {
     return this.#socket.port;
   }
@@ -181,7 +181,7 @@ export class Membership {
     this.#arm();
   }
 
-  /** A timer that comes too early is set again: cheaper than one for every change. */
+  /** Leaves an earlier timer running and rearms when it fires, which is cheaper than resetting it on every change. */
   #arm(): void {
     const { clock } = this.#options;
     const dueMs = this.#swim.nextDueMs;

@@ -1,11 +1,11 @@
 import type { Transport } from '../transport/index.ts';
 
-/** The connections between gateways, as far as this needs them. */
+/** The part of the gateway transport that membership needs. */
 export type Connections = Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'onPeerDown'>;
 
-/** A gateway that is agreed on. */
+/** A gateway in the cluster's member list. */
 export interface AgreedMember {
   name: string;
-  /** A name that DNS knows, or an address; undefined when nobody knows (yet). */
+  /** Host name or IP address, if known. */
   host?: string | undefined;
 }

@@ -7,8 +7,8 @@ import { PnCounter } from './pn-counter.ts';
 import { WindowCells } from './window-cells.ts';
 
 /**
- * An add-wins map whose values are registers, sets, counters, statistics, and maps again. To delete a name removes what was observed below
- * it; what another writes there meanwhile stays, and the name with it.
+ * An add-wins map of registers, sets, counters, statistics and nested maps. Deleting a key removes the observed values under it;
+ * a concurrent write survives and keeps the key.
  */
 export class AwMap {
   readonly #at: DocRef;
@@ -17,7 +17,7 @@ export class AwMap {
     this.#at = at;
   }
 
-  /** Names that have something below them. */
+  /** The keys that have a value under them. */
   keys(): string[] {
     const keys = new Set<string>();
     for (const { first, rest } of this.#at.below()) if (isThere(first)) keys.add(rest[0] as string);

@@ -1,7 +1,7 @@
 import { isThere } from '../core/state.ts';
 import type { DocRef } from './doc-ref.ts';
 
-/** An observed-remove set of texts: an element that is added while another removes it stays. */
+/** An observed-remove set of strings: an add wins over a concurrent remove. */
 export class AwSet {
   readonly #at: DocRef;
 
@@ -13,7 +13,7 @@ export class AwSet {
     return isThere(this.#at.first('+', element));
   }
 
-  /** In the order of their code units. */
+  /** Sorted by UTF-16 code units. */
   values(): string[] {
     const elements: string[] = [];
     for (const { first, rest } of this.#at.below('+')) {
@@ -26,7 +26,7 @@ export class AwSet {
     this.#at.write('+', [element], true);
   }
 
-  /** What was added without this replica knowing of it stays. */
+  /** Concurrent adds survive. */
   delete(element: string): void {
     this.#at.write('+', [element], undefined);
   }

@@ -2,7 +2,7 @@ import type { Entry } from '../core/entry.ts';
 import { type LeafKind, leafName, type Place, pathOf, SEPARATOR, type StateValue } from '../core/path.ts';
 import type { ReplicaId } from '../core/version-vector.ts';
 
-/** What the types need of a state: to read leaves and to write them. */
+/** The access to a state that the CRDT types need. */
 export interface StateAccess {
   readonly replica: ReplicaId;
   leaf(place: Place): Entry | undefined;
@@ -10,7 +10,7 @@ export interface StateAccess {
   doc(collection: string, key: string): { leaves(): Iterable<Entry> } | undefined;
 }
 
-/** A document of a state, or a path within one: where a type has its leaves. */
+/** A reference to a document, or a path within one, under which a CRDT type keeps its leaves. */
 export class DocRef {
   readonly state: StateAccess;
   readonly collection: string;
@@ -50,7 +50,7 @@ export class DocRef {
     }
   }
 
-  /** Removes what was observed below this path; what others write there meanwhile stays. */
+  /** Removes the observed values under this path; concurrent writes survive. */
   clear(): void {
     const leaves = [...this.below()].map(({ first }) => first.leaf);
     for (const leaf of leaves) this.state.write({ collection: this.collection, key: this.key, leaf }, undefined);

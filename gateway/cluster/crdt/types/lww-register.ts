@@ -1,7 +1,7 @@
 import type { StateValue } from '../core/path.ts';
 import type { DocRef } from './doc-ref.ts';
 
-/** A last-writer register: of concurrent values that with the greatest (stamp, replica) stands, with everybody. */
+/** A last-writer-wins register: every replica keeps the value with the greatest (timestamp, replica). */
 export class LwwRegister {
   readonly #at: DocRef;
   readonly #name: string;

@@ -9,7 +9,7 @@ export interface ConcurrentValue {
   stampMs: number;
 }
 
-/** A multi-value register: values that were written without knowing of each other stand side by side until one is written over all. */
+/** A multi-value register: concurrent values are all kept until a later write replaces them. */
 export class MvRegister {
   readonly #at: DocRef;
   readonly #name: string;

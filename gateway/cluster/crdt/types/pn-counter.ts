@@ -3,11 +3,12 @@ import type { Entry } from '../core/entry.ts';
 import type { DocRef } from './doc-ref.ts';
 
 /**
- * A positive-negative counter: each replica counts in a cell of its own, so that no addition is lost or counted twice. A reset takes the
- * cells away that were observed; a cell that is counted in meanwhile stays, whole.
+ * A PN-counter: each replica counts in its own cell, so no increment is lost or doubled. A reset removes the observed cells; a
+ * concurrently updated cell survives whole.
  *
- * Two versions of one cell stand side by side when its replica has forgotten the later one, as with a disk from a backup, and counted on. Both
- * have what was counted before, so the greater of each part counts: what was added until the replica heard of it is lost, and nothing doubled.
+ * A cell has two concurrent versions if its replica lost the later one, e.g. by restoring a backup, and kept counting. Both
+ * include the earlier count, so the maximum of each part is used. Increments made before the replica noticed are lost, but
+ * nothing is doubled.
  */
 export class PnCounter {
   readonly #at: DocRef;
@@ -25,7 +26,7 @@ export class PnCounter {
     return sum;
   }
 
-  /** By a whole number, of either sign. */
+  /** `amount` is an integer of either sign. */
   add(amount: number): void {
     if (!Number.isSafeInteger(amount)) throw new RangeError(`${amount} is not an integer.`);
     const { replica } = this.#at.state;

@@ -7,13 +7,13 @@ export interface WindowCell {
   window: string;
   replica: ReplicaId;
   value: StateValue;
-  /** When it was written last. */
+  /** Time of the last write. */
   stampMs: number;
 }
 
 /**
- * Statistics that each replica gathers for itself, in one cell per window: a cell is replaced by its next version, and cells are folded when
- * somebody asks. To merge sketches as they arrive would count twice what arrives twice.
+ * Per-replica statistics, one cell per window. Each update replaces the cell, and cells are merged on read. Merging sketches on
+ * arrival would count a duplicate delivery twice.
  */
 export class WindowCells {
   readonly #at: DocRef;
@@ -27,7 +27,7 @@ export class WindowCells {
     return this.#at.first('%', window, this.#at.state.replica)?.value;
   }
 
-  /** Replaces this replica's cell; undefined takes it away. */
+  /** Replaces this replica's cell; undefined removes it. */
   set(window: string, value: StateValue | undefined): void {
     this.#at.write('%', [window, this.#at.state.replica], value);
   }
@@ -42,7 +42,7 @@ export class WindowCells {
     }
   }
 
-  /** Takes one cell away, as of a replica that is gone. */
+  /** Removes one cell, e.g. that of a retired replica. */
   dropCell({ window, replica }: Pick<WindowCell, 'window' | 'replica'>): void {
     this.#at.write('%', [window, replica], undefined);
   }

@@ -1,15 +1,15 @@
-/** How a member is held to be. In the order of precedence within one incarnation. */
+/** A member's states, in ascending precedence within one incarnation. */
 export const MEMBER_STATES = ['alive', 'suspect', 'dead', 'left'] as const;
 export type MemberState = (typeof MEMBER_STATES)[number];
 
-/** Above any that a member comes to by refuting once a millisecond for thirty years. */
+/** More than a member would reach by refuting once a millisecond for thirty years. */
 export const INCARNATION_MAX = 2 ** 40;
 
 const RANK: Record<MemberState, number> = { alive: 0, suspect: 1, dead: 2, left: 3 };
 
 /**
- * What is said of a member. The incarnation is a number that the member alone raises: by a higher one it contradicts (refutes) what is
- * said of it (SWIM, section 4.2).
+ * A claim about a member's state. Only the member itself raises its incarnation number, which refutes older claims (SWIM, section
+ * 4.2).
  */
 export interface Claim {
   name: string;
@@ -17,20 +17,17 @@ export interface Claim {
   state: MemberState;
 }
 
-/** A claim on its way through the site, with who has made it: suspicions of several members confirm each other. */
+/** A gossiped claim with its originator. Suspicions from different members confirm each other. */
 export interface Update extends Claim {
   by: string;
 }
 
-/** Positive when `one` prevails over `other`: the higher incarnation, and of one incarnation the worse state. A total order. */
+/** Positive if `one` overrides `other`: the higher incarnation wins, then the worse state. A total order. */
 export function precedence(one: Omit<Claim, 'name'>, other: Omit<Claim, 'name'>): number {
   return one.incarnation - other.incarnation || RANK[one.state] - RANK[other.state];
 }
 
-/**
- * What is to be held after both were heard: the one that prevails. As the maximum of a total order it does not matter in which order, how
- * often, or in which groups claims are heard.
- */
+/** Returns the overriding claim. As the maximum of a total order, this is commutative, associative and idempotent. */
 export function mergeClaims<C extends Omit<Claim, 'name'>>(one: C, other: C): C {
   return precedence(other, one) > 0 ? other : one;
 }

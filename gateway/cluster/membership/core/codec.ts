@@ -5,8 +5,8 @@ import { type Claim, INCARNATION_MAX, MEMBER_STATES, type MemberState, type Upda
 import { SEQUENCE_END, type SwimMessage } from './messages.ts';
 
 /*
- * A message as bytes: type, the sender's incarnation, what is of its type, then the updates. An update is a state, a name, an
- * incarnation, and who says so: of a suspicion and a death alone, since alive and left are said by the member itself.
+ * Message layout: type, the sender's incarnation, type-specific fields, then the updates. An update is a state, a name and an
+ * incarnation, plus the originator for suspect and dead; alive and left always come from the member itself.
  */
 
 const TYPES = ['ping', 'ack', 'pingReq', 'nack', 'gossip', 'sync'] as const satisfies readonly SwimMessage['type'][];
@@ -44,7 +44,7 @@ export function encodeMessage(message: SwimMessage): Buffer {
   return Buffer.from(writer.written());
 }
 
-/** Throws MEMBERSHIP_MESSAGE_INVALID at whatever does not fit, bytes behind the end among it. */
+/** Throws MEMBERSHIP_MESSAGE_INVALID for invalid input, including trailing bytes. */
 export function decodeMessage(bytes: Buffer): SwimMessage {
   const reader = new ByteReader(bytes, messageFault);
   const type = reader.oneOf(TYPES);
@@ -55,12 +55,12 @@ export function decodeMessage(bytes: Buffer): SwimMessage {
   return { incarnation, ...body, updates };
 }
 
-/** What a claim takes in a message. */
+/** Encoded size of a claim. */
 export function claimBytes({ name, incarnation }: Claim): number {
   return 1 + textBytes(name) + varintBytes(incarnation);
 }
 
-/** What an update takes in a message. */
+/** Encoded size of an update. */
 export function updateBytes(update: Update): number {
   return claimBytes(update) + (isOfOthers(update.state) ? textBytes(update.by) : 0);
 }

@@ -1,17 +1,17 @@
 import type { MemberState } from './claim.ts';
 import type { Path, SwimMessage } from './messages.ts';
 
-/** What happens to a member. Times are of its monotonic clock. */
+/** Input to the SWIM state machine. Times are on the local monotonic clock. */
 export type SwimEvent =
-  /** Who is agreed on, this gateway among them; nobody else is taken note of. */
+  /** The cluster members, including this gateway. All other names are ignored. */
   | { type: 'members'; names: readonly string[] }
-  /** The path has proven who sent it. */
+  /** `from` is already authenticated. */
   | { type: 'message'; from: string; path: Path; message: SwimMessage }
-  /** The port of a gateway that was connected refuses connections: its process has ended, or starts again just now. */
+  /** A previously connected gateway refuses connections: its process has exited or is restarting. */
   | { type: 'refused'; name: string }
   /** This gateway is about to stop. */
   | { type: 'leave' }
-  /** nextDueMs has come. */
+  /** `nextDueMs` was reached. */
   | { type: 'tick' };
 
 export type SwimEffect =
@@ -19,42 +19,42 @@ export type SwimEffect =
   | { type: 'changed'; change: StateChange }
   | { type: 'note'; note: SwimNote };
 
-/** A member is held for something else from now on. */
+/** A change in our view of a member's state. */
 export interface StateChange {
   name: string;
   from: MemberState;
   to: MemberState;
   incarnation: number;
-  /** Who said so. */
+  /** The originator of the claim. */
   by: string;
 }
 
-/** What a person may want to know beside it. */
+/** Events to log for the operator. */
 export type SwimNote =
-  /** Others held this gateway for that; it has contradicted, by this incarnation. */
+  /** This gateway refuted a claim of `state` by moving to `incarnation`. */
   | { kind: 'refuted'; state: MemberState; incarnation: number; by: string }
-  /** This process did nothing for so long; what it would have concluded from that silence it does not. */
+  /** This process stalled for forMs. Peers' silence during that time is not held against them. */
   | { kind: 'stoodStill'; forMs: number }
-  /** A message of one that is not agreed on. */
+  /** A message from a non-member. */
   | { kind: 'fromNobody'; from: string };
 
 /** Counted since the start. */
 export interface SwimCounters {
   sent: number;
   probes: number;
-  /** Answered by way of others, or over the connection alone. */
+  /** Probes answered only through other members or over TCP. */
   probesIndirect: number;
   probesFailed: number;
-  /** Raised here. */
+  /** Suspicions raised by this gateway. */
   suspicions: number;
-  /** Declared here, after a suspicion that nobody refuted. */
+  /** Members that this gateway declared dead after an unrefuted suspicion. */
   deaths: number;
-  /** Contradicted by this gateway, of itself. */
+  /** Claims about this gateway that it refuted. */
   refutations: number;
   stoodStill: number;
-  /** Messages of those that are not agreed on. */
+  /** Messages from non-members. */
   fromNobody: number;
-  /** What was said of those that are not agreed on. */
+  /** Claims about non-members. */
   ofNobody: number;
   relaysRefused: number;
 }

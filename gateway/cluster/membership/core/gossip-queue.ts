@@ -7,12 +7,12 @@ interface Entry {
 }
 
 /**
- * Updates that are to be passed on. Those go first that were sent least often, of these the newest (SWIM, section 4.1). An
- * update that another one prevails over is dropped; suspicions of one incarnation by several members stand beside each other.
+ * Updates waiting to be gossiped: least often sent first, then newest first (SWIM, section 4.1). An overridden update is dropped,
+ * but suspicions of the same incarnation from different members are all kept.
  */
 export class GossipQueue {
   readonly #updatesMax: number;
-  /** By how often they were sent; the newest last. */
+  /** Indexed by transmit count; newest last within each set. */
   readonly #byTransmits: Set<Entry>[] = [];
   readonly #byName = new Map<string, Set<Entry>>();
   #size = 0;
@@ -26,12 +26,12 @@ export class GossipQueue {
     return this.#size;
   }
 
-  /** Updates that had to go at the bound. */
+  /** Updates dropped because the queue was full. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** `bytes` is what the update takes in a message. */
+  /** `bytes` is the update's encoded size. */
   put(update: Update, bytes: number): void {
     for (const entry of this.#byName.get(update.name) ?? []) {
       const order = precedence(update, entry.update);
@@ -43,7 +43,7 @@ export class GossipQueue {
     if (this.#size > this.#updatesMax) this.#dropOne();
   }
 
-  /** Updates for one message; each counts as sent, and is through when it was sent `limit` times. */
+  /** Picks the updates for one message and counts them as sent. An update is removed after `limit` transmissions. */
   take(bytesMax: number, limit: number): Update[] {
     const taken: Entry[] = [];
     let left = bytesMax;
@@ -55,7 +55,7 @@ export class GossipQueue {
         taken.push(entry);
       }
     }
-    // The oldest first: what is newer stays behind it.
+    // Reinsert the oldest first, to preserve the order.
     for (const entry of taken.toReversed()) {
       this.#remove(entry);
       entry.transmits += 1;
@@ -64,7 +64,7 @@ export class GossipQueue {
     return taken.map(({ update }) => update);
   }
 
-  /** Nothing is said of that member any more. */
+  /** Drops all updates about the member. */
   forget(name: string): void {
     for (const entry of this.#byName.get(name) ?? []) this.#remove(entry);
   }
@@ -87,7 +87,7 @@ export class GossipQueue {
     this.#size -= 1;
   }
 
-  /** Of those that were sent most often the oldest. */
+  /** Drops the oldest of the most often sent updates. */
   #dropOne(): void {
     for (const bucket of this.#byTransmits.toReversed()) {
       const [oldest] = bucket;

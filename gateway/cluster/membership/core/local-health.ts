@@ -1,6 +1,6 @@
 /**
- * How well this member does itself: 0 is well (Lifeguard, section IV-A, "local health multiplier"). Whoever hears no answers, from
- * nobody, or has to refute that it is dead, may be the one that is slow: it then probes less often and waits longer.
+ * This member's own health score, where 0 is healthy (Lifeguard, section IV-A, "local health multiplier"). A member that gets no
+ * responses, or has to refute suspicions, may itself be slow, so it probes less often and waits longer.
  */
 export class LocalHealth {
   readonly #max: number;
@@ -14,7 +14,7 @@ export class LocalHealth {
     return this.#score;
   }
 
-  /** By what periods and time-outs are stretched: 1 to max + 1. */
+  /** Factor for periods and timeouts: 1 to max + 1. */
   get multiplier(): number {
     return this.#score + 1;
   }

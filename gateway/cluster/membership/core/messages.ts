@@ -1,13 +1,13 @@
 import type { Claim, Update } from './claim.ts';
 
-/** Over what a message goes: a datagram, or the connection between the two gateways. */
+/** A message travels as a datagram or over the connection between two gateways. */
 export const PATHS = ['udp', 'tcp'] as const;
 export type Path = (typeof PATHS)[number];
 
 interface Common {
-  /** The sender's own incarnation: each message says that its sender is alive. */
+  /** The sender's incarnation. Every message implies that its sender is alive. */
   incarnation: number;
-  /** What rides along. */
+  /** Piggybacked gossip. */
   updates: Update[];
 }
 
@@ -18,10 +18,10 @@ export type SwimMessage = Common &
     | { type: 'ack'; sequence: number }
     /** Asks a third member to ping the target. */
     | { type: 'pingReq'; sequence: number; target: string }
-    /** Answers a pingReq whose target has not answered in time: the one who asked hears at least its helpers (Lifeguard). */
+    /** Answers a pingReq whose target timed out, which shows the requester that it can at least reach its helpers (Lifeguard). */
     | { type: 'nack'; sequence: number }
     | { type: 'gossip' }
-    /** All that is held, or a part of it; who is asked answers with its own. */
+    /** The full member table, or part of it. With isAsking, the receiver replies with its own. */
     | { type: 'sync'; isAsking: boolean; members: Claim[] }
   );
 

@@ -1,47 +1,47 @@
 import type { Random } from '../../../../core/random/index.ts';
 
 export interface SwimOptions {
-  /** Of this gateway. */
+  /** Name of this gateway. */
   name: string;
   random: Random;
-  /** Between two probes of this gateway, each of one other. Smaller finds the dead sooner, and sends more. */
+  /** Interval between probes, each of one member. Smaller detects failures sooner and sends more traffic. */
   probePeriodMs: number;
-  /** After which others are asked to ping the target. What is left of the period is for them; above the round trip of the network. */
+  /** Time before indirect pings start, which get the rest of the period. Must exceed the network round trip. */
   pingTimeoutMs: number;
-  /** Others that are asked to ping a target that does not answer (k in SWIM). */
+  /** Members asked to ping an unresponsive target (k in SWIM). */
   indirectPings: number;
-  /** The least time-out of a suspicion, in probe periods, times log10 of the number of members (alpha in Lifeguard). */
+  /** Minimum suspicion timeout in probe periods, multiplied by log10 of the member count (alpha in Lifeguard). */
   suspicionPeriods: number;
-  /** The time-out of a suspicion that nobody confirms, in least time-outs (beta in Lifeguard). */
+  /** Timeout of an unconfirmed suspicion, as a multiple of the minimum (beta in Lifeguard). */
   suspicionMaxFactor: number;
-  /** Members that have to confirm a suspicion until its time-out is the least; fewer in a site of fewer. */
+  /** Confirmations that reduce a suspicion's timeout to the minimum; fewer in a small site. */
   confirmationsMax: number;
-  /** Of those who hear of a suspicion so many, on average, probe the suspect next: it hears of it, or they confirm it. */
+  /** Average number of members that probe a suspect on hearing of it, which either informs the suspect or confirms the suspicion. */
   checksPerSuspicion: number;
-  /** From the moment at which the port of the suspect was seen to refuse: its process is dead, or starts again just now. */
+  /** Suspicion timeout after the suspect's port refused a connection, meaning that its process is dead or restarting. */
   refusedTimeoutMs: number;
-  /** The worst local health; periods and time-outs are stretched by one more than the local health (S in Lifeguard). */
+  /** Maximum local health score; periods and timeouts are multiplied by score + 1 (S in Lifeguard). */
   localHealthMax: number;
-  /** Of a queue of updates that is not empty, to so many others. */
+  /** While updates are queued, they are sent to `gossipFanout` members at this interval. */
   gossipPeriodMs: number;
   gossipFanout: number;
-  /** An update is sent so often, times the digits of the number of members (lambda in SWIM). */
+  /** Transmissions per update, multiplied by the number of digits in the member count (lambda in SWIM). */
   retransmitFactor: number;
-  /** Updates that wait to be passed on. At the bound the one goes that was sent most often. */
+  /** Maximum queued updates. When full, the most often sent one is dropped. */
   queueUpdatesMax: number;
-  /** Updates of one message, in bytes. */
+  /** Size limit for the updates in one message. */
   updatesBytesMax: number;
-  /** Pings of others' behalf that wait for an answer; one more is answered by a nack. */
+  /** Maximum pending indirect pings for other members; further requests get a nack. */
   relaysMax: number;
-  /** Between two exchanges of all that is held, each with one other. */
+  /** Interval between full-state syncs, each with one member. */
   syncPeriodMs: number;
-  /** The same, until the first was answered. */
+  /** The sync interval until the first sync is answered. */
   syncRetryMs: number;
-  /** Between two pings to members that are held for dead: whoever was cut off is found again. */
+  /** Interval between pings to dead members, which rediscover them after a partition. */
   deadPingPeriodMs: number;
-  /** What is known of members that are not agreed any more is kept so long. */
+  /** How long the state of a removed member is kept. */
   forgetMs: number;
-  /** This process stood still when it is later than this. */
+  /** A tick that is later than this means that the process stalled. */
   lateMsMax: number;
 }
 
@@ -71,7 +71,7 @@ export const SWIM_DEFAULTS: Omit<SwimOptions, 'name' | 'random'> = {
 /** A relay gives up early enough for its nack to arrive in time. */
 export const RELAY_SHARE = 0.8;
 
-/** How often an update is sent by each member: lambda * ceil(log10(n + 1)). SWIM, section 4.1. */
+/** Transmissions of an update by each member: lambda * ceil(log10(n + 1)). SWIM, section 4.1. */
 export function retransmitLimit(members: number, factor: number): number {
   return factor * Math.ceil(Math.log10(members + 1));
 }

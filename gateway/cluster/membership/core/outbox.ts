@@ -6,10 +6,10 @@ import type { Path, SwimMessage } from './messages.ts';
 import { retransmitLimit, type SwimOptions } from './options.ts';
 import type { MemberTable } from './table.ts';
 
-/** Suspicions that a ping asks about, and claims that an ack corrects. */
+/** Maximum suspicions attached to a ping, and corrections attached to an ack. */
 const DOUBTS_MAX = 8;
 
-/** A message but for what is the same in all. */
+/** A message without its common fields. */
 export type Body =
   Exclude<SwimMessage, { type: 'sync' }> extends infer Message
     ? Message extends SwimMessage
@@ -17,12 +17,12 @@ export type Body =
       : never
     : never;
 
-/** What a member says: fills messages with what the others should hear, and gathers the effects of a step. */
+/** Builds outgoing messages with piggybacked gossip, and collects a step's effects. */
 export class Outbox {
   readonly queue: GossipQueue;
-  /** Messages so far. */
+  /** Total messages sent. */
   sent = 0;
-  /** Of this member. */
+  /** This member's incarnation. */
   incarnation = 0;
   readonly #options: SwimOptions;
   readonly #table: MemberTable;
@@ -34,7 +34,7 @@ export class Outbox {
     this.queue = new GossipQueue(options.queueUpdatesMax);
   }
 
-  /** What has come together since it was last taken. */
+  /** Returns and clears the collected effects. */
   takeEffects(): SwimEffect[] {
     const effects = this.#effects;
     this.#effects = [];
@@ -49,7 +49,7 @@ export class Outbox {
     this.#effects.push({ type: 'changed', change });
   }
 
-  /** `news` go first, then what waits to be passed on, as far as there is room. */
+  /** Attaches `news` first, then as many queued updates as fit. */
   send(to: string, path: Path, body: Body, news: readonly Update[] = []): void {
     const { updatesBytesMax, retransmitFactor } = this.#options;
     const updates: Update[] = [];
@@ -65,7 +65,7 @@ export class Outbox {
     this.#sendMessage(to, path, { ...body, incarnation: this.incarnation, updates });
   }
 
-  /** All that is held, in as many messages as it takes; the first one asks for the same. */
+  /** Sends the full member table, split over messages as needed. Only the first message requests a reply. */
   sendAll(to: string, path: Path, isAsking: boolean): void {
     const { name, updatesBytesMax } = this.#options;
     const own: Claim = { name, incarnation: this.incarnation, state: 'alive' };
@@ -84,15 +84,15 @@ export class Outbox {
     }
   }
 
-  /** Lets all hear of it, on the messages to come. */
+  /** Queues a claim for gossip. */
   passOn(claim: Claim, by: string): void {
     const update = updateOf(claim, by);
     this.queue.put(update, updateBytes(update));
   }
 
   /**
-   * The suspicions that end first ride on each ping, for as long as they stand: gossip may have brought here a suspicion and not its
-   * refutation, and somebody who knows better says so in the ack.
+   * The open suspicions that expire first, for attaching to every ping. Gossip may have delivered a suspicion but not its
+   * refutation, and a peer with newer state corrects it in the ack.
    */
   doubts(): Update[] {
     const doubtful = [...this.#table.all()].flatMap(({ name, incarnation, suspicion }) =>
@@ -104,7 +104,7 @@ export class Outbox {
       .map(({ name, incarnation, suspicion }) => ({ name, incarnation, state: 'suspect', by: suspicion.accuser }));
   }
 
-  /** What is known better here than the sender of these updates does. */
+  /** Our claims that override any of these updates. */
   corrections(updates: readonly Update[]): Update[] {
     const better: Update[] = [];
     for (const update of updates) {
@@ -115,7 +115,7 @@ export class Outbox {
     return better;
   }
 
-  /** The receiver is told what is held of it, if it has reason to contradict ("buddy system" of Lifeguard). */
+  /** Our claim about the receiver, if it may need to refute it (Lifeguard's "buddy system"). */
   #buddyNews(to: string): Update[] {
     const view = this.#table.get(to);
     if (view === undefined || (view.state === 'alive' && view.incarnation === 0)) return [];
@@ -128,7 +128,7 @@ export class Outbox {
   }
 }
 
-/** What a member says of itself is by nobody else. */
+/** `alive` and `left` claims always originate from the member itself. */
 export function updateOf({ name, incarnation, state }: Claim, by: string): Update {
   return { name, incarnation, state, by: state === 'alive' || state === 'left' ? name : by };
 }

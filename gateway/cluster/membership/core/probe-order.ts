@@ -1,22 +1,22 @@
 import type { Random } from '../../../../core/random/index.ts';
 
-/** Below this a fixed order is kept: between two probes of one member lies one round, where a new order could make it two. */
+/** Smaller groups keep a fixed order, since reshuffling can put two rounds between probes of the same member. */
 const SHUFFLE_MIN = 8;
 const PROMOTED_MAX = 64;
 
-/** Whom to probe next: all in turns, in an order by chance that is made anew each round (SWIM, section 4.3). */
+/** Round-robin probe order, reshuffled each round (SWIM, section 4.3). */
 export class ProbeOrder {
   readonly #random: Random;
   #names: string[] = [];
   #at = 0;
-  /** Out of turn. */
+  /** Members to probe out of turn. */
   #promoted: string[] = [];
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  /** Who is new takes a place by chance. */
+  /** New members are inserted at random positions. */
   setNames(names: ReadonlySet<string>): void {
     this.#names = this.#names.filter((name) => names.has(name));
     this.#promoted = this.#promoted.filter((name) => names.has(name));
@@ -27,7 +27,7 @@ export class ProbeOrder {
     }
   }
 
-  /** Comes next, once, whosever turn it is. */
+  /** Probes the member next, once, out of turn. */
   promote(name: string): void {
     if (this.#promoted.length < PROMOTED_MAX && !this.#promoted.includes(name)) this.#promoted.push(name);
   }
@@ -50,7 +50,7 @@ export class ProbeOrder {
   }
 }
 
-/** Fisher and Yates, in place. */
+/** Fisher-Yates shuffle, in place. */
 function shuffle(names: string[], random: Random): void {
   for (let index = names.length - 1; index > 0; index--) {
     const swap = random.below(index + 1);
@@ -58,11 +58,11 @@ function shuffle(names: string[], random: Random): void {
   }
 }
 
-/** Below so many names all are looked at; above it is tried with names by chance. */
+/** Up to this many names are filtered and shuffled; longer lists use random draws. */
 const FEW_NAMES = 24;
 const TRIES_PER_NAME = 8;
 
-/** So many of the names that are wanted, by chance; fewer when there are no more. */
+/** Picks up to `count` random names that satisfy isWanted. */
 export function sample(
   names: readonly string[],
   count: number,

@@ -1,26 +1,26 @@
-/** One probe under way: a ping, and when it was not answered in time, pings through others and over the connection. */
+/** A probe in progress: a ping and, if that times out, indirect pings and a TCP ping. */
 export interface Probe {
   target: string;
   sequence: number;
-  /** Of the target, when it was begun: who refuted since then has lived. */
+  /** The target's incarnation when the probe began. A higher one later shows that it was alive. */
   incarnation: number;
-  /** By then it has failed. */
+  /** Deadline after which the probe has failed. */
   endMs: number;
-  /** Who was asked to help; undefined while only the target was asked. */
+  /** Members asked to ping indirectly; undefined during the direct ping. */
   helpers: ReadonlySet<string> | undefined;
   nacks: Set<string>;
   isAnswered: boolean;
 }
 
-/** Whether an answer of that sender, with that sequence, answers the probe. */
+/** Whether a response with this sender and sequence belongs to the probe. */
 export function answers(probe: Probe | undefined, from: string, sequence: number): probe is Probe {
   if (probe === undefined || probe.isAnswered || probe.sequence !== sequence) return false;
   return from === probe.target || probe.helpers?.has(from) === true;
 }
 
 /**
- * By how much a failed probe speaks against the one who probed: helpers that could not reach the target either say so (nack); of whom
- * not even that is heard, it may be this gateway that hears nothing (Lifeguard, section IV-A).
+ * The local health penalty for a failed probe. Helpers that cannot reach the target send a nack, so each missing nack suggests
+ * that this gateway is the one that cannot hear (Lifeguard, section IV-A).
  */
 export function healthOfFailure({ helpers, nacks }: Probe): number {
   if (helpers === undefined || helpers.size === 0) return 1;
@@ -35,10 +35,10 @@ interface Relay {
   untilMs: number;
 }
 
-/** Pings on behalf of others that wait for an answer. */
+/** Pending indirect pings on behalf of other members. */
 export class Relays {
   readonly #max: number;
-  /** By our sequence, the oldest first; all wait equally long. */
+  /** By our sequence number, oldest first. All have the same timeout. */
   readonly #waiting = new Map<number, Relay>();
 
   constructor(max: number) {
@@ -50,14 +50,14 @@ export class Relays {
     return first?.untilMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** False when too many wait already. */
+  /** Returns false if full. */
   add(sequence: number, relay: Relay): boolean {
     if (this.#waiting.size >= this.#max) return false;
     this.#waiting.set(sequence, relay);
     return true;
   }
 
-  /** The relay that an answer of the target ends; undefined when it answers none. */
+  /** Removes and returns the relay that the target's ack completes, if any. */
   answered(sequence: number, from: string): Relay | undefined {
     const relay = this.#waiting.get(sequence);
     if (relay === undefined || relay.target !== from) return undefined;
@@ -65,7 +65,7 @@ export class Relays {
     return relay;
   }
 
-  /** Those that nobody answered in time. */
+  /** Removes and returns the relays that timed out. */
   expire(nowMs: number): Relay[] {
     const expired: Relay[] = [];
     for (const [sequence, relay] of this.#waiting) {

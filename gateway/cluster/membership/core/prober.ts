@@ -9,7 +9,7 @@ import { isLive, type MemberTable, type MemberView } from './table.ts';
 
 type PingReq = Extract<SwimMessage, { type: 'pingReq' }>;
 
-/** Probes the others in turns, one in each period, and pings for those who cannot reach somebody themselves. */
+/** Probes one member per period in turn, and relays indirect pings for other members. */
 export class Prober {
   readonly #options: SwimOptions;
   readonly #table: MemberTable;
@@ -21,10 +21,10 @@ export class Prober {
   readonly #relays: Relays;
   #sequence: number;
   #probe: Probe | undefined;
-  /** When the probe goes on, or the next begins. */
+  /** When the current probe's next phase, or the next probe, is due. */
   #dueMs = Number.POSITIVE_INFINITY;
 
-  /** `onUnanswered` is told whom nobody could reach, and who has not refuted meanwhile. */
+  /** `onUnanswered` is called for a member that no probe reached and that has not refuted meanwhile. */
   constructor(
     options: SwimOptions,
     parts: { table: MemberTable; outbox: Outbox; health: LocalHealth; counters: SwimCounters },
@@ -38,7 +38,7 @@ export class Prober {
     this.#onUnanswered = onUnanswered;
     this.#order = new ProbeOrder(options.random);
     this.#relays = new Relays(options.relaysMax);
-    // An answer to a question of an earlier life is none to this one's.
+    // Start at random, so that acks to a previous run are not mistaken for ours.
     this.#sequence = options.random.below(SEQUENCE_END);
   }
 
@@ -59,12 +59,12 @@ export class Prober {
       this.#probe = undefined;
       this.#dueMs = Number.POSITIVE_INFINITY;
     } else if (this.#dueMs === Number.POSITIVE_INFINITY) {
-      // Members that start together do not probe together.
+      // Jitter, so that members started together do not probe in step.
       this.#dueMs = nowMs + random.next() * probePeriodMs;
     }
   }
 
-  /** Comes next, once, whosever turn it is. */
+  /** Probes the member next, once, out of turn. */
   promote(name: string): void {
     this.#order.promote(name);
   }
@@ -85,7 +85,7 @@ export class Prober {
     this.#begin(nowMs);
   }
 
-  /** What is under way leads to nothing any more. */
+  /** Abandons the current probe and all relays. */
   startOver(nowMs: number): void {
     this.#relays.clear();
     this.#probe = undefined;

@@ -6,15 +6,14 @@ type TimeoutOptions = Pick<
 >;
 
 /**
- * How long a suspicion stands before its member is declared dead. It begins long and falls with each member that confirms it (Lifeguard,
- * section IV-B):
+ * The time until a suspect is declared dead. It starts long and shrinks with each confirmation (Lifeguard, section IV-B):
  *
  *     min = suspicionPeriods * max(1, log10(members)) * probePeriodMs
  *     max = suspicionMaxFactor * min
  *     timeout = max - (max - min) * log(confirmations + 1) / log(confirmationsNeeded + 1)
  *
- * A member that is alone with its suspicions, since its own network or machine is bad, waits six times as long as one whom
- * others confirm. Who suspects and who is suspected cannot confirm: among two members the time-out is the least.
+ * So a member whose own network or machine is faulty, and whose suspicions stay unconfirmed, waits six times as long. Neither
+ * accuser nor suspect can confirm, so a two-member site uses the minimum.
  */
 export function suspicionTimeoutMs(members: number, confirmations: number, options: TimeoutOptions): number {
   const { probePeriodMs, suspicionPeriods, suspicionMaxFactor } = options;
@@ -29,12 +28,12 @@ export function confirmationsNeeded(members: number, { confirmationsMax }: Timeo
   return Math.max(0, Math.min(confirmationsMax, members - 2));
 }
 
-/** A suspicion under way, at one member. */
+/** An open suspicion, as tracked by one member. */
 export class Suspicion {
   readonly #options: TimeoutOptions;
   readonly #members: number;
   readonly #accusers: Set<string>;
-  /** Who raised it, as far as is known here. */
+  /** The first accuser that we know of. */
   readonly accuser: string;
   #startMs: number;
   #refusedDeadlineMs = Number.POSITIVE_INFINITY;
@@ -49,7 +48,7 @@ export class Suspicion {
     this.#deadlineMs = this.#deadline();
   }
 
-  /** When it was raised, as far as this process has not stood still since. */
+  /** When the suspicion was raised, moved later by any stalls of this process. */
   get startMs(): number {
     return this.#startMs;
   }
@@ -58,12 +57,12 @@ export class Suspicion {
     return this.#accusers.size - 1;
   }
 
-  /** From then on the member is dead, unless the suspicion was refuted. */
+  /** When the suspect is declared dead unless it refutes. */
   get deadlineMs(): number {
     return this.#deadlineMs;
   }
 
-  /** Another member suspects the same. False when that changes nothing. */
+  /** Records another member's confirmation. Returns false if that changes nothing. */
   confirm(accuser: string): boolean {
     if (this.#accusers.has(accuser) || this.confirmations >= confirmationsNeeded(this.#members, this.#options))
       return false;
@@ -72,13 +71,13 @@ export class Suspicion {
     return true;
   }
 
-  /** The port of the suspect refuses: no confirmation is waited for. */
+  /** Caps the deadline because the suspect's port refuses connections, which needs no confirmation. */
   refused(deadlineMs: number): void {
     this.#refusedDeadlineMs = Math.min(this.#refusedDeadlineMs, deadlineMs);
     this.#deadlineMs = this.#deadline();
   }
 
-  /** This process stood still, and heard nothing that would have contradicted: that time does not count. */
+  /** Extends the deadline after this process stalled and could not have heard a refutation. */
   postpone(byMs: number): void {
     this.#startMs += byMs;
     this.#refusedDeadlineMs += byMs;

@@ -12,18 +12,18 @@ import { isLive, MemberTable, type MemberView } from './table.ts';
 /*
  * SWIM (Das, Gupta and Motivala 2002), with the refinements of Lifeguard (Dadgar, Phillips and Currey 2018).
  *
- * Each member probes one other in each period: by a ping, and if that is not answered by pings through others and over the connection
- * between the two. Who does not answer is suspected; the suspicion spreads on the messages that are sent anyway. The suspect
- * is told by everybody who writes to it, and refutes by a higher incarnation. A suspicion that was not refuted in time makes a
- * member dead, in the eyes of all: the more members suspect it too, the sooner.
+ * Each member probes one other per period: with a ping and, if that times out, with indirect pings and a TCP ping. An
+ * unresponsive member is suspected, and the suspicion is piggybacked on other messages. Every message to the suspect informs it,
+ * and it refutes by raising its incarnation. An unrefuted suspicion marks it dead for all, the sooner the more members confirm
+ * it.
  *
- * Who is a member is agreed elsewhere. Of others nothing is heard, and nobody is removed here: the dead are pinged now and then, and are
- * alive again when they answer.
+ * The member list comes from consensus. Non-members are ignored and no member is removed here: dead members are pinged
+ * occasionally and become alive again when they respond.
  */
 
-/** The dead are told what is said of them for so long, as if they lived: they may have been cut off. */
+/** Dead members still receive gossip for this long, since they may only be partitioned. */
 const GOSSIP_TO_THE_DEAD_MS = 10_000;
-/** Those who leave tell so many. */
+/** A leaving member notifies at most this many peers. */
 const FAREWELLS_MAX = 16;
 
 export interface SwimMemberStatus extends Claim {
@@ -33,7 +33,7 @@ export interface SwimMemberStatus extends Claim {
 
 export interface SwimStatus {
   incarnation: number;
-  /** 0 is well. */
+  /** 0 is healthy. */
   localHealth: number;
   members: SwimMemberStatus[];
   queued: number;
@@ -41,7 +41,7 @@ export interface SwimStatus {
   counters: SwimCounters;
 }
 
-/** One member. A pure machine: events in, effects out, every moment passed in by the monotonic clock of the machine. */
+/** One SWIM member as a pure state machine: events in, effects out, with monotonic time passed as an argument. */
 export class Swim {
   readonly #options: SwimOptions;
   readonly #table: MemberTable;
@@ -65,7 +65,7 @@ export class Swim {
     this.#prober = new Prober(options, parts, (view, nowMs) => this.#suspect(view, nowMs));
   }
 
-  /** When it wants its next tick; infinite while there is nothing to do. */
+  /** When the next tick is due; Infinity while idle. */
   get nextDueMs(): number {
     return this.#dueMs;
   }
@@ -129,8 +129,6 @@ export class Swim {
     return dueMs;
   }
 
-  // What is due.
-
   #onTick(nowMs: number): void {
     this.#table.forget(nowMs);
     this.#prober.tick(nowMs);
@@ -140,7 +138,7 @@ export class Swim {
     if (this.#outbox.queue.size > 0 && nowMs >= this.#gossipDueMs) this.#gossip(nowMs);
   }
 
-  /** Silence while nobody listened says nothing of the others: they get that time again, and a period to be heard in. */
+  /** Peers' silence during our own stall means nothing, so extend all suspicions by the stall plus one probe period. */
   #onStoodStill(forMs: number, nowMs: number): void {
     this.#counters.stoodStill += 1;
     this.#outbox.note({ kind: 'stoodStill', forMs });
@@ -169,7 +167,7 @@ export class Swim {
       this.#outbox.send(to, 'udp', { type: 'gossip' });
   }
 
-  /** Exchanges all that is held with one other ("push-pull" of memberlist): what gossip has missed is made up for. */
+  /** Exchanges the full member table with one peer (memberlist's "push-pull"), to recover missed gossip. */
   #askForAll(nowMs: number): void {
     const { syncPeriodMs, syncRetryMs, random } = this.#options;
     const everyMs = this.#isSynced ? syncPeriodMs : syncRetryMs;
@@ -185,8 +183,6 @@ export class Swim {
     this.#deadPingDueMs = isAny ? nowMs + deadPingPeriodMs * (0.75 + random.next() / 2) : Number.POSITIVE_INFINITY;
     if (dead !== undefined) this.#outbox.send(dead, 'udp', { type: 'ping', sequence: this.#prober.nextSequence() });
   }
-
-  // What is said.
 
   #onMessage(from: string, path: Path, message: SwimMessage, nowMs: number): void {
     const sender = this.#table.get(from);
@@ -226,7 +222,7 @@ export class Swim {
     }
   }
 
-  /** `from` is who told it, `update.by` who has found it out. */
+  /** Handles an update received from `from` that originated at `update.by`. */
   #hear(update: Update, from: string, nowMs: number): void {
     if (update.name === this.#options.name) {
       this.#hearOfOneself(update, from, nowMs);
@@ -243,7 +239,7 @@ export class Swim {
     else if (order === 0 && update.state === 'suspect') this.#confirm(view, update.by, nowMs);
   }
 
-  /** Who is said to be gone and is not raises its incarnation. What an earlier life has said of itself is contradicted alike. */
+  /** Refutes a claim that this member is not alive by raising its incarnation. This also overrides claims from its previous run. */
   #hearOfOneself({ state, incarnation, by }: Update, from: string, nowMs: number): void {
     if (incarnation < this.#outbox.incarnation || (state === 'alive' && incarnation === this.#outbox.incarnation))
       return;
@@ -267,7 +263,7 @@ export class Swim {
     if (view.state !== 'alive') return;
     this.#counters.suspicions += 1;
     this.#adopt(view, { name: view.name, incarnation: view.incarnation, state: 'suspect', by: own }, nowMs);
-    // It hears of it first, should it live.
+    // Notify the suspect first, in case it is alive.
     this.#outbox.send(view.name, 'udp', { type: 'gossip' });
   }
 
@@ -293,7 +289,7 @@ export class Swim {
     if (change.from !== change.to) this.#outbox.changed(change);
   }
 
-  /** Some of those who hear of a suspicion probe the suspect themselves. */
+  /** A random subset of the members that hear a suspicion probe the suspect themselves. */
   #checkSuspect(name: string, by: string): void {
     const { name: own, checksPerSuspicion, random } = this.#options;
     if (by === own) return;
@@ -304,8 +300,6 @@ export class Swim {
     if (this.#outbox.queue.size === 0) this.#gossipDueMs = Math.max(this.#gossipDueMs, nowMs);
     this.#outbox.passOn(claim, by);
   }
-
-  // What comes from outside.
 
   #onMembers(names: readonly string[], nowMs: number): void {
     const { added, removed } = this.#table.setNames(names, nowMs);
@@ -318,8 +312,8 @@ export class Swim {
   }
 
   /**
-   * The process of that member has ended, or is starting again: no confirmation is waited for. It is suspected at once and has
-   * refusedTimeoutMs to say that it lives.
+   * The member's process has exited or is restarting. Suspect it immediately and, without waiting for confirmations, give it
+   * refusedTimeoutMs to refute.
    */
   #onRefused(name: string, nowMs: number): void {
     const view = this.#table.get(name);

@@ -1,13 +1,13 @@
 import type { Claim } from './claim.ts';
 import type { Suspicion } from './suspicion.ts';
 
-/** What this gateway holds of another one. Times are of the monotonic clock here. */
+/** This gateway's view of another member. Times are on the local monotonic clock. */
 export interface MemberView extends Claim {
-  /** Since when it is held for that. */
+  /** When the member entered this state. */
   sinceMs: number;
-  /** When something came from itself; undefined while nothing has. */
+  /** When the last message from the member itself arrived, if any. */
   heardMs: number | undefined;
-  /** While it is suspected. */
+  /** Set while the member is suspect. */
   suspicion: Suspicion | undefined;
 }
 
@@ -16,8 +16,8 @@ export function isLive(view: MemberView | undefined): boolean {
 }
 
 /**
- * The others, by name: those that are agreed on, and no more. Whoever is new counts as alive until probes say otherwise; what was known
- * of one that is not agreed any more is kept for a while, so that it does not begin anew should it come back.
+ * The other cluster members by name. A new member counts as alive until probes show otherwise. A removed member's state is kept
+ * for a while, in case it returns.
  */
 export class MemberTable {
   readonly #own: string;
@@ -31,12 +31,12 @@ export class MemberTable {
     this.#forgetMs = forgetMs;
   }
 
-  /** In the order in which they were agreed. */
+  /** In the order of the cluster's member list. */
   get names(): readonly string[] {
     return this.#names;
   }
 
-  /** Those that may live, this gateway among them. */
+  /** Number of alive or suspect members, including this gateway. */
   get liveCount(): number {
     let count = 1;
     for (const view of this.#views.values()) if (isLive(view)) count += 1;
@@ -55,7 +55,7 @@ export class MemberTable {
     return this.#removed.has(name);
   }
 
-  /** Nobody but the agreed ones; none when this gateway is not among them. Returns who is new, and who is gone. */
+  /** Sets the members, or none if this gateway is not among them. Returns the added and removed names. */
   setNames(agreed: readonly string[], nowMs: number): { added: string[]; removed: string[] } {
     const wanted = new Set(agreed.includes(this.#own) ? agreed.filter((name) => name !== this.#own) : []);
     const removed = [...this.#views.values()].filter(({ name }) => !wanted.has(name));
@@ -70,7 +70,7 @@ export class MemberTable {
     return { added, removed: removed.map(({ name }) => name) };
   }
 
-  /** When forget() has something to do next. */
+  /** When forget() next has work. */
   get forgetDueMs(): number {
     const [first] = this.#removed.values();
     return first?.untilMs ?? Number.POSITIVE_INFINITY;
@@ -80,7 +80,7 @@ export class MemberTable {
     for (const [name, { untilMs }] of this.#removed) if (untilMs <= nowMs) this.#removed.delete(name);
   }
 
-  /** A suspicion is not taken up again: it would have to be raised anew. */
+  /** Restores a returning member's state, except for a suspicion, which would have to be raised again. */
   #recall(name: string, nowMs: number): MemberView {
     const known = this.#removed.get(name)?.view;
     this.#removed.delete(name);

@@ -5,27 +5,27 @@ export type FoundBy = 'mdns' | 'seed';
 
 export interface FoundGateway {
   name: string;
-  /** Where it could be connected to, host:port, as it says itself. */
+  /** The host:port that the gateway announces. */
   address: string;
   by: FoundBy;
   seenMs: number;
 }
 
-/** Who was not seen for so long is not there any more. */
+/** A discovered gateway expires after this long. */
 const KEPT_MS = 180_000;
 const FOUND_MAX = 64;
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]{1,253}):\d{1,5}$/;
 const ANY_HOST = /^(0\.0\.0\.0|\[::\]):/;
 
-/** Gateways that were seen and are not agreed on: for an operator to look at. Nobody is added by being here. */
+/** Discovered gateways that are not members, for display to an operator. Discovery never adds a member. */
 export class FoundGateways {
   readonly #found = new Map<string, FoundGateway>();
 
-  /** False for what is no gateway. `source` is the address that it was heard from. */
+  /** Returns false for an invalid name or address. `source` is the packet's source address. */
   note(seen: { name: string; address: string; by: FoundBy }, source: string, nowMs: number): boolean {
     const { name, by } = seen;
     if (!isMeshName(name) || !ADDRESS.test(seen.address)) return false;
-    // Who listens on all addresses does not say which one is good for others.
+    // A wildcard listen address is useless to others, so substitute the source address.
     const address = seen.address.replace(ANY_HOST, `${source.includes(':') ? `[${source}]` : source}:`);
     this.#found.delete(name);
     this.#found.set(name, { name, address, by, seenMs: nowMs });
@@ -34,7 +34,7 @@ export class FoundGateways {
     return true;
   }
 
-  /** Those that were seen of late, but for these. */
+  /** The recently seen gateways, excluding the members in `agreed`. */
   list(agreed: ReadonlySet<string>, nowMs: number): FoundGateway[] {
     return [...this.#found.values()].filter(({ name, seenMs }) => !agreed.has(name) && nowMs - seenMs < KEPT_MS);
   }

@@ -8,16 +8,16 @@ import { Seeds } from './seeds.ts';
 export interface DiscoveryOptions {
   config: { mdns: boolean; mdnsInterface?: string | undefined; seeds: readonly { host: string; port: number }[] };
   own: { site: string; name: string };
-  /** Where this gateway can be connected to, host:port; without one it tells nobody of itself. */
+  /** This gateway's host:port. Without it, the gateway does not announce itself. */
   address: string | undefined;
   clock: Clock;
   resolve: (host: string) => Promise<string>;
   sendHere: (to: SocketAddress, here: { address: string; isAsking: boolean }) => void;
-  /** Discovery fails for this reason; the gateway does without. */
+  /** Reports a discovery failure; the gateway keeps running. */
   onError: (reason: string) => void;
 }
 
-/** Gateways that are there and not agreed on, as far as they are found by multicast or by addresses that are known. */
+/** Discovers gateways that are not members, through mDNS or seed addresses. */
 export class Discovery {
   readonly #options: DiscoveryOptions;
   readonly #found = new FoundGateways();
@@ -49,13 +49,13 @@ export class Discovery {
     }
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#seeds.stop();
     await this.#mdns?.stop();
   }
 
-  /** A gateway has told that it is there, with the key of the site. */
+  /** Handles a gateway's announcement, authenticated with the site key. */
   onHere(name: string, { address, isAsking }: { address: string; isAsking: boolean }, source: SocketAddress): void {
     const { own, clock } = this.#options;
     if (name === own.name) return;

@@ -5,16 +5,16 @@ import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 
 /** `_lattice-gw._tcp` (RFC 6763, section 4). */
 const TYPE = 'lattice-gw';
-/** Looked anew, and what was gathered meanwhile forgotten: whoever floods the network fills nothing up. */
+/** Restart browsing at this interval and discard its cache, so that a flood cannot exhaust memory. */
 const LOOK_EVERY_MS = 60_000;
 const LABEL_CHARS_MAX = 40;
 const PORT_MAX = 65_535;
 
 export interface MdnsOptions {
   own: { site: string; name: string };
-  /** Where this gateway can be connected to, host:port; without one it only looks for others. */
+  /** This gateway's host:port. Without it, the gateway only browses. */
   address: string | undefined;
-  /** Address of the network interface; the system's choice when left out. */
+  /** Address of the network interface. Default: the system's choice. */
   interface?: string;
   clock: Clock;
   onFound: (found: { name: string; address: string }, source: string) => void;
@@ -22,15 +22,15 @@ export interface MdnsOptions {
 }
 
 /**
- * Finds the gateways of the site in the local network by multicast DNS, and lets them find this one. Nothing that is heard is
- * authentic: it is shown to an operator and no more.
+ * Announces this gateway and discovers the site's others by multicast DNS. Results are unauthenticated and are only shown to an
+ * operator.
  */
 export class MdnsDiscovery {
   readonly #options: MdnsOptions;
   #bonjour: Bonjour | undefined;
   #browser: Browser | undefined;
   #looking: Timer | undefined;
-  /** When an error was told last. */
+  /** When an error was last reported. */
   #toldMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MdnsOptions) {
@@ -53,14 +53,14 @@ export class MdnsDiscovery {
     this.#bonjour = bonjour;
     const port = Number(address?.slice(address.lastIndexOf(':') + 1));
     if (address !== undefined && port > 0 && port <= PORT_MAX) {
-      // A name that another machine has too is told by the text, so none has to be claimed first.
+      // Skip name probing: the TXT record identifies the gateway even if names collide.
       bonjour.publish({ name: labelOf(own), type: TYPE, port, txt: { ...own, address }, probe: false });
     }
     this.#look();
     this.#looking = repeat(clock, LOOK_EVERY_MS, () => this.#look());
   }
 
-  /** Tells the network that this gateway goes. Safe twice. */
+  /** Withdraws the announcement. Idempotent. */
   async stop(): Promise<void> {
     const bonjour = this.#bonjour;
     this.#bonjour = undefined;
@@ -85,13 +85,13 @@ export class MdnsDiscovery {
   }
 }
 
-/** A label has 63 bytes at most, and names of ours may be longer. */
+/** A DNS label has at most 63 bytes, and our names may be longer. */
 function labelOf({ site, name }: { site: string; name: string }): string {
   const hash = createHash('sha256').update(`${site}/${name}`).digest('hex').slice(0, 8);
   return `${name.replaceAll('.', '-').slice(0, LABEL_CHARS_MAX)}-${hash}`;
 }
 
-/** Errors of its sockets, and packets of others that it trips over, come nowhere else and would end the process. */
+/** Catches Bonjour's socket errors and its exceptions on malformed packets, which would otherwise crash the process. */
 function keepUp(bonjour: Bonjour, tell: (error: unknown) => void): void {
   const { mdns } = (bonjour as unknown as { server: { mdns: NodeJS.EventEmitter } }).server;
   mdns.on('error', tell);

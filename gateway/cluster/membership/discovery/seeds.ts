@@ -7,11 +7,11 @@ export interface SeedsOptions {
   seeds: readonly { host: string; port: number }[];
   clock: Clock;
   resolve: (host: string) => Promise<string>;
-  /** Tells whoever takes datagrams there of this gateway, and asks for the same. */
+  /** Announces this gateway to the address and requests an announcement in return. */
   tell: (to: SocketAddress) => void;
 }
 
-/** Tells gateways at addresses from the configuration that this one is there, now and then: where no multicast goes. */
+/** Periodically announces this gateway to the configured seed addresses, for networks without multicast. */
 export class Seeds {
   readonly #options: SeedsOptions;
   #telling: Timer | undefined;
@@ -36,7 +36,7 @@ export class Seeds {
     const addresses = await Promise.allSettled(seeds.map(({ host }) => resolve(host)));
     for (const [nth, address] of addresses.entries()) {
       const port = seeds[nth]?.port;
-      // Who cannot be resolved now is tried again with the others.
+      // A seed that does not resolve is retried in the next round.
       if (address.status === 'fulfilled' && port !== undefined) tell({ address: address.value, port });
     }
   }

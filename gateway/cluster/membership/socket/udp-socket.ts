@@ -13,12 +13,11 @@ export interface SocketAddress {
   port: number;
 }
 
-/** Takes and sends datagrams. */
 export interface DatagramSocket {
   readonly port: number | undefined;
   /** Rejects with PORT_TAKEN, PORT_UNUSABLE and others. */
   start(): Promise<void>;
-  /** Resolves when what was sent is on its way. Safe twice. */
+  /** Resolves once pending sends are done. Idempotent. */
   stop(): Promise<void>;
   /** False when nothing was sent. */
   send(bytes: Uint8Array, to: SocketAddress): boolean;
@@ -27,10 +26,10 @@ export interface DatagramSocket {
 }
 
 export interface UdpSocketOptions {
-  /** Port 0 takes a free one. An IPv6 host, as `::`, serves IPv4 too. */
+  /** Port 0 picks a free one. An IPv6 host such as `::` serves IPv4 too. */
   listen: { host: string; port: number };
   onPacket: (bytes: Buffer, from: SocketAddress) => void;
-  /** The socket broke, and is opened again after so long. */
+  /** Called when the socket has failed; it is reopened after delayMs. */
   onBroken: (reason: string, delayMs: number) => void;
   clock: Clock;
   random: Random;
@@ -38,7 +37,7 @@ export interface UdpSocketOptions {
 
 const REOPEN_BACKOFF: BackoffBounds = { firstMs: 100, lastMs: 10_000 };
 
-/** A UDP socket. One that breaks is opened again, on the same port; what was under way is lost, as datagrams are. */
+/** A UDP socket that reopens on the same port after an error. In-flight datagrams are lost. */
 export class UdpSocket implements DatagramSocket {
   readonly #options: UdpSocketOptions;
   readonly #family: 4 | 6;
@@ -55,7 +54,7 @@ export class UdpSocket implements DatagramSocket {
     this.#family = isIPv6(options.listen.host) ? 6 : 4;
   }
 
-  /** Where it listens, once it has. */
+  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#port;
   }
@@ -81,10 +80,10 @@ export class UdpSocket implements DatagramSocket {
   }
 
   send(bytes: Uint8Array, { address, port }: SocketAddress): boolean {
-    // A datagram may claim to come from port 0, which Node throws at.
+    // A datagram can have source port 0, and Node throws when sending to it.
     if (this.#socket === undefined || port === 0) return false;
     this.#sending += 1;
-    // What the system does not send is as good as lost.
+    // A send error is treated like packet loss.
     this.#socket.send(bytes, port, address, () => {
       this.#sending -= 1;
       if (this.#sending === 0) this.#onSent?.();
@@ -107,7 +106,7 @@ export class UdpSocket implements DatagramSocket {
     const family = this.#family;
     const socket = createSocket({
       type: `udp${family}`,
-      // Node asks here before each datagram and would come back later; all addresses are resolved before.
+      // Addresses are resolved in advance; Node's default lookup would delay each send asynchronously.
       lookup: (numeric, _options, callback) => callback(null, numeric, family),
     });
     const listening = once(socket, 'listening');

@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import { decodeMessage, encodeMessage, messageFault, type SwimMessage } from '../core/index.ts';
 
-/** What gateways tell each other about who is there. */
+/** The payload of a membership packet or frame. */
 export type Content =
   | { kind: 'message'; message: SwimMessage }
-  /** Over a connection alone: where its sender takes datagrams. Who is asked says the same of itself. */
+  /** Sent only over a connection: the sender's UDP port. With isAsking, the receiver replies with its own. */
   | { kind: 'port'; port: number; isAsking: boolean }
-  /** From one that is perhaps not agreed on (yet): where it could be connected to. */
+  /** A discovery announcement with the sender's transport address. The sender may not be a member yet. */
   | { kind: 'here'; address: string; isAsking: boolean };
 
 const KINDS = ['message', 'port', 'here'] as const satisfies readonly Content['kind'][];

@@ -2,14 +2,14 @@
  * A datagram between two members:
  *
  *     "LSM", version 1
- *     sender, receiver: names, each a byte for its length; of no length: whoever gets it
- *     session: 8 bytes, by chance, one for each life of the sender
- *     counter: 6 bytes, greater with each packet of the session
+ *     sender, receiver: names, each with a length byte; an empty receiver means anyone
+ *     session: 8 random bytes, new for each run of the sender
+ *     counter: 6 bytes, increasing within the session
  *     the content (content.ts)
- *     the first half of HMAC-SHA256 over all before it (RFC 2104, section 5)
+ *     first half of the HMAC-SHA256 of the preceding bytes (RFC 2104, section 5)
  *
- * Numbers are big-endian. The key is of the site and of this use alone, so that nobody else's packets fit. What was sent in an
- * earlier life of the receiver it cannot tell from what is new; such a packet says nothing that a higher incarnation does not contradict.
+ * Numbers are big-endian. The key is specific to the site and to this protocol. After a restart, a receiver cannot detect replays
+ * of earlier packets, but a higher incarnation overrides anything they claim.
  */
 import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
 import { isMeshName } from '../../../../core/protocol/index.ts';
@@ -21,39 +21,39 @@ const COUNTER_BYTES = 6;
 const TAG_BYTES = 16;
 const NAME_BYTES_MAX = 64;
 const BYTES_MIN = MAGIC.length + 1 + 2 + 1 + SESSION_BYTES + COUNTER_BYTES + 1 + TAG_BYTES;
-/** Less than what any network takes in one piece (IPv6: 1,280 with its head). */
+/** Below any network's MTU (IPv6: 1,280 including headers). */
 export const PACKET_BYTES_MAX = 1_200;
 const COUNTER_END = 2 ** (8 * COUNTER_BYTES);
 
 export interface Packet {
   from: string;
-  /** Empty: whoever gets it. */
+  /** Empty means any receiver. */
   to: string;
   /** 8 bytes in hex. */
   session: string;
   counter: number;
-  /** A view. */
+  /** A view of the packet's bytes. */
   body: Buffer;
 }
 
 export type PacketFault = 'length' | 'magic' | 'version' | 'name' | 'tag';
 
-/** A fault says who the packet claims to be from, when it came as far as that. */
+/** A fault includes the claimed sender if parsing got that far. */
 export type Opened = { packet: Packet } | { fault: PacketFault; from?: string };
 
-/** HKDF-SHA256 (RFC 5869) of the site key. A KeyObject, since an HMAC begins several times faster with it than with bytes. */
+/** HKDF-SHA256 (RFC 5869) of the site key. Returns a KeyObject, with which an HMAC initialises several times faster than with bytes. */
 export function membershipKey(siteKey: string, site: string): KeyObject {
   return createSecretKey(new Uint8Array(hkdfSync('sha256', siteKey, '', `lattice/membership/v1/${site}`, 32)));
 }
 
-/** Seals what one life of a member sends. */
+/** Frames and authenticates the packets of one session. */
 export class PacketSealer {
   readonly #key: KeyObject;
   readonly #from: string;
   readonly #session: Buffer;
   #counter = 0;
 
-  /** `session` is 8 bytes that no other life has. */
+  /** `session` is 8 bytes, unique per run. */
   constructor(key: KeyObject, from: string, session: Buffer = randomBytes(SESSION_BYTES)) {
     this.#key = key;
     this.#from = from;
@@ -79,7 +79,7 @@ export class PacketSealer {
   }
 }
 
-/** Never throws. Nothing but `from` may be believed of a packet with a fault, and that not much. */
+/** Never throws. The `from` of a faulty packet is not to be trusted. */
 export function openPacket(key: KeyObject, bytes: Buffer): Opened {
   if (bytes.length < BYTES_MIN || bytes.length > PACKET_BYTES_MAX) return { fault: 'length' };
   if (!MAGIC.equals(bytes.subarray(0, MAGIC.length))) return { fault: 'magic' };

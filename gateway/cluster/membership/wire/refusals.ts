@@ -1,17 +1,15 @@
 import type { Clock } from '../../../../core/time/index.ts';
 
 export const REFUSAL_REASONS = [
-  /** No packet of ours, or a message that does not fit; the detail says what. */
+  /** An invalid packet or message; the detail says why. */
   'malformed',
-  /** Longer than a packet may be. */
   'oversized',
-  /** Its tag is not of our site's key. */
+  /** The HMAC does not match our site's key. */
   'forged',
-  /** It came before. */
   'replayed',
-  /** Meant for another gateway. */
+  /** Addressed to another gateway. */
   'misdirected',
-  /** Its sender is not agreed on. */
+  /** The sender is not a member. */
   'nobody',
 ] as const;
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];
@@ -19,22 +17,22 @@ export type RefusalReason = (typeof REFUSAL_REASONS)[number];
 export interface Refusal {
   reason: RefusalReason;
   detail: string;
-  /** host:port, or the name of the connection's other end. */
+  /** host:port, or the peer's name for a connection. */
   address: string;
-  /** As the packet claims; undefined when it does not say. */
+  /** The claimed sender, if the packet names one. */
   claims: string | undefined;
 }
 
-/** The same address is told of again after so long; the counters tell the rest. */
+/** Minimum interval between reports for one address; counters cover the rest. */
 const TELL_EVERY_MS = 60_000;
 const ADDRESSES_MAX = 256;
 
-/** Counts what was refused, and tells of each address and reason once a minute. */
+/** Counts rejected packets, and reports each address and reason at most once a minute. */
 export class Refusals {
   readonly counts = Object.fromEntries(REFUSAL_REASONS.map((reason) => [reason, 0])) as Record<RefusalReason, number>;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #tell: (refusal: Refusal) => void;
-  /** When each was last told of, the oldest first. */
+  /** Time of the last report per key, oldest first. */
   readonly #told = new Map<string, number>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, tell: (refusal: Refusal) => void) {
@@ -45,13 +43,13 @@ export class Refusals {
   add(refusal: Refusal): void {
     this.counts[refusal.reason] += 1;
     const nowMs = this.#clock.monotonicMs();
-    // The port of a sender that makes itself up is another each time.
+    // Ignore the port, which a spoofing sender varies.
     const key = `${refusal.reason} ${refusal.address.replace(/:\d+$/, '')}`;
     const toldMs = this.#told.get(key);
     if (toldMs !== undefined && nowMs - toldMs < TELL_EVERY_MS) return;
     const [oldest] = this.#told.entries();
     if (toldMs === undefined && oldest !== undefined && this.#told.size >= ADDRESSES_MAX) {
-      // A flood from ever new addresses fills the log no faster than the bound per minute.
+      // A flood from many addresses logs at most ADDRESSES_MAX lines a minute.
       if (nowMs - oldest[1] < TELL_EVERY_MS) return;
       this.#told.delete(oldest[0]);
     }
