@@ -97,6 +97,7 @@ export {
 } from './feed.ts';
 export { type FeedMessage, FeedMessages } from './feed-messages.ts';
 export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fence.ts';
+export { issuesWithRanges, physicalRange, rolesOf } from './field-kinds.ts';
 export { fnv1a } from './fnv1a.ts';
 export { type Gap, gapSchema } from './gap.ts';
 export {
@@ -143,6 +144,7 @@ export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { isUnixMs, sampleTime } from './payload/normalise.ts';
+export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';

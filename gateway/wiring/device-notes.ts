@@ -3,6 +3,7 @@ import {
   type DecodeOptions,
   type DeviceMeta,
   deviceMetaSchema,
+  issuesWithRanges,
   type NormalReading,
   valuesOf,
 } from '../../core/protocol/index.ts';
@@ -67,8 +68,9 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
         dropFields(reading, devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs));
       }
-      if (reading.issues ?? reading.units ?? reading.labels)
-        devices.state?.noteFields(site, device, reading, receivedMs);
+      const issues = issuesWithRanges(reading);
+      if (issues ?? reading.units ?? reading.labels ?? reading.roles)
+        devices.state?.noteFields(site, device, { ...reading, issues }, receivedMs);
     },
     noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),
     noteAvailability: (site, device, availability) => {

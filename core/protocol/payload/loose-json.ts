@@ -1,6 +1,6 @@
 import { LatticeError } from '../../errors/index.ts';
 import { PAYLOAD_LIMITS } from './types.ts';
-import { DECIMAL, parseValue } from './values.ts';
+import { DECIMAL, isUnsafeInteger, parseValue } from './values.ts';
 
 const SPACE = /[\s\p{Cc}]*/uy;
 const QUOTED = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
@@ -42,7 +42,7 @@ export class LooseJson {
     const quoted = this.#quoted();
     if (quoted !== undefined) return quoted;
     const word = (this.#match(BARE_VALUE) ?? '').replace(/\p{Cc}/gu, ' ').trim();
-    return DECIMAL.test(word) ? Number(word) : parseValue(word);
+    return DECIMAL.test(word) && !isUnsafeInteger(word) ? Number(word) : parseValue(word);
   }
 
   #list<T>(close: string, item: () => T): T[] {
@@ -92,7 +92,7 @@ export class LooseJson {
 }
 
 /** The last value of a repeated key keeps the name, as with JSON.parse. Earlier, different ones get `~2`, `~3` and so on. */
-function objectOf(entries: [string, unknown][]): Record<string, unknown> {
+export function objectOf(entries: [string, unknown][]): Record<string, unknown> {
   const members = new Map(entries);
   let copy = 2;
   for (const [key, value] of entries) {

@@ -2,6 +2,7 @@ import { LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
 import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
+import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, senmlSamples } from './senml-records.ts';
@@ -28,9 +29,11 @@ const HEADER = /^(?:seq|boot|tq)$/;
 export function decodeState(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
   const issues: FieldIssue[] = [];
   let isRepaired = false;
-  const json = parsePayload(payload, issues, () => {
+  const parsed = parsePayload(payload, issues, () => {
     isRepaired = true;
   });
+  const json = (typeof parsed === 'string' && parsePairs(parsed)) || parsed;
+  isRepaired ||= json !== parsed;
   const reading = isObject(json) && !isRepaired ? canonicalReading(json, context.nowMs) : undefined;
   if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
   if (isSenml(json)) return decodeSenml(source, json, context);
@@ -75,6 +78,12 @@ export function decodeMetric(
 }
 
 function metricPart(metric: string, item: unknown): Part {
+  // Pairs are stored beside their text. One pair among words is more likely a log line.
+  const pairs = typeof item === 'string' && item.includes('=') ? parsePairs(item) : undefined;
+  if (pairs !== undefined && Object.values(pairs).every((value) => typeof value === 'number')) {
+    const fields = Object.entries(pairs).map(([key, value]) => [`${metric}.${key}`, value]);
+    return { json: { [metric]: item, ...Object.fromEntries(fields) } };
+  }
   if (!isObject(item)) return { json: { [metric]: bare(item) } };
   const valueKey = ['value', metric].find((key) => Object.hasOwn(item, key));
   const unit = valueKey !== undefined && typeof item['unit'] === 'string' ? item['unit'] : undefined;

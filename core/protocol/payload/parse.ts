@@ -2,6 +2,7 @@ import { LatticeError } from '../../errors/index.ts';
 import { assertPayloadSize } from '../reading.ts';
 import { LooseJson } from './loose-json.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
+import { parseJsonExactly } from './values.ts';
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const UTF8_SEQUENCE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}/g;
@@ -22,15 +23,15 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onR
   assertPayloadSize(payload);
   const whole = decode(payload);
   try {
-    const json: unknown = JSON.parse(whole);
+    const json = parseJsonExactly(whole);
     if (typeof json === 'object' && json !== null && mayRepeatKey(whole, json)) return parseLoosely(whole, issues);
     // JSON that was encoded twice.
     if (typeof json === 'string' && json.startsWith('{"')) {
       onRepaired?.();
-      return JSON.parse(json);
+      return parseJsonExactly(json);
     }
     // A bare 1234E5 or a 20-digit serial number is for parseValue to judge.
-    return typeof json === 'number' && /e|^\d{16}/i.test(whole) ? whole.trim() : json;
+    return typeof json === 'number' && /e|^-?\d{16}/i.test(whole) ? whole.trim() : json;
   } catch {
     onRepaired?.();
     const start = payload.findIndex((byte) => byte > 0x20);

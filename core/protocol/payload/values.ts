@@ -16,15 +16,29 @@ const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?)([^\d\s.,]\S*)?$/;
 
 /** A number, a boolean, null for "unavailable", or else the text itself. */
 export function parseValue(raw: unknown): MetricValue | null {
+  if (typeof raw === 'bigint' && isUnsafeInteger(String(raw))) return String(raw);
   if (typeof raw === 'number' || typeof raw === 'bigint') return Number.isFinite(Number(raw)) ? Number(raw) : null;
   if (typeof raw === 'boolean') return raw;
   if (typeof raw !== 'string') return null;
   const text = raw.replaceAll('\0', ' ').replace('−', '-').trim();
-  if (DECIMAL.test(text)) return IDENTIFIER.test(text) ? raw : parseValue(Number(text));
+  if (DECIMAL.test(text)) return IDENTIFIER.test(text) || isUnsafeInteger(text) ? raw : parseValue(Number(text));
   if (DECIMAL_COMMA.test(text) && !mayHaveThousands(text)) return parseValue(Number(text.replace(',', '.')));
   const flag = BOOLEAN.exec(text);
   if (flag !== null) return flag[1] !== undefined;
   return UNAVAILABLE.test(text) ? null : raw;
+}
+
+/** Whether a double may round the integer, which is therefore stored as text. */
+export function isUnsafeInteger(text: string): boolean {
+  return /^[+-]?\d{16,}$/.test(text) && !Number.isSafeInteger(Number(text));
+}
+
+/** As JSON.parse, but an unsafe integer becomes a string. */
+export function parseJsonExactly(text: string): unknown {
+  if (!/[:,[\s-]\d{16}/.test(text)) return JSON.parse(text);
+  return JSON.parse(text, (_key, value: unknown, { source = '' }: { source?: string } = {}) =>
+    isUnsafeInteger(source) ? source : value,
+  );
 }
 
 export function mayHaveThousands(text: string): boolean {
@@ -37,7 +51,7 @@ export function parseQuantity(
   isNumeric: boolean,
 ): { value: number; unit: string | undefined } | undefined {
   const [, digits, space, unit] = QUANTITY.exec(text.trim()) ?? [];
-  if (digits === undefined || (unit !== undefined && !isUnit(unit))) return undefined;
+  if (digits === undefined || isUnsafeInteger(digits) || (unit !== undefined && !isUnit(unit))) return undefined;
   const isClear = unit !== undefined && (space !== '' || /[.,]/.test(digits) || /^[%°]/.test(unit));
   const value = Number(digits.replace(',', '.'));
   return (isNumeric || isClear) && Number.isFinite(value) ? { value, unit } : undefined;

@@ -1,4 +1,11 @@
-import { type DeviceMeta, deviceMetaSchema, isProbe, type MetricValue } from '../../../core/protocol/index.ts';
+import {
+  type DeviceMeta,
+  deviceMetaSchema,
+  type FieldRole,
+  isProbe,
+  type MetricValue,
+  rolesOf,
+} from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
 import { issuesOf } from './field-notes.ts';
@@ -12,13 +19,14 @@ import {
   META_LEAF,
   metricLeaf,
   metricOf,
+  ROLE_PREFIX,
   SEEN_LEAF,
   UNIT_PREFIX,
 } from './places.ts';
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
-/** The devices of the whole fleet, as this gateway knows them by the shared state: its own, and those of all other gateways. */
+/** The whole fleet's devices, read from the CRDT state. */
 export class SharedDevices {
   readonly #state: SharedState['state'];
   readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;
@@ -96,21 +104,24 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
     meta: metaOf(doc.leaf(META_LEAF)?.value),
     lastSeenMs: seenMsOf(doc),
     metrics,
-    ...notesOf(doc),
+    ...notesOf(doc, metrics),
   };
 }
 
-function notesOf(doc: Doc): Partial<DeviceEntry> {
+function notesOf(doc: Doc, metrics: DeviceEntry['metrics']): Partial<DeviceEntry> {
   const issues = issuesOf(doc.leaf(ISSUES_LEAF)?.value);
   const notes: Partial<DeviceEntry> = issues === undefined ? {} : { issues };
+  const roles: Record<string, FieldRole> = Object.create(null);
   for (const { leaf, value } of doc.leaves()) {
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
+    else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(LABEL_PREFIX))
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
-  return notes;
+  const all = rolesOf(metrics, roles);
+  return Object.keys(all).length === 0 ? notes : { ...notes, roles: all };
 }
 
 function nameOf({ key }: Doc): { site: string; device: string } {

@@ -1,6 +1,6 @@
 import { type CountedIssue, countedIssueSchema, type NormalReading } from '../../../core/protocol/index.ts';
 import type { StateValue } from '../../cluster/crdt/index.ts';
-import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, UNIT_PREFIX } from './places.ts';
+import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
 
 /** Per device; at the limit the least recent field goes. */
 const ISSUES_MAX = 20;
@@ -9,7 +9,7 @@ const TEXT_LENGTH_MAX = 200;
 const PENDING_MAX = 10_000;
 const issuesSchema = countedIssueSchema.array();
 
-export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'issues'>;
+export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'roles' | 'issues'>;
 
 interface Leaves {
   get: (key: string, leaf: string) => unknown;
@@ -19,10 +19,11 @@ interface Leaves {
 interface Pending {
   units: Record<string, string>;
   labels: Record<string, string>;
+  roles: Record<string, string>;
   issues: CountedIssue[] | undefined;
 }
 
-/** Batches the units, labels and issues of devices' fields for the CRDT state. */
+/** Batches the units, labels, roles and issues of devices' fields for the CRDT state. */
 export class FieldNotes {
   /** Issues since startup. */
   issueCount = 0;
@@ -34,11 +35,12 @@ export class FieldNotes {
   }
 
   /** `key`: site/device. */
-  note(key: string, { units, labels, issues = [] }: FieldNote, lastMs: number): void {
-    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, issues: undefined };
+  note(key: string, { units, labels, roles, issues = [] }: FieldNote, lastMs: number): void {
+    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, issues: undefined };
     this.#pending.set(key, pending);
     Object.assign(pending.units, units);
     Object.assign(pending.labels, labels);
+    Object.assign(pending.roles, roles);
     this.issueCount += issues.length;
     for (const issue of issues.slice(0, ISSUES_MAX)) {
       const field = issue.field.slice(0, TEXT_LENGTH_MAX);
@@ -51,9 +53,10 @@ export class FieldNotes {
   }
 
   flush(): void {
-    for (const [key, { units, labels, issues }] of this.#pending) {
+    for (const [key, { units, labels, roles, issues }] of this.#pending) {
       this.#describe(key, UNIT_PREFIX, units);
       this.#describe(key, LABEL_PREFIX, labels);
+      this.#describe(key, ROLE_PREFIX, roles);
       if (issues !== undefined) this.#leaves.set(key, ISSUES_LEAF, issues);
     }
     this.#pending.clear();

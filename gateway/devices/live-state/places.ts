@@ -14,6 +14,7 @@ export const INPUT_LEAF = '=input';
 export const ISSUES_LEAF = '=issues';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';
+export const ROLE_PREFIX = '=r.';
 
 const METRIC_PREFIX = '=m.';
 const names = new Map<string, string>();

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { CountedIssue, DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
+import type { CountedIssue, DeviceMeta, FieldRole, MetricValue, Values } from '../../../core/protocol/index.ts';
 import { Column, type DeviceRow, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /** A snapshot of what is known of a device. */
@@ -19,6 +19,8 @@ export interface DeviceEntry {
   units?: Record<string, string>;
   /** The original names of renamed metrics. */
   labels?: Record<string, string>;
+  /** Of metrics that are no measurements. */
+  roles?: Record<string, FieldRole>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
 }

@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
-import { decodeMessage, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
+import { decodeMessage, issuesWithRanges, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
 import { CASES, checkCase, type Outcome, payloadAt } from './cases.ts';
 import { NOW_MS } from './support.ts';
 
@@ -25,7 +25,7 @@ describe.each([
       for (const { site, device, reading, error } of updates) {
         if (error !== undefined) throw error;
         if (reading === undefined) continue;
-        const { tsMs = receivedMs, issues = [] } = reading;
+        const [tsMs, issues] = [reading.tsMs ?? receivedMs, issuesWithRanges(reading) ?? []];
         const point = new ReadingPoint({ ...reading, site, device, tsMs, metrics: storedMetrics(reading) });
         const fields = Object.entries(point.fields).map(([name, value]) => [
           name,

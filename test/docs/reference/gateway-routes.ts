@@ -57,6 +57,7 @@ const device = outline<DeviceEntry>({
   input: 'string',
   units: 'object',
   labels: 'object',
+  roles: 'object',
   issues: 'array',
 });
 const rollout = outline<RolloutView>({

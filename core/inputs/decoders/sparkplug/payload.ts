@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type protobuf from 'protobufjs';
 import { LatticeError, messageOf } from '../../../errors/index.ts';
-import { assertPayloadSize } from '../../../protocol/index.ts';
+import { assertPayloadSize, parseValue } from '../../../protocol/index.ts';
 
 /** The fields of a Sparkplug B payload that Lattice reads. A template is left encoded, so that its depth can be limited. */
 const SCHEMA = `
@@ -67,7 +67,7 @@ export function metricValue(metric: Metric, datatype: number): { value: unknown 
     const mayBeNegative = BigInt.asIntN(metric.int === undefined ? 64 : 32, unsigned) < 0n;
     if (datatype === 0 && mayBeNegative) return { reason: 'has an unknown sign without a birth message' };
     const bits = SIGNED_BITS[datatype];
-    return { value: Number(bits === undefined ? unsigned : BigInt.asIntN(bits, unsigned)) };
+    return { value: parseValue(bits === undefined ? unsigned : BigInt.asIntN(bits, unsigned)) };
   }
   const value = metric.float === undefined ? (metric.double ?? metric.boolean ?? metric.text) : shortest(metric.float);
   return value === undefined ? { reason: 'is a data set, an array, bytes or empty' } : { value };

@@ -102,7 +102,7 @@ export class Scanner {
     return true;
   }
 
-  /** A finite JSON number, with the value that JSON.parse gives it. */
+  /** A JSON number below 2^53, with the value that JSON.parse gives it. */
   #number(slot: number, start: number, end: number, isBare: boolean): number {
     const { bytes } = this;
     const first = bytes[start] === MINUS ? start + 1 : start;
@@ -128,7 +128,7 @@ export class Scanner {
     // A bare 1234E5 or a long row of digits may be an identifier.
     const text = isBare ? '' : bytes.toString('latin1', start, at);
     this.values[slot] = Number(text);
-    return JSON_NUMBER.test(text) && Number.isFinite(this.values[slot]) ? at : MISMATCH;
+    return JSON_NUMBER.test(text) && Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER ? at : MISMATCH;
   }
 
   #boolean(slot: number, at: number, end: number): number {

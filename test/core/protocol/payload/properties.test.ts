@@ -4,6 +4,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { deviceId, fieldName, isFieldName, isMeshName, type NormalReading } from '../../../../core/protocol/index.ts';
 import { LooseJson } from '../../../../core/protocol/payload/loose-json.ts';
 import { canonicalReading, normaliseObject } from '../../../../core/protocol/payload/normalise.ts';
+import { parseJsonExactly } from '../../../../core/protocol/payload/values.ts';
 import { decode, NOW_MS, pointOf } from './support.ts';
 
 const RUNS = { numRuns: 1_000 };
@@ -106,10 +107,10 @@ it('gives the same reading on the fast path and the general one', () => {
   );
 });
 
-it('parses valid JSON as JSON.parse does', () => {
+it('parses valid JSON as the strict parser does', () => {
   fc.assert(
     fc.property(fc.json({ maxDepth: 5, stringUnit: 'binary' }), (valid) => {
-      expect(new LooseJson(valid).values()).toEqual([JSON.parse(valid)]);
+      expect(new LooseJson(valid).values()).toEqual([parseJsonExactly(valid)]);
     }),
     RUNS,
   );
